@@ -1,0 +1,100 @@
+/**
+ * Services, their health and maintenance, as members carry them in tags. Commands, plugins and the dashboard all read
+ * them here, so that a name means the same everywhere.
+ *
+ * ```
+ * svc.api=9000             the service api at port 9000, without a check
+ * svc.api=9000:up          with a check: starting, up or down
+ * check=down               a check of the whole node fails, so all its services are down
+ * serf.maint=REASON        the node is in maintenance
+ * ```
+ */
+
+type Tags = Readonly<Record<string, string>>;
+
+/** The properties of a member that its services depend on. */
+export interface ServiceProvider {
+  readonly name: string;
+  readonly address: string;
+  readonly status: string;
+  readonly tags: Tags;
+}
+
+/** The verdict of a service's own check. It is "starting" until the first result. */
+export type ServiceVerdict = "unchecked" | "starting" | "up" | "down";
+
+/** The verdict of the check, unless the member is in maintenance, is leaving or has failed. */
+export type ServiceHealth = ServiceVerdict | "maintenance" | "leaving" | "failed";
+
+/** One service on one member. */
+export interface ServiceInstance {
+  readonly service: string;
+  readonly node: string;
+  readonly address: string;
+  readonly port: number;
+  readonly health: ServiceHealth;
+}
+
+/** The tag of the plugin `check`: "up" or "down", for the whole node. */
+export const healthTag = "check";
+/** The tag of a node in maintenance. Its value is the reason, which can be empty. */
+export const maintenanceTag = "serf.maint";
+const serviceTagPrefix = "svc.";
+
+/** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
+export function isServiceName(name: string): boolean {
+  return /^[a-z0-9]([a-z0-9_-]{0,60}[a-z0-9])?$/.test(name);
+}
+
+/** Returns the tag that announces a service. */
+export function serviceTag(name: string, port: number, verdict: ServiceVerdict): readonly [key: string, value: string] {
+  return [`${serviceTagPrefix}${name}`, verdict === "unchecked" ? String(port) : `${port}:${verdict}`];
+}
+
+/** Returns the reason of a member's maintenance, or undefined if it is not in maintenance. */
+export function maintenanceOf({ tags }: Pick<ServiceProvider, "tags">): string | undefined {
+  return Object.hasOwn(tags, maintenanceTag) ? tags[maintenanceTag] : undefined;
+}
+
+/** Returns false for a member in maintenance, or if a check of the whole node fails. */
+export function isServing(member: Pick<ServiceProvider, "tags">): boolean {
+  const isDown = Object.hasOwn(member.tags, healthTag) && member.tags[healthTag] === "down";
+  return !isDown && maintenanceOf(member) === undefined;
+}
+
+/** Returns whether an instance belongs in pools and DNS. */
+export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolean {
+  return health === "up" || health === "unchecked";
+}
+
+/** Returns one service of a member. A member that has left has none, and a tag without a valid port is not a service. */
+export function serviceOf(member: ServiceProvider, service: string): ServiceInstance | undefined {
+  const { name: node, address, status, tags } = member;
+  const key = `${serviceTagPrefix}${service}`;
+  if (status === "left" || !Object.hasOwn(tags, key) || !isServiceName(service)) return undefined;
+  const [, digits, verdict] = /^(\d{1,5})(?::(.*))?$/s.exec(tags[key]!) ?? [];
+  const port = Number(digits);
+  return port >= 1 && port <= 65_535 ? { service, node, address, port, health: healthOf(member, verdict) } : undefined;
+}
+
+/** Returns all services of a member. */
+export function servicesOf(member: ServiceProvider): ServiceInstance[] {
+  return Object.keys(member.tags).flatMap((key) =>
+    key.startsWith(serviceTagPrefix) ? (serviceOf(member, key.slice(serviceTagPrefix.length)) ?? []) : [],
+  );
+}
+
+/** Returns the services of all members, sorted by service and node. */
+export function listServices(members: readonly ServiceProvider[]): ServiceInstance[] {
+  const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
+  return members.flatMap(servicesOf).sort((a, b) => compare(a.service, b.service) || compare(a.node, b.node));
+}
+
+function healthOf(member: ServiceProvider, verdict: string | undefined): ServiceHealth {
+  if (member.status !== "alive") return member.status === "leaving" ? "leaving" : "failed";
+  if (maintenanceOf(member) !== undefined) return "maintenance";
+  if (!isServing(member)) return "down";
+  if (verdict === undefined) return "unchecked";
+  // A verdict of a later version must not count as healthy.
+  return verdict === "up" || verdict === "starting" ? verdict : "down";
+}

@@ -120,7 +120,10 @@ async function measureAgents(): Promise<Row[]> {
     measureBurst(await HostedCluster.start(["ours", "debian", "ours", "debian", "ours"], sandbox), 5_000),
   );
   const idle = (what: string, unit: string, own: number, reference: number): Row => ({
-    ...{ what: `idle agent, ${what}`, unit, ours: own, reference },
+    what: `idle agent, ${what}`,
+    unit,
+    ours: own,
+    reference,
     aim: atMost(own, reference, "HashiCorp Serf's"),
   });
   return [
@@ -139,7 +142,9 @@ function row(what: string, unit: string, value: number, bound: number): Row {
 
 function delivered(where: string, share: number): Row {
   return {
-    ...{ what: `burst of 5,000 events, ${where}: delivered`, unit: "%", ours: 100 * share },
+    what: `burst of 5,000 events, ${where}: delivered`,
+    unit: "%",
+    ours: 100 * share,
     aim: atLeast(share, 1, "all"),
   };
 }

@@ -113,10 +113,18 @@ function measure(layer: string, count: number, isGiven: boolean): Figures {
   const { packets, packetBytes, streamBytes } = network.traffic;
   const { heapUsed, arrayBuffers, rss } = process.memoryUsage();
   return {
-    ...{ layer, nodes: count, isGiven, isComplete: isComplete(), cpuSecondsBefore, simulatedSecondsBefore },
-    ...{ seconds, cpuSeconds, packets: packets - before.packets },
+    layer,
+    nodes: count,
+    isGiven,
+    isComplete: isComplete(),
+    cpuSecondsBefore,
+    simulatedSecondsBefore,
+    seconds,
+    cpuSeconds,
+    packets: packets - before.packets,
     bytes: packetBytes + streamBytes - before.packetBytes - before.streamBytes,
-    ...{ heapBytes: heapUsed + arrayBuffers, residentBytes: rss },
+    heapBytes: heapUsed + arrayBuffers,
+    residentBytes: rss,
   };
 }
 

@@ -30,7 +30,7 @@ writeFileSync(new URL("docs/COMMANDS.md", root), await renderCommandsPage());
 const { renderHttpPage } = await loadSource("src/dashboard/http-page.ts");
 writeFileSync(new URL("docs/HTTP.md", root), renderHttpPage());
 
-const { renderPluginPage } = await loadSource("src/plugins/plugin-page.ts");
+const { renderPluginPage } = await loadSource("src/plugins/runtime/plugin-page.ts");
 const { builtInPlugins } = await loadSource("src/plugins/built-in.ts");
 mkdirSync(new URL("docs/plugins/", root), { recursive: true });
 for (const [name, { load: loadPlugin }] of Object.entries(builtInPlugins)) {

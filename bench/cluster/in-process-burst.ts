@@ -54,7 +54,11 @@ const isOver = () =>
   delivered === events * receivers.length || performance.now() > Math.min(startedAtMs + deadlineMs, lastAtMs + quietMs);
 while (!isOver()) await sleep(10);
 const figures: BurstFigures = {
-  ...{ sent: events, accepted, acceptedMs, duplicates, lastDeliveryMs: lastAtMs - startedAtMs },
+  sent: events,
+  accepted,
+  acceptedMs,
+  duplicates,
+  lastDeliveryMs: lastAtMs - startedAtMs,
   deliveredShare: delivered / (events * receivers.length),
   missing: events * receivers.length - delivered,
   leastShare: Math.min(...deliveredAt) / events,

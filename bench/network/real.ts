@@ -45,7 +45,11 @@ export class HostedCluster implements ConnectedCluster {
     for (const [index, kind] of kinds.entries()) {
       const host = await network.addHost();
       const agent = await sandbox.startAgent({
-        ...{ kind, host, name: `node-${index}`, profile: "lan", join: cluster.agents.slice(0, 1) },
+        kind,
+        host,
+        name: `node-${index}`,
+        profile: "lan",
+        join: cluster.agents.slice(0, 1),
         args: ["-log-level=warn"],
       });
       const path = join(folder, `${index}.sock`);

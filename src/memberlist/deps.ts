@@ -4,10 +4,9 @@ import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import { AllowedNetworks } from "./allowed-networks.ts";
 import { CrashBackoff } from "./crash/crash-backoff.ts";
 import type { Delegates } from "./delegates.ts";
+import { EnvelopePolicy } from "./envelope-policy.ts";
 import { BroadcastQueue } from "./gossip/broadcast-queue.ts";
-import { EnvelopePolicy } from "./gossip/envelope-policy.ts";
 import { PacketSender } from "./gossip/packet-sender.ts";
-import { RejectionLog } from "./gossip/rejection-log.ts";
 import { Keyring } from "./keyring.ts";
 import type { Directory } from "./members/directory.ts";
 import { MemberTable } from "./members/member-table.ts";
@@ -15,6 +14,7 @@ import { Peers } from "./members/peers.ts";
 import type { MemberlistOptions } from "./options.ts";
 import { AckWaiters } from "./probe/ack-waiters.ts";
 import { Awareness } from "./probe/awareness.ts";
+import { RejectionLog } from "./rejection-log.ts";
 
 /** The limit on subjects of `limitedLog`, which other nodes choose. They need 100 KB. */
 const limitedLogSubjectsMax = 1_024;

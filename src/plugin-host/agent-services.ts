@@ -1,7 +1,7 @@
 /** The requests that plugins make to the agent itself. */
 
-import type { RequestInput } from "../plugins/link.ts";
 import type { PluginQueryResult } from "../plugins/plugin.ts";
+import type { RequestInput } from "../plugins/runtime/link.ts";
 import type { SentQuery } from "../serf/queries/open-queries.ts";
 import type { HostedAgent } from "./hosted-agent.ts";
 

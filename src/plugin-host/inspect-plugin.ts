@@ -1,6 +1,6 @@
 import { SerfError } from "../base/errors.ts";
-import type { KeyedOptions } from "../plugins/keyed-options.ts";
-import type { TimerSource } from "../plugins/scheduler.ts";
+import type { KeyedOptions } from "../plugins/runtime/keyed-options.ts";
+import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { FromThread, PluginDescription, ThreadSetup } from "../plugins/thread/messages.ts";
 import type { SpawnThread } from "./worker-thread.ts";
 

@@ -7,7 +7,7 @@ import { describeFileFailure } from "../host/file-failure.ts";
 import { readJsonFile } from "../host/json-file.ts";
 import { listJsonFiles } from "../host/list-json-files.ts";
 import { writeFileWhole } from "../host/write-file.ts";
-import { isPluginName } from "../plugins/declaration.ts";
+import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { InstanceConfig, InstanceOrigin } from "./instance-config.ts";
 
 /** Only the owner may read the files, because options can hold secrets. */

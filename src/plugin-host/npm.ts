@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
-import { Programs } from "../plugins/programs.ts";
+import { Programs } from "../plugins/runtime/programs.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";
 
 const installTimeoutMs = 5 * 60_000;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { BenchTimers } from "../plugins/bench-timers.ts";
+import { BenchTimers } from "../plugins/runtime/bench-timers.ts";
 import type { PluginDescription, ThreadSetup, ToThread } from "../plugins/thread/messages.ts";
 import type { QueryEvent, SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember } from "../serf/members/member.ts";

@@ -1,8 +1,8 @@
 import { messageOf, SerfError, unreachable } from "../base/errors.ts";
-import type { PluginNotice, PluginOccurrence, RequestInput } from "../plugins/link.ts";
 import type { PluginEnding, PluginMember, RpcAccess } from "../plugins/plugin.ts";
-import type { Programs } from "../plugins/programs.ts";
-import type { TimerSource } from "../plugins/scheduler.ts";
+import type { PluginNotice, PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
+import type { Programs } from "../plugins/runtime/programs.ts";
+import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import {
   errorOf,
   type FromThread,

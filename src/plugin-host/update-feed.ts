@@ -1,6 +1,6 @@
-import type { PluginOccurrence, PluginUpdate } from "../plugins/link.ts";
 import type { PluginMember } from "../plugins/plugin.ts";
-import type { TimerSource } from "../plugins/scheduler.ts";
+import type { PluginOccurrence, PluginUpdate } from "../plugins/runtime/link.ts";
+import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 
 /** Events that wait for a slow plugin. Beyond this limit the oldest are dropped. */
 const eventsMax = 1024;

@@ -33,8 +33,6 @@ export {
   text,
   texts,
 } from "../base/options.ts";
-export { type BenchMember, createPluginBench, type PluginBench, type PluginBenchOptions } from "./bench.ts";
-export { type RecordsType, records, secret } from "./option-types.ts";
 export {
   definePlugin,
   type Plugin,
@@ -65,4 +63,6 @@ export {
   type StartedProcess,
   type StartOptions,
 } from "./plugin.ts";
+export { type BenchMember, createPluginBench, type PluginBench, type PluginBenchOptions } from "./runtime/bench.ts";
 export { type CheckedFile, type FileOutcome, writeFileChecked } from "./shared/checked-file.ts";
+export { type RecordsType, records, secret } from "./shared/option-types.ts";

@@ -47,7 +47,12 @@ export async function runCampaign(options: CampaignOptions): Promise<void> {
 async function bundleWorker(): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [fileURLToPath(new URL("./worker.ts", import.meta.url))],
-    ...{ bundle: true, write: false, platform: "node", format: "cjs", target: "node20.19", logLevel: "warning" },
+    bundle: true,
+    write: false,
+    platform: "node",
+    format: "cjs",
+    target: "node20.19",
+    logLevel: "warning",
   });
   return outputFiles[0]!.text;
 }

@@ -43,7 +43,10 @@ async function run(): Promise<void> {
   const seedsBefore = sumOf(record.runs).seeds;
   let savedAtMs = beganMs;
   await runCampaign({
-    ...{ record, lastSeed, workers: toNumber(values.workers), signal: stop.signal },
+    record,
+    lastSeed,
+    workers: toNumber(values.workers),
+    signal: stop.signal,
     ...(values.minutes === undefined ? {} : { limitMs: toNumber(values.minutes) * 60_000 }),
     done: (result) => {
       if (result.verdict === "failed") {

@@ -83,8 +83,18 @@ export class CampaignRecord {
     if (this.kept.runs.at(-1)?.version === version) return;
     const { nextSeed } = this.kept;
     this.kept.runs.push({
-      ...{ version, day, firstSeed: nextSeed, lastSeed: nextSeed, seeds: 0, failures: [] },
-      ...{ simulatedMs: 0, nodeMs: 0, events: 0, busyMs: 0, steps: {}, traffic: {} },
+      version,
+      day,
+      firstSeed: nextSeed,
+      lastSeed: nextSeed,
+      seeds: 0,
+      failures: [],
+      simulatedMs: 0,
+      nodeMs: 0,
+      events: 0,
+      busyMs: 0,
+      steps: {},
+      traffic: {},
     });
   }
 

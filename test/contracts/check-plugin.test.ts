@@ -9,11 +9,11 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createPluginBench } from "../../src/plugins/bench.ts";
 import { plugin } from "../../src/plugins/check/index.ts";
 import { checkPluginOptions } from "../../src/plugins/check/options.ts";
 import { type Finding, probeOf } from "../../src/plugins/check/probes.ts";
-import { readByKeys } from "../../src/plugins/keyed-options.ts";
+import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
+import { readByKeys } from "../../src/plugins/runtime/keyed-options.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const dayMs = 86_400_000;

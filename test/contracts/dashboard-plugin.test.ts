@@ -3,8 +3,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
-import { createPluginBench, type PluginBench } from "../../src/plugins/bench.ts";
 import { plugin } from "../../src/plugins/dashboard/index.ts";
+import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
 import { AgentStandIn } from "../support/agent-stand-in.ts";
 import { ask, askJson } from "../support/dashboard.ts";
 

@@ -13,9 +13,9 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import type { PluginBench } from "../../src/plugins/bench.ts";
 import { plugin } from "../../src/plugins/hosts/index.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
+import type { PluginBench } from "../../src/plugins/runtime/bench.ts";
 
 const folders: string[] = [];
 const benches: PluginBench[] = [];

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { afterEach, describe, expect, test } from "vitest";
 import { createPluginBench, definePlugin, type PluginContext } from "../../src/plugins/index.ts";
-import { Programs } from "../../src/plugins/programs.ts";
+import { Programs } from "../../src/plugins/runtime/programs.ts";
 
 const opened: Programs[] = [];
 afterEach(async () => {

@@ -6,8 +6,8 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { createPluginBench, type PluginBench } from "../../src/plugins/bench.ts";
 import { plugin } from "../../src/plugins/process/index.ts";
+import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
 import { listenAtRefusedPort } from "../support/refused-port.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -15,8 +15,12 @@ describe.skipIf(skip)("twelve agents that lose packets, are cut off, stopped, ki
     const fault = faults.find(({ name }) => name === "everything");
     if (fault === undefined) throw new Error("there is no such fault");
     const result = await runTrial(sandbox, fault, {
-      ...{ agents: 12, eventsPerSecond: 50, durationMs: 2_500, seed: Date.now() },
-      ...{ agreementMs: 90_000, settleMs: 0 },
+      agents: 12,
+      eventsPerSecond: 50,
+      durationMs: 2_500,
+      seed: Date.now(),
+      agreementMs: 90_000,
+      settleMs: 0,
     });
     expect(result.problems).toEqual([]);
     expect(result.evidence).toMatch(/^[1-9]\d* rounds, [1-9]\d* packets lost/);

@@ -53,7 +53,8 @@ function run(nodes: number, dissemination: Dissemination): Figures {
   const { user, system } = process.cpuUsage(began);
   const { nowMs, traffic } = cluster.network;
   return {
-    ...{ nodes, dissemination },
+    nodes,
+    dissemination,
     completeMs: isComplete ? nowMs : undefined,
     cpuSeconds: (user + system) / 1e6,
     packets: traffic.packets,

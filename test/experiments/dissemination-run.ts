@@ -160,8 +160,16 @@ export function measure(task: ClusterTask) {
     const last = distributionOf(lastMs)!;
     const each = distributionOf(eachMs)!;
     return {
-      ...{ policy, loss, events, nodes, missed, lastMs: lastMs.sort((a, b) => a - b) },
-      ...{ medianMs: last.median, p99Ms: last.p99, nodeMedianMs: each.median, nodeP99Ms: each.p99 },
+      policy,
+      loss,
+      events,
+      nodes,
+      missed,
+      lastMs: lastMs.sort((a, b) => a - b),
+      medianMs: last.median,
+      p99Ms: last.p99,
+      nodeMedianMs: each.median,
+      nodeP99Ms: each.p99,
       transmissions: copies / (1 - loss) / nodes / events,
     };
   });

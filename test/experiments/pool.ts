@@ -14,7 +14,12 @@ export async function runTasks<Task, Answer>(
   // Threads know no TypeScript: they are given everything in one piece of JavaScript.
   const { outputFiles } = await build({
     entryPoints: [fileURLToPath(new URL(file, import.meta.url))],
-    ...{ bundle: true, write: false, platform: "node", format: "cjs", target: "node20.19", logLevel: "warning" },
+    bundle: true,
+    write: false,
+    platform: "node",
+    format: "cjs",
+    target: "node20.19",
+    logLevel: "warning",
   });
   const waiting = [...tasks];
   let left = tasks.length;

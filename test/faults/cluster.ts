@@ -121,7 +121,11 @@ export class FaultCluster {
     const folder = join(this.folder, name);
     mkdirSync(folder);
     const options: MachineOptions = {
-      ...{ kind, name, host, folder, ledger: this.ledger },
+      kind,
+      name,
+      host,
+      folder,
+      ledger: this.ledger,
       ...(isSmall ? { disk: { kib: smallDisks.kib } } : {}),
       ...(shiftedClocks === true && kind === "ours" ? { env: shiftedClock(this.clockFile) } : {}),
     };

@@ -38,7 +38,9 @@ function loss(percent: number): Fault {
 /** Packets are late, doubled or held up as `how` says. */
 function disturbance(name: string, title: string, how: PacketRule, shown: (counts: RelayCounts) => string): Fault {
   return {
-    ...{ name, title, seconds: 60 },
+    name,
+    title,
+    seconds: 60,
     async run({ network }, durationMs) {
       await network.disturb([how]);
       await sleep(durationMs);

@@ -80,7 +80,10 @@ for (const [at, fault] of chosen.entries()) {
   const load = loadavg()[0] ?? 0;
   try {
     const result = await runTrial(sandbox, fault, {
-      ...{ agents, eventsPerSecond: rate, durationMs, seed: seed + faults.indexOf(fault) },
+      agents,
+      eventsPerSecond: rate,
+      durationMs,
+      seed: seed + faults.indexOf(fault),
       agreementMs: 180_000,
       // At full size a round of push/pulls, each 30 s.
       settleMs: 35_000 * Math.min(1, Math.max(0.1, scale)),

@@ -69,7 +69,12 @@ export async function runTrial(sandbox: Sandbox, fault: Fault, options: TrialOpt
   await sleep(settleMs);
   problems.push(...judge(cluster));
   return {
-    ...{ fault: fault.name, title: fault.title, seconds, evidence, agreedAfterMs, problems },
+    fault: fault.name,
+    title: fault.title,
+    seconds,
+    evidence,
+    agreedAfterMs,
+    problems,
     events: { accepted: cluster.ledger.accepted, refused: flow.refused },
     ours: tellingOf(cluster, "ours"),
     debian: tellingOf(cluster, "debian"),

@@ -119,7 +119,11 @@ export async function runFlood(sandbox: Sandbox, name: string, options: FloodOpt
   const logs = agents.map(({ log }) => log).join("\n");
   return {
     flood: flood.title,
-    ...{ seconds, offered, dropped, cpuShare, peakMiB },
+    seconds,
+    offered,
+    dropped,
+    cpuShare,
+    peakMiB,
     logLines: target.log.split("\n").length - linesBefore,
     answerMs: { median: answersMs[answersMs.length >> 1] ?? Number.NaN, longest: answersMs.at(-1) ?? Number.NaN },
     busyMs: longestTurn(turnsPath, beganMs, endedMs),

@@ -189,7 +189,12 @@ describe("a node that merges a large state", () => {
     puppet.exchange("10.0.0.1", { nodes: members(5_000) });
     expect(cluster.runUntil(() => memberlist.estimatedSize === 5_002, 10_000)).toBe(true);
     puppet.send("10.0.0.1", {
-      ...{ kind: "ping", sequence: 7, node: "n1", sourceAddress: "10.0.0.77", sourcePort: 7946, sourceNode: "puppet" },
+      kind: "ping",
+      sequence: 7,
+      node: "n1",
+      sourceAddress: "10.0.0.77",
+      sourcePort: 7946,
+      sourceNode: "puppet",
     });
     expect(cluster.runUntil(() => puppet.heardOf("ack").length > 0, 1_000)).toBe(true);
   });

@@ -16,7 +16,10 @@ test("swarms drawn from new seeds go through their faults without a violation", 
   record.begin("these tests", "");
   const failures: string[] = [];
   await runCampaign({
-    ...{ record, lastSeed: Number.MAX_SAFE_INTEGER, limitMs, workers: Math.min(2, availableParallelism()) },
+    record,
+    lastSeed: Number.MAX_SAFE_INTEGER,
+    limitMs,
+    workers: Math.min(2, availableParallelism()),
     signal: AbortSignal.timeout(latestMs),
     done: (result) => {
       if (result.verdict === "failed") failures.push(describeFailure(result, ticks));

@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { integer, text } from "../../src/base/options.ts";
 import { builtInPlugins } from "../../src/plugins/built-in.ts";
-import { checkDeclaration } from "../../src/plugins/declaration.ts";
 import { definePlugin } from "../../src/plugins/plugin.ts";
-import { renderPluginPage } from "../../src/plugins/plugin-page.ts";
+import { checkDeclaration } from "../../src/plugins/runtime/declaration.ts";
+import { renderPluginPage } from "../../src/plugins/runtime/plugin-page.ts";
 
 const pages = new URL("../../docs/plugins/", import.meta.url);
 

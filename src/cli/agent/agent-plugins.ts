@@ -12,7 +12,7 @@ import { PluginCommands } from "../../plugin-host/plugin-commands.ts";
 import { PluginHost } from "../../plugin-host/plugin-host.ts";
 import { workerThreads } from "../../plugin-host/worker-thread.ts";
 import { builtInPlugins } from "../../plugins/built-in.ts";
-import { realTimers } from "../../plugins/scheduler.ts";
+import { realTimers } from "../../plugins/runtime/scheduler.ts";
 
 const signals = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 const lastSignals = ["SIGINT", "SIGTERM"] as const;

@@ -22,7 +22,11 @@ export function agreementChart(samples: readonly Sample[]): string {
   }
   const ticks = [0, 0.25, 0.5, 0.75, 1].map((share) => line[Math.round(share * (width - 1))]![0]);
   const chart = plot(line, {
-    ...{ width, height, yRange: [0, 100], customYAxisTicks: [0, 25, 50, 75, 100], customXAxisTicks: ticks },
+    width,
+    height,
+    yRange: [0, 100],
+    customYAxisTicks: [0, 25, 50, 75, 100],
+    customXAxisTicks: ticks,
     formatter: (value, { axis }) => (axis === "y" ? `${value} %` : `${Math.round(value)} s`),
   });
   const lines = chart.split("\n").map((row) => row.trimEnd());

@@ -9,7 +9,14 @@ import type { SimulateOptions } from "./options.ts";
 export function toForecastOptions(options: SimulateOptions): ForecastOptions {
   const { nodes, seed, profile, loss, latencyMs, jitterMs, kill, powerLoss, event, quietMs, join } = options;
   return {
-    ...{ nodes, seed, profile, loss, kill, powerLoss, event, quietMs },
+    nodes,
+    seed,
+    profile,
+    loss,
+    kill,
+    powerLoss,
+    event,
+    quietMs,
     memberlist: readSettings(options.set),
     latency: jitterMs === 0 ? latencyMs : { kind: "normal", meanMs: latencyMs, deviationMs: jitterMs },
     // Joining takes most of the time, and does not change the other results.

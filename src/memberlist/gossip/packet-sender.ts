@@ -7,10 +7,10 @@ import type { VersionVector } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
 import { understandsChecksum } from "../../wire/versions.ts";
 import type { Delegates } from "../delegates.ts";
+import type { EnvelopePolicy } from "../envelope-policy.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberlistOptions } from "../options.ts";
 import type { BroadcastQueue } from "./broadcast-queue.ts";
-import type { EnvelopePolicy } from "./envelope-policy.ts";
 
 const userTypeBytes = 1;
 

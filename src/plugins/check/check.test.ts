@@ -3,10 +3,10 @@
 import { describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
 import { resolveOptions } from "../../base/options.ts";
-import { createPluginBench, type PluginBench } from "../bench.ts";
-import { BenchTimers } from "../bench-timers.ts";
 import type { PluginContext, ProcessResult } from "../plugin.ts";
-import { Scheduler } from "../scheduler.ts";
+import { createPluginBench, type PluginBench } from "../runtime/bench.ts";
+import { BenchTimers } from "../runtime/bench-timers.ts";
+import { Scheduler } from "../runtime/scheduler.ts";
 import { plugin } from "./index.ts";
 import { type CheckPluginOptions, checkFields } from "./options.ts";
 import { describeTarget } from "./probes.ts";

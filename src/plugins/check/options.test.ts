@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createPluginBench } from "../bench.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "./index.ts";
 
 const http = "http://127.0.0.1:8080/health";

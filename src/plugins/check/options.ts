@@ -1,7 +1,7 @@
 import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options.ts";
-import { keyOf } from "../keyed-options.ts";
-import { records, secret } from "../option-types.ts";
+import { keyOf } from "../runtime/keyed-options.ts";
 import { healthTag } from "../shared/member-choice.ts";
+import { records, secret } from "../shared/option-types.ts";
 import { readServiceTag } from "./service-tag.ts";
 import { readTarget } from "./targets.ts";
 

@@ -4,8 +4,8 @@ import { readFile } from "node:fs/promises";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectSecure, type TLSSocket } from "node:tls";
 import { messageOf } from "../../base/errors.ts";
-import { type HttpRequest, requestHttp } from "../http-request.ts";
 import type { PluginProcesses } from "../plugin.ts";
+import { type HttpRequest, requestHttp } from "../shared/http-request.ts";
 import type { CheckOptions } from "./options.ts";
 import { readTarget, type Target } from "./targets.ts";
 

@@ -4,8 +4,8 @@ import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { boolean, option, type ResolvedOptions, text } from "../../base/options.ts";
 import { checkExposure } from "../../dashboard/exposure.ts";
-import { secret } from "../option-types.ts";
 import { definePlugin } from "../plugin.ts";
+import { secret } from "../shared/option-types.ts";
 
 const options = {
   listen: option(

@@ -32,7 +32,10 @@ export const plugin = definePlugin({
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
     const balancer = new Balancer(
       {
-        ...{ program: new Haproxy(process, context), config, remove, template: defaultTemplate },
+        program: new Haproxy(process, context),
+        config,
+        remove,
+        template: defaultTemplate,
         // The file can contain the password of the statistics page.
         mode: process.isChild ? 0o600 : undefined,
         model: () => modelOf(members.list(), templatePools(options, instance), serverSettings),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { resolveOptions } from "../../base/options.ts";
-import { createPluginBench } from "../bench.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "./index.ts";
 import { haproxyOptions, templatePools } from "./options.ts";
 

@@ -1,13 +1,13 @@
 /** Writes the members as targets for Prometheus and as hosts for Nagios. */
 
 import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { records } from "../option-types.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
 import { FileKeeper, fileProblem } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
 import { previewAction } from "../shared/file-preview.ts";
 import { memberTest, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
+import { records } from "../shared/option-types.ts";
 import { nagiosFile } from "./nagios.ts";
 import { labelName, prometheusFile } from "./prometheus.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { createPluginBench } from "../bench.ts";
 import type { PluginMember } from "../plugin.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "./index.ts";
 import { type NagiosRules, nagiosFile } from "./nagios.ts";
 import { type PrometheusRules, prometheusFile } from "./prometheus.ts";

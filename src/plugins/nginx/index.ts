@@ -29,7 +29,10 @@ export const plugin = definePlugin({
     const user = options.user.split(" ").map(quoteForNginx).join(" ");
     const balancer = new Balancer(
       {
-        ...{ program: new Nginx(process, context), config, remove, template: defaultTemplate },
+        program: new Nginx(process, context),
+        config,
+        remove,
+        template: defaultTemplate,
         model: () => modelOf(members.list(), templatePools(options, instance), serverSettings),
         variables: () => ({ folder: process.folder, quoted: { user } }),
       },

@@ -1,13 +1,17 @@
 import { describe, expect, test } from "vitest";
 import { resolveOptions } from "../../base/options.ts";
-import { createPluginBench } from "../bench.ts";
 import type { PluginMember } from "../plugin.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { modelOf } from "../shared/pools.ts";
 import { plugin } from "./index.ts";
 import { nginxOptions, serverSettings, templatePools } from "./options.ts";
 
 const member = (name: string, tags: Record<string, string>): PluginMember => ({
-  ...{ name, address: "10.0.0.1", port: 7946, status: "alive", tags },
+  name,
+  address: "10.0.0.1",
+  port: 7946,
+  status: "alive",
+  tags,
 });
 
 describe("options of nginx", () => {

@@ -1,6 +1,6 @@
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
-import { records } from "../option-types.ts";
 import { paceOptions } from "../shared/file-options.ts";
+import { records } from "../shared/option-types.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
 
 const poolFields = {

@@ -2,9 +2,9 @@
 
 import { connect } from "node:net";
 import { messageOf } from "../../base/errors.ts";
-import { requestHttp } from "../http-request.ts";
 import type { PluginProcesses } from "../plugin.ts";
 import { type Endpoint, readEndpoint } from "../shared/endpoint.ts";
+import { requestHttp } from "../shared/http-request.ts";
 import type { ProgramOptions } from "./options.ts";
 
 /** Resolves to the problem, or to undefined if the program is healthy. Never rejects. */

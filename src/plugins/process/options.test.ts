@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createPluginBench } from "../bench.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { describeInit, plugin } from "./index.ts";
 
 const web = { name: "web", command: ["web"] };

@@ -1,6 +1,6 @@
 import { choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { records } from "../option-types.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
+import { records } from "../shared/option-types.ts";
 
 const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"] as const;
 /** The signals that plugins receive. SIGTERM and SIGINT end the agent, which then stops the programs. */

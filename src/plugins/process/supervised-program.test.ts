@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
 import { resolveOptions } from "../../base/options.ts";
-import { BenchTimers } from "../bench-timers.ts";
 import type { PluginLogger, PluginProcesses } from "../plugin.ts";
-import { Scheduler } from "../scheduler.ts";
+import { BenchTimers } from "../runtime/bench-timers.ts";
+import { Scheduler } from "../runtime/scheduler.ts";
 import { type ProgramOptions, programOptions } from "./options.ts";
 import { SupervisedProgram } from "./supervised-program.ts";
 

@@ -4,7 +4,11 @@ import type { PluginMember } from "../plugin.ts";
 import { type PoolChoice, poolOptions, serverName, serversOf } from "./pools.ts";
 
 const member = (name: string, tags: Record<string, string> = {}, more: Partial<PluginMember> = {}): PluginMember => ({
-  ...{ name, address: "10.0.0.1", port: 7946, status: "alive", tags },
+  name,
+  address: "10.0.0.1",
+  port: 7946,
+  status: "alive",
+  tags,
   ...more,
 });
 const pool = (given: Partial<PoolChoice> = {}) => resolveOptions(poolOptions, given);

@@ -2,10 +2,10 @@
 
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
-import { records } from "../option-types.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
+import { records } from "../shared/option-types.ts";
 import { readText } from "../shared/read-text.ts";
 import type { TemplateApi, TemplateFile, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";

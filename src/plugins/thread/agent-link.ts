@@ -1,6 +1,6 @@
 import { SerfError } from "../../base/errors.ts";
-import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "../link.ts";
-import type { TimerSource } from "../scheduler.ts";
+import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "../runtime/link.ts";
+import type { TimerSource } from "../runtime/scheduler.ts";
 import { errorOf, type FromThread, type ThreadRequest, type ToThread } from "./messages.ts";
 import { ThrottledNotices } from "./throttled-notices.ts";
 

@@ -2,8 +2,8 @@ import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { builtInPlugins } from "../built-in.ts";
-import { checkDeclaration } from "../declaration.ts";
 import type { Plugin } from "../plugin.ts";
+import { checkDeclaration } from "../runtime/declaration.ts";
 import type { PluginSource } from "./messages.ts";
 import { offerPluginModule } from "./offer-module.ts";
 

@@ -5,7 +5,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/errors.ts";
-import { realTimers } from "../scheduler.ts";
+import { realTimers } from "../runtime/scheduler.ts";
 import type { FromThread, ThreadSetup, ToThread } from "./messages.ts";
 import { PluginThread } from "./plugin-thread.ts";
 import { redirectOutput } from "./redirect-output.ts";

@@ -1,9 +1,9 @@
 import { SerfError, unreachable } from "../../base/errors.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
-import { readByKeys, viewOptions, withTexts } from "../keyed-options.ts";
 import type { Plugin, PluginEnding } from "../plugin.ts";
-import { PluginRuntime } from "../runtime.ts";
-import type { TimerSource } from "../scheduler.ts";
+import { readByKeys, viewOptions, withTexts } from "../runtime/keyed-options.ts";
+import { PluginRuntime } from "../runtime/runtime.ts";
+import type { TimerSource } from "../runtime/scheduler.ts";
 import { AgentLink } from "./agent-link.ts";
 import { loadPlugin } from "./load-plugin.ts";
 import { type FromThread, plainError, type ThreadSetup, type ToThread } from "./messages.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { BenchTimers } from "../bench-timers.ts";
-import type { PluginNotice } from "../link.ts";
+import { BenchTimers } from "../runtime/bench-timers.ts";
+import type { PluginNotice } from "../runtime/link.ts";
 import { ThrottledNotices } from "./throttled-notices.ts";
 
 function world() {

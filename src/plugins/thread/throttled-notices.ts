@@ -1,5 +1,5 @@
-import type { PluginNotice } from "../link.ts";
-import type { TimerSource } from "../scheduler.ts";
+import type { PluginNotice } from "../runtime/link.ts";
+import type { TimerSource } from "../runtime/scheduler.ts";
 
 /** Log lines per second. Further lines are counted and dropped. */
 const linesMax = 100;

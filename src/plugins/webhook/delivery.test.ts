@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { resolveOptions } from "../../base/options.ts";
-import { BenchTimers } from "../bench-timers.ts";
-import { Scheduler } from "../scheduler.ts";
+import { BenchTimers } from "../runtime/bench-timers.ts";
+import { Scheduler } from "../runtime/scheduler.ts";
 import { Delivery } from "./delivery.ts";
 import { type TargetOptions, targetOptions } from "./options.ts";
 import type { PostAnswer, PostRequest } from "./post.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createPluginBench } from "../bench.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { plugin } from "./index.ts";
 

@@ -1,8 +1,8 @@
 /** The options of the webhook plugin and their checks. */
 
 import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { records, secret } from "../option-types.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
+import { records, secret } from "../shared/option-types.ts";
 import { chatFormats } from "./chat-message.ts";
 import { readChoices } from "./event-choice.ts";
 import { compileTags } from "./tag-match.ts";

@@ -1,6 +1,6 @@
 /** Sends one post over HTTP. */
 
-import { requestHttp } from "../http-request.ts";
+import { requestHttp } from "../shared/http-request.ts";
 
 export interface PostRequest {
   readonly url: string;

@@ -1,9 +1,9 @@
 /** Renders docs/plugins/NAME.md from the declaration of a plugin. */
 
-import { formatDuration } from "../base/duration.ts";
-import type { Option, OptionDeclarations } from "../base/options.ts";
+import { formatDuration } from "../../base/duration.ts";
+import type { Option, OptionDeclarations } from "../../base/options.ts";
+import type { Plugin } from "../plugin.ts";
 import { keyOf } from "./keyed-options.ts";
-import type { Plugin } from "./plugin.ts";
 
 /** Renders the page of a plugin. `guide` is the author's text between the description and the options. */
 export function renderPluginPage(

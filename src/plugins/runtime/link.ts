@@ -11,7 +11,7 @@ import type {
   RpcAccess,
   RunOptions,
   StartOptions,
-} from "./plugin.ts";
+} from "../plugin.ts";
 
 /** The requests of a plugin to its agent, by name, with their input and output. */
 export interface PluginRequests {

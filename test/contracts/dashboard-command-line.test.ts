@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { eventCommand, forceLeaveCommand, queryCommand } from "./command-line.ts";
+import { eventCommand, forceLeaveCommand, queryCommand } from "../../src/dashboard/page/command-line.ts";
 
 const local = "127.0.0.1:7373";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { durationMs, integer, text } from "../base/options.ts";
+import { durationMs, integer, text } from "../../base/options.ts";
+import { definePlugin, type PluginContext } from "../plugin.ts";
 import { createPluginBench } from "./bench.ts";
-import { definePlugin, type PluginContext } from "./plugin.ts";
 
 /** Creates a plugin with the test's own `start`. */
 function pluginOf(start: (context: PluginContext) => object | Promise<object>) {

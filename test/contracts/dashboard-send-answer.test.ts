@@ -4,7 +4,7 @@ import { type AddressInfo, connect } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test } from "vitest";
-import { sendAnswer } from "./send-answer.ts";
+import { sendAnswer } from "../../src/dashboard/send-answer.ts";
 
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;

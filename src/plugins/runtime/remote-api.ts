@@ -1,5 +1,5 @@
+import type { PluginApi, RemoteApi } from "../plugin.ts";
 import type { PluginLink } from "./link.ts";
-import type { PluginApi, RemoteApi } from "./plugin.ts";
 
 /** Calls the functions of another plugin. Each call passes through the agent to that plugin's thread. */
 export function remoteApi<A extends PluginApi>(link: PluginLink, plugin: string): RemoteApi<A> {

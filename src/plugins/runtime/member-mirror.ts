@@ -1,5 +1,5 @@
-import { assert } from "../base/errors.ts";
-import type { PluginMember, PluginMembers } from "./plugin.ts";
+import { assert } from "../../base/errors.ts";
+import type { PluginMember, PluginMembers } from "../plugin.ts";
 
 /** The plugin's copy of the member list, which its agent keeps up to date. */
 export class MemberMirror implements PluginMembers {

@@ -4,14 +4,14 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { serfMember } from "../../../test/support/members.ts";
-import { waitFor } from "../../../test/support/wait-for.ts";
-import type { LogLevel } from "../../base/host.ts";
-import type { SerfEvent } from "../../serf/events/events.ts";
-import { RecordingMetrics } from "../../simulator/recorder.ts";
-import { parseEventHandler } from "./event-handler.ts";
-import { startScript } from "./script-run.ts";
-import { ScriptRunner } from "./script-runner.ts";
+import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
+import { startScript } from "../../src/agent/scripts/script-run.ts";
+import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
+import type { LogLevel } from "../../src/base/host.ts";
+import type { SerfEvent } from "../../src/serf/events/events.ts";
+import { RecordingMetrics } from "../../src/simulator/recorder.ts";
+import { serfMember } from "../support/members.ts";
+import { waitFor } from "../support/wait-for.ts";
 
 const self = serfMember("self", { tags: { role: "web", "a-b.c": "x y" } });
 

@@ -4,10 +4,10 @@ import { connect, createServer, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
-import { leasePort } from "../../test/support/ports.ts";
-import type { Endpoint } from "../base/address.ts";
-import type { Stream, TransportReceiver } from "../base/host.ts";
-import { createNodeHost, type NodeHost, type NodeHostOptions } from "./node-host.ts";
+import type { Endpoint } from "../../src/base/address.ts";
+import type { Stream, TransportReceiver } from "../../src/base/host.ts";
+import { createNodeHost, type NodeHost, type NodeHostOptions } from "../../src/host/node-host.ts";
+import { leasePort } from "../support/ports.ts";
 
 const loopback = "127.0.0.1";
 const hasIpv6 = Object.values(networkInterfaces()).some((addresses) =>

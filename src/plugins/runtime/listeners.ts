@@ -1,7 +1,6 @@
 /** The event listeners and query answerers of a plugin. */
 
-import { SerfError } from "../base/errors.ts";
-import type { PluginOccurrence } from "./link.ts";
+import { SerfError } from "../../base/errors.ts";
 import type {
   PluginMember,
   PluginMemberEvent,
@@ -9,7 +8,8 @@ import type {
   PluginQuery,
   PluginSignal,
   PluginUserEvent,
-} from "./plugin.ts";
+} from "../plugin.ts";
+import type { PluginOccurrence } from "./link.ts";
 
 export type MembersListener = (members: readonly PluginMember[], kind: PluginMemberEvent) => void;
 export type Answerer = Parameters<PluginQueries["answer"]>[1];

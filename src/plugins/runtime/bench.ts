@@ -6,13 +6,9 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { utf8Decode, utf8Encode } from "../base/bytes.ts";
-import { SerfError } from "../base/errors.ts";
-import { type OptionDeclarations, type ResolvedOptions, resolveOptions } from "../base/options.ts";
-import { BenchTimers } from "./bench-timers.ts";
-import { checkDeclaration } from "./declaration.ts";
-import { readByKeys } from "./keyed-options.ts";
-import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "./link.ts";
+import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
+import { SerfError } from "../../base/errors.ts";
+import { type OptionDeclarations, type ResolvedOptions, resolveOptions } from "../../base/options.ts";
 import type {
   Plugin,
   PluginApi,
@@ -25,7 +21,11 @@ import type {
   ProcessResult,
   RpcAccess,
   RunOptions,
-} from "./plugin.ts";
+} from "../plugin.ts";
+import { BenchTimers } from "./bench-timers.ts";
+import { checkDeclaration } from "./declaration.ts";
+import { readByKeys } from "./keyed-options.ts";
+import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "./link.ts";
 import { Programs } from "./programs.ts";
 import { PluginRuntime } from "./runtime.ts";
 import { realTimers } from "./scheduler.ts";

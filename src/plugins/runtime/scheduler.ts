@@ -1,4 +1,4 @@
-import type { PluginScheduler } from "./plugin.ts";
+import type { PluginScheduler } from "../plugin.ts";
 
 /** The source of time: real, or virtual on a test bench. */
 export interface TimerSource {

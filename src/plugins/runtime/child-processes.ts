@@ -1,5 +1,5 @@
+import type { PluginProcesses, ProcessResult, RunOptions, StartedProcess } from "../plugin.ts";
 import type { PluginLink } from "./link.ts";
-import type { PluginProcesses, ProcessResult, RunOptions, StartedProcess } from "./plugin.ts";
 
 type Ending = Awaited<StartedProcess["ended"]>;
 

@@ -1,12 +1,8 @@
 /** Runs a plugin in its thread or on a test bench. Creates the context and delivers updates and calls to the plugin. */
 
-import { emptyBytes, utf8Encode } from "../base/bytes.ts";
-import { messageOf, SerfError } from "../base/errors.ts";
-import type { OptionDeclarations, ResolvedOptions } from "../base/options.ts";
-import { ChildProcesses } from "./child-processes.ts";
-import { cut, type PluginLink, type PluginLogLevel, type PluginUpdate, textLengthMax } from "./link.ts";
-import { Listeners } from "./listeners.ts";
-import { MemberMirror } from "./member-mirror.ts";
+import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
 import type {
   Plugin,
   PluginContext,
@@ -15,7 +11,11 @@ import type {
   PluginMember,
   PluginQuery,
   RunningPlugin,
-} from "./plugin.ts";
+} from "../plugin.ts";
+import { ChildProcesses } from "./child-processes.ts";
+import { cut, type PluginLink, type PluginLogLevel, type PluginUpdate, textLengthMax } from "./link.ts";
+import { Listeners } from "./listeners.ts";
+import { MemberMirror } from "./member-mirror.ts";
 import { remoteApi } from "./remote-api.ts";
 import { Scheduler, type TimerSource } from "./scheduler.ts";
 

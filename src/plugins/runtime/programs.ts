@@ -5,9 +5,9 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
-import { messageOf, SerfError } from "../base/errors.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import type { ProcessResult, RunOptions, StartOptions } from "../plugin.ts";
 import { LineReader } from "./line-reader.ts";
-import type { ProcessResult, RunOptions, StartOptions } from "./plugin.ts";
 
 export interface ProgramListener {
   /** The program's output is not read further until the promise settles. */

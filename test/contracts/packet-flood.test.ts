@@ -1,7 +1,7 @@
 import { createSocket } from "node:dgram";
 import { expect, onTestFinished, test } from "vitest";
-import type { Host } from "../base/host.ts";
-import { createNodeHost } from "./node-host.ts";
+import type { Host } from "../../src/base/host.ts";
+import { createNodeHost } from "../../src/host/node-host.ts";
 
 /** More than Node reads in one turn, and less than the kernel can hold. */
 const packetsPerTurn = 64;

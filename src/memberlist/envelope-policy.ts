@@ -1,11 +1,11 @@
-import type { Random } from "../../base/host.ts";
-import type { EncryptionVersion } from "../../wire/cipher.ts";
-import { compoundOverheadBytes } from "../../wire/compound.ts";
-import { createLabel, type Label } from "../../wire/label.ts";
-import { type Opening, type Sealing, sealingOverheadBytes } from "../../wire/packet-envelope.ts";
-import { encryptionVersionOf } from "../../wire/versions.ts";
-import type { Keyring } from "../keyring.ts";
-import type { MemberlistOptions } from "../options.ts";
+import type { Random } from "../base/host.ts";
+import type { EncryptionVersion } from "../wire/cipher.ts";
+import { compoundOverheadBytes } from "../wire/compound.ts";
+import { createLabel, type Label } from "../wire/label.ts";
+import { type Opening, type Sealing, sealingOverheadBytes } from "../wire/packet-envelope.ts";
+import { encryptionVersionOf } from "../wire/versions.ts";
+import type { Keyring } from "./keyring.ts";
+import type { MemberlistOptions } from "./options.ts";
 
 const noKeys: readonly Uint8Array[] = [];
 

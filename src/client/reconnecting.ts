@@ -1,3 +1,4 @@
+import { backoffMs } from "../base/backoff.ts";
 import { SerfError } from "../base/errors.ts";
 import type { Random, Timer, Timers } from "../base/host.ts";
 import { type CommandName, type RecordOf, type RequestOf, type ResponseOf, rpcErrors } from "../rpc/commands.ts";
@@ -205,7 +206,7 @@ export class ReconnectingLink implements AgentLink {
   /** Half of the delay is random, so that the clients of one agent do not all reconnect at the same moment. */
   private connectLater(): void {
     const { limits, random, timers } = this.reconnector;
-    const delayMs = Math.min(limits.delayMaxMs, limits.delayMinMs * 2 ** this.attempts);
+    const delayMs = backoffMs(this.attempts, limits.delayMinMs, limits.delayMaxMs);
     this.attempts += 1;
     this.pause = timers.after(delayMs * (0.5 + random.fraction() / 2), () => void this.connect());
   }

@@ -1,4 +1,5 @@
 import { LogBuffer } from "../agent/log/log-buffer.ts";
+import { Backoff } from "../base/backoff.ts";
 import { messageOf } from "../base/errors.ts";
 import type { LogLevel } from "../base/host.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
@@ -45,7 +46,7 @@ export class PluginInstance {
 
   private readonly deps: InstanceDeps;
   private wanted = false;
-  private failures = 0;
+  private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private runningSinceMs: number | undefined;
   private cancelRetry: (() => void) | undefined;
   private readonly waiters: ((problem: string | undefined) => void)[] = [];
@@ -166,8 +167,8 @@ export class PluginInstance {
       this.begin();
       return;
     }
-    this.failures = healthy ? 1 : this.failures + 1;
-    const retryMs = Math.min(retryMsMin * 2 ** (this.failures - 1), retryMsMax);
+    if (healthy) this.backoff.reset();
+    const retryMs = this.backoff.nextMs();
     this.problem = escapeUnprintable(reason);
     this.log("ERR", `failed: ${reason}. Restarting in ${retryMs / 1000} s`);
     this.cancelRetry = this.deps.timers.after(retryMs, () => {

@@ -1,6 +1,7 @@
 /** Finds the other agents of a cluster by multicast DNS, and answers their questions. */
 
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger, Metrics, Timer, Timers } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
@@ -65,7 +66,7 @@ export class Discovery {
   private readonly candidates = new Set<string>();
   /** The time of the last attempt for each address, oldest first. */
   private readonly triedAtMs = new Map<string, number>();
-  private nextIntervalMs = firstPollIntervalMs;
+  private readonly backoff = new Backoff(firstPollIntervalMs, pollIntervalMs);
   private pollTimer: Timer | undefined;
   private settleTimer: Timer | undefined;
   private isJoining = false;
@@ -96,8 +97,8 @@ export class Discovery {
   private poll(): void {
     this.ask();
     const isAlone = this.deps.livingMembers().size <= 1;
-    const waitMs = isAlone ? this.nextIntervalMs : pollIntervalMs;
-    this.nextIntervalMs = isAlone ? Math.min(2 * waitMs, pollIntervalMs) : firstPollIntervalMs;
+    const waitMs = isAlone ? this.backoff.nextMs() : pollIntervalMs;
+    if (!isAlone) this.backoff.reset();
     this.pollTimer = this.deps.timers.after(waitMs, () => this.poll());
   }
 

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { Backoff } from "../../base/backoff.ts";
 import { hasPipes } from "../../host/process-limits.ts";
 
 /** The number of bytes that can wait for a program that does not read. */
@@ -20,7 +21,7 @@ export class LoggerProcess {
   private readonly args: readonly string[];
   private readonly complain: (problem: string) => void;
   private child: ChildProcess | undefined;
-  private restartMs = restartMsMin;
+  private readonly backoff = new Backoff(restartMsMin, restartMsMax);
   private restartTimer: NodeJS.Timeout | undefined;
   private lost = 0;
   private isClosed = false;
@@ -72,9 +73,8 @@ export class LoggerProcess {
       this.child = undefined;
       if (this.isClosed) return;
       if (this.lost === 0) this.complain(`${this.program} ended${problem === "" ? "" : `: ${problem}`}`);
-      if (performance.now() - startedMs > restartMsMax) this.restartMs = restartMsMin;
-      this.restartTimer = setTimeout(() => this.start(), this.restartMs).unref();
-      this.restartMs = Math.min(2 * this.restartMs, restartMsMax);
+      if (performance.now() - startedMs > restartMsMax) this.backoff.reset();
+      this.restartTimer = setTimeout(() => this.start(), this.backoff.nextMs()).unref();
     };
     child.on("error", (error) => {
       problem = error.message;

@@ -1,4 +1,5 @@
 import { connect, type Socket } from "node:net";
+import { Backoff } from "../../base/backoff.ts";
 import type { Logger } from "../../base/host.ts";
 import type { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { CollectorHost, type CollectorHostOptions } from "./collector-host.ts";
@@ -26,7 +27,7 @@ export class StatsiteSink implements StatsSink {
   private socket: Socket | undefined;
   private isOpen = false;
   private pending = "";
-  private retryMs = retryMsMin;
+  private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private flushTimer: NodeJS.Timeout | undefined;
   private retryTimer: NodeJS.Timeout | undefined;
   private isClosed = false;
@@ -92,7 +93,7 @@ export class StatsiteSink implements StatsSink {
       clearTimeout(deadline);
       if (this.socket !== socket) return;
       this.isOpen = true;
-      this.retryMs = retryMsMin;
+      this.backoff.reset();
     });
     // A collector sends nothing, but the socket must be read to detect that it has closed.
     socket.resume();
@@ -112,8 +113,7 @@ export class StatsiteSink implements StatsSink {
   private pause(problem: string): void {
     this.log.log("ERR", "statsite", `agent: Error connecting to statsite! Err: ${problem}`);
     this.pending = "";
-    this.retryTimer = setTimeout(() => this.connect(), this.retryMs).unref();
-    this.retryMs = Math.min(2 * this.retryMs, retryMsMax);
+    this.retryTimer = setTimeout(() => this.connect(), this.backoff.nextMs()).unref();
   }
 
   private flush(): void {

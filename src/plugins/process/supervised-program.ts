@@ -1,6 +1,7 @@
 /** Runs one program, checks it and restarts it. */
 
 import { closeSync, constants, openSync } from "node:fs";
+import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../plugin.ts";
@@ -47,7 +48,7 @@ export class SupervisedProgram {
   private readonly deps: ProgramDeps;
   private readonly check: Check | undefined;
   private process: StartedProcess | undefined;
-  private restartMs: number;
+  private readonly backoff: Backoff;
   private failures = 0;
   private cancelWait: (() => void) | undefined;
   /** Whether a stop was requested, so that the end of the program has no consequences. */
@@ -58,7 +59,7 @@ export class SupervisedProgram {
     this.options = options;
     this.deps = deps;
     this.check = checkOf(options, deps.processes);
-    this.restartMs = options.restartMinMs;
+    this.backoff = new Backoff(options.restartMinMs, options.restartMaxMs);
   }
 
   get pid(): number | undefined {
@@ -84,9 +85,7 @@ export class SupervisedProgram {
     void process.ended.then(({ exitCode, signal }) => this.hasEnded(process, `ended with ${exitCode ?? signal}`));
     this.deps.logger.info(`${this.name}: runs as process ${process.pid}`);
     this.become("starting");
-    this.after(steadyAfterMs, process, () => {
-      this.restartMs = this.options.restartMinMs;
-    });
+    this.after(steadyAfterMs, process, () => this.backoff.reset());
     if (this.check === undefined) this.after(readyAfterMs, process, () => this.become("ready"));
     else this.after(0, process, () => this.runCheck(process));
   }
@@ -126,7 +125,7 @@ export class SupervisedProgram {
 
   async restart(): Promise<void> {
     await this.stop();
-    this.restartMs = this.options.restartMinMs;
+    this.backoff.reset();
     await this.startOrWait();
   }
 
@@ -139,14 +138,13 @@ export class SupervisedProgram {
     if (this.process !== process) return;
     this.process = undefined;
     if (this.stopRequested) return;
-    const { onExit, restartMaxMs } = this.options;
+    const { onExit } = this.options;
     if (onExit === "leave") {
       this.become("stopped", how);
       this.deps.finished(`${this.name} ${how}`);
       return;
     }
-    const waitMs = this.restartMs;
-    this.restartMs = Math.min(restartMaxMs, this.restartMs * 2);
+    const waitMs = this.backoff.nextMs();
     this.deps.logger.warn(`${this.name}: ${how}; is started again in ${formatDuration(waitMs)}`);
     this.become("ended", how);
     this.cancelWait = this.deps.scheduler.after(waitMs, () => this.startOrWait());

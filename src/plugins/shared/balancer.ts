@@ -4,6 +4,7 @@
  */
 
 import { readFile } from "node:fs/promises";
+import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext, RunningPlugin } from "../plugin.ts";
 import type { TemplateApi } from "../template/api.ts";
@@ -90,7 +91,7 @@ export class Balancer {
   /** Whether the file was written but the program has not loaded it yet. */
   private isPending = false;
   private waitsForMembers: boolean;
-  private retryMs = retryMsMin;
+  private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
   private sweepIsSet = false;
@@ -138,9 +139,9 @@ export class Balancer {
     if (this.retryIsSet) return;
     this.retryIsSet = true;
     const nowMs = performance.now();
-    this.retryMs = nowMs - this.failedAtMs > healthyMs ? retryMsMin : Math.min(this.retryMs * 2, retryMsMax);
+    if (nowMs - this.failedAtMs > healthyMs) this.backoff.reset();
     this.failedAtMs = nowMs;
-    this.context.scheduler.after(this.retryMs, async () => {
+    this.context.scheduler.after(this.backoff.nextMs(), async () => {
       this.retryIsSet = false;
       await this.update();
     });

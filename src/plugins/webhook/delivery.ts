@@ -1,6 +1,7 @@
 /** Delivers posts to one URL, one after another. Each is retried until it is accepted or dropped. */
 
 import { randomUUID } from "node:crypto";
+import { backoffMs } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginScheduler } from "../plugin.ts";
 import type { TargetOptions } from "./options.ts";
@@ -151,7 +152,7 @@ export class Delivery {
   }
 
   private backOffMs({ attempts }: Waiting): number {
-    const fullMs = Math.min(this.target.retryMaxMs, this.target.retryMinMs * 2 ** (attempts - 1));
+    const fullMs = backoffMs(attempts - 1, this.target.retryMinMs, this.target.retryMaxMs);
     return fullMs * (1 - this.deps.random() / 2);
   }
 

@@ -1,6 +1,9 @@
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
 
+/** A busy machine can make a real socket or process miss a deadline. The summary names each test that ran twice. */
+const retriesInRealTime = 1;
+
 export default defineConfig({
   test: {
     // By default, one processor stays idle.
@@ -8,14 +11,23 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     projects: [
       {
-        // Fast and deterministic: no sleeps, no peers. Real sockets appear only in test/contracts, on loopback.
+        // Fast and deterministic: no sockets, no processes.
         test: {
           name: "unit",
           setupFiles: "test/support/fixed-seed.ts",
-          include: ["src/**/*.test.ts", "test/{tidy,contracts,properties}/**/*.test.ts"],
+          include: ["src/**/*.test.ts", "test/{tidy,properties}/**/*.test.ts"],
           testTimeout: 60_000,
-          // For the few that use real sockets and shells.
-          retry: 1,
+          sequence: { groupOrder: 0 },
+        },
+      },
+      {
+        // Single parts with real sockets on loopback, files and shells.
+        test: {
+          name: "contracts",
+          setupFiles: "test/support/fixed-seed.ts",
+          include: ["test/contracts/**/*.test.ts"],
+          testTimeout: 60_000,
+          retry: retriesInRealTime,
           sequence: { groupOrder: 0 },
         },
       },
@@ -37,8 +49,6 @@ export default defineConfig({
           name: "swarm",
           include: ["test/swarm/**/*.test.ts"],
           testTimeout: 300_000,
-          // One seed in a thousand finds a fault that has nothing to do with the change. The end of the run names it.
-          retry: 1,
           sequence: { groupOrder: 2 },
         },
       },
@@ -52,8 +62,7 @@ export default defineConfig({
           globalSetup: "test/support/global-setup.ts",
           // The files change nothing in their own process that others use, and share its modules: a second less for each.
           isolate: false,
-          // Where a machine stands still for seconds, as rented ones do, a deadline that holds otherwise is missed. What needed it is named at the end of a run.
-          retry: 1,
+          retry: retriesInRealTime,
           // They wait four fifths of the time: two cores serve five.
           maxWorkers: 5,
           // After the fast ones, which would otherwise take the time that real processes need.

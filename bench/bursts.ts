@@ -1,4 +1,4 @@
-/** `npm run bench:bursts`: thousands of user events at once, ours beside Debian's serf, with and without loss. `--help` tells the rest. */
+/** `npm run bench -- bursts`: thousands of user events at once, ours beside Debian's serf, with and without loss. `--help` tells the rest. */
 
 import { spawn, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ import { isOwnNetwork, runInOwnNetwork } from "./cluster/network.ts";
 import { describeRun } from "./cluster/report.ts";
 import { type BurstFigures, measureBurst } from "./cluster/spread.ts";
 
-const help = `npm run bench:bursts -- [flags]
+const help = `npm run bench -- bursts [flags]
 
   --events 5000      events of a burst; of the long one, ten times as many
   --kinds ours,process,guest,mixed,debian
@@ -89,7 +89,7 @@ async function main(): Promise<number> {
   console.log(`\n${describeRun()}\n\n${table}`);
   if (!values.write) return 0;
   const path = new URL("../docs/dev/PERFORMANCE.md", import.meta.url);
-  const text = `\`npm run bench:bursts\`, ${describeRun()}:\n\n${table}`;
+  const text = `\`npm run bench -- bursts\`, ${describeRun()}:\n\n${table}`;
   writeFileSync(path, replaceSection(readFileSync(path, "utf8"), "bench:bursts", text));
   return 0;
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:cluster -- 5 20 50 100`: clusters of so many real agents on loopback, ours beside Debian's serf in one run. `--help` tells
+ * `npm run bench -- cluster 5 20 50 100`: clusters of so many real agents on loopback, ours beside Debian's serf in one run. `--help` tells
  * the rest.
  */
 
@@ -18,7 +18,7 @@ import { measureBurst, measureEvents } from "./cluster/spread.ts";
 import { callRate } from "./members-rpc.ts";
 import { formatTable } from "./table.ts";
 
-const help = `npm run bench:cluster -- [SIZE ...] [flags]      sizes of the clusters; 5 20 when left out
+const help = `npm run bench -- cluster [SIZE ...] [flags]      sizes of the clusters; 5 20 when left out
 
   --kinds ours,mixed,debian   which clusters: all of them when left out
   --events 300                single events, one after another
@@ -135,7 +135,7 @@ function report(): void {
   }
   if (!values.write) return;
   const given = process.argv.slice(2).filter((word) => word !== "--write");
-  const run = `\`npm run bench:cluster -- ${given.join(" ")}\`, ${describeRun()}`;
+  const run = `\`npm run bench -- cluster ${given.join(" ")}\`, ${describeRun()}`;
   writeSection("../docs/dev/PERFORMANCE.md", `${run}:\n\n${formatTable(rows)}`);
 }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:containers [-- --agents 100] [--write]`: the container images beside each other, and many agents in
+ * `npm run bench -- containers [--agents 100] [--write]`: the container images beside each other, and many agents in
  * containers on this machine. It builds the images, and needs what `examples/shared/containers.ts` needs.
  */
 
@@ -24,7 +24,7 @@ try {
   const rows = ["| Image | Size | First answer of `serf members` | Memory |", "|---|---|---|---|"];
   for (const [title, options] of Object.entries(images)) rows.push(await compareImage(engine, title, options));
   const text = [
-    `\`npm run bench:containers\`, ${engine.title}, ${describeRun()}:`,
+    `\`npm run bench -- containers\`, ${engine.title}, ${describeRun()}:`,
     rows.join("\n"),
     await measureMany(engine, Number(values.agents)),
   ].join("\n\n");

@@ -1,4 +1,4 @@
-/** `npm run bench:dev -- 100 1000`: clusters of that many agents in one process: time until all see all, CPU, memory, and CPU when idle. */
+/** `npm run bench -- dev 100 1000`: clusters of that many agents in one process: time until all see all, CPU, memory, and CPU when idle. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

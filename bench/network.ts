@@ -1,4 +1,4 @@
-/** `npm run bench:network`: what a cluster does on a network with one agent per machine. `--help` explains the parts. */
+/** `npm run bench -- network`: what a cluster does on a network with one agent per machine. `--help` explains the parts. */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -13,7 +13,7 @@ import { HostedCluster } from "./network/real.ts";
 import { SimulatedCluster } from "./network/simulated.ts";
 import { atLeast, atMost, formatTable, type Row } from "./table.ts";
 
-const help = `npm run bench:network -- [--only PART]... [--write]
+const help = `npm run bench -- network [--only PART]... [--write]
 
   events     simulated: a user event to the last of 50 and of 1,000 nodes
   failures   simulated: a killed process, until all nodes have marked it as failed
@@ -48,7 +48,7 @@ for (const part of values.only) {
   progress(part);
   rows.push(...(await parts[part]!()));
 }
-const command = ["npm run bench:network", ...process.argv.slice(2).filter((word) => word !== "--write")].join(" ");
+const command = ["npm run bench -- network", ...process.argv.slice(2).filter((word) => word !== "--write")].join(" ");
 const report = `\`${command}\`, ${describeRun()}:\n\n${formatTable(rows)}`;
 console.log(`\n${report}`);
 if (values.write) {

@@ -1,4 +1,4 @@
-// `npm run bench:simulator [-- NODES … [--seconds 20] [--given] [--layer memberlist|serf] [--json FILE] [--write]]`: what a simulated cluster with LAN settings costs: the time and memory
+// `npm run bench -- simulator [NODES … [--seconds 20] [--given] [--layer memberlist|serf] [--json FILE] [--write]]`: what a simulated cluster with LAN settings costs: the time and memory
 // of a simulated second with nothing wrong, once all know all, and what it carries. Nodes of `serf-ts/memberlist` share one directory; so do Serf's. More than 500 nodes do not join, nor
 // any with `--given`: each is given the list of all. With `--json` rows are kept in that file beside those of earlier runs, and with `--write` all of them go into docs/dev/PERFORMANCE.md.
 

@@ -1,5 +1,5 @@
 // Installs the package in the ways that users may choose: from git and from an unbuilt folder, by npm, pnpm and yarn.
-// Also tests each supported version of Node. Takes minutes. `npm run test:package -- --all` calls it.
+// Also tests each supported version of Node. Takes minutes. `npm test -- package --all` calls it.
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -17,7 +17,6 @@ const outputBytesMax = 16 * 1024 * 1024;
 
 const prepared = spawnSync(process.execPath, [join(root, "scripts/prepare.mjs")], { stdio: "inherit" });
 if (prepared.status !== 0) process.exit(1);
-if (process.platform === "linux") spawnSync("sh", [join(root, "scripts/install-peers.sh")], { stdio: "inherit" });
 
 const all = readdirSync(join(root, "examples")).filter((name) => existsSync(join(root, "examples", name, "check")));
 const wanted = process.argv.slice(2).filter((word) => !slowParts.includes(word));

@@ -1,4 +1,4 @@
-// `npm run test:deb`: tests the Debian package in a fresh Debian with Debian's Node and serf, including its
+// `npm test -- deb`: tests the Debian package in a fresh Debian with Debian's Node and serf, including its
 // systemd service, and checks it with lintian. The first run downloads about 250 MiB into `out/trixie` by mmdebstrap.
 // `npm test` covers everything that does not need a fresh Debian.
 

@@ -1,24 +1,26 @@
-// `npm test`: runs all tests, from any state of the clone. It first installs dependencies, builds, and installs the
-// programs to test against, if permitted. Arguments go to the test runner: `npm test -- --project unit`.
+// `npm test`: runs all tests, from any state of the clone. `npm test -- NAME` runs a project of vitest.config.ts, or one
+// of the long checks below. Other arguments go to the test runner: `npm test -- test/e2e/secrets.test.ts`.
 
-import { spawnSync } from "node:child_process";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { runNode } from "./run-node.mjs";
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
-
-run(process.execPath, [join(root, "scripts/prepare.mjs")]);
-if (process.platform === "linux") run("sh", [join(root, "scripts/install-peers.sh")]);
-run(process.execPath, [
-  join(root, "node_modules/vitest/vitest.mjs"),
+const projects = ["unit", "simulation", "contracts", "interop", "swarm"];
+const checks = new Map([
+  ["campaign", "test/campaign/main.ts"],
+  ["deb", "scripts/test-package-deb.mjs"],
+  ["differential", "test/interop/differential/main.ts"],
+  ["faults", "test/faults/main.ts"],
+  ["package", "scripts/check-package.mjs"],
+]);
+const vitest = [
+  "node_modules/vitest/vitest.mjs",
   "run",
   "--reporter=default",
-  `--reporter=${join(root, "scripts/summary-reporter.mjs")}`,
-  ...process.argv.slice(2),
-]);
+  "--reporter=./scripts/summary-reporter.mjs",
+];
 
-function run(command, parameters) {
-  const { status, signal, error } = spawnSync(command, parameters, { cwd: root, stdio: "inherit" });
-  if (error !== undefined) throw error;
-  if (status !== 0) process.exit(signal === null ? (status ?? 1) : 1);
-}
+const parameters = process.argv.slice(2);
+const [name, ...rest] = parameters;
+
+runNode("scripts/prepare.mjs");
+if (checks.has(name)) runNode("--import", "tsx", checks.get(name), ...rest);
+else runNode(...vitest, ...(projects.includes(name) ? ["--project"] : []), ...parameters);

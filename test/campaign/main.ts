@@ -1,4 +1,4 @@
-// `npm run simulate:campaign -- --seeds 4096 --ticks 5000 [--first N] [--workers N] [--minutes M] [--resume FILE] [--failures FOLDER] [--nice 10]`: swarms
+// `npm test -- campaign --seeds 4096 --ticks 5000 [--first N] [--workers N] [--minutes M] [--resume FILE] [--failures FOLDER] [--nice 10]`: swarms
 // drawn from one seed after the other, each checked. With `--resume` what is done is kept in that file, and a campaign that was broken off (Ctrl-C, or
 // a time limit) goes on there. `--log` runs nothing, and prints the record of that file.
 

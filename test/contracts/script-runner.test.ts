@@ -216,7 +216,7 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
   });
 
   // On a busy machine, the output can come too late to count.
-  test("has the output that comes shortly after its end", { retry: 3 }, async () => {
+  test("has the output that comes shortly after its end", async () => {
     const harness = new Harness(["*=(sleep 0.02; echo late) & echo early"]);
     expect(await harness.outputs(userEvent("a"))).toEqual(["early\nlate\n"]);
   });

@@ -1,6 +1,6 @@
 /**
  * The Debian package, installed by dpkg in a spare system: it takes the place of Debian's own serf, its service's command runs as its user,
- * and after a purge nothing of it is left. `npm run test:deb` runs this in a fresh Debian besides.
+ * and after a purge nothing of it is left. `npm test -- deb` runs this in a fresh Debian besides.
  */
 
 import { execFileSync } from "node:child_process";

@@ -1,4 +1,4 @@
-/** The Debian package in a system that systemd runs. `npm run test:deb` makes that system and says where it is. */
+/** The Debian package in a system that systemd runs. `npm test -- deb` makes that system and says where it is. */
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The short form of `npm run test:faults`: a few seconds of everything at once for twelve agents, half of them Debian's. */
+/** The short form of `npm test -- faults`: a few seconds of everything at once for twelve agents, half of them Debian's. */
 
 import { describe, expect, test } from "vitest";
 import { whyNoFaults } from "../faults/available.ts";

@@ -1,4 +1,4 @@
-/** The short form of `npm run bench:floods`: a cluster stays whole while one of its agents is flooded. */
+/** The short form of `npm run bench -- floods`: a cluster stays whole while one of its agents is flooded. */
 
 import { beforeAll, describe, expect, test } from "vitest";
 import { runFlood } from "../floods/floods.ts";

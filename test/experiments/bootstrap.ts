@@ -1,4 +1,4 @@
-// `npm run experiment:bootstrap [-- NODES …] [--json FILE] [--write]`: how long clusters of these sizes (100, 500 and 2000 by default) take from the start of all nodes at once, who
+// `npm run experiment -- bootstrap [NODES …] [--json FILE] [--write]`: how long clusters of these sizes (100, 500 and 2000 by default) take from the start of all nodes at once, who
 // know only the first, until all know all. With memberlist alone and LAN settings; virtual time. Two thousand take some ten minutes of one core and more where it has other work.
 // With `--json` sizes that are in that file are not run again, and with `--write` all of them go into docs.
 

@@ -1,4 +1,4 @@
-// `npm run experiment:detection [-- --nodes 20,100,1000] [--losses 0,5,25] [--kills 100] [--json FILE] [--write]`: how long it takes until the first, and until every node of a simulated cluster holds a process for
+// `npm run experiment -- detection [--nodes 20,100,1000] [--losses 0,5,25] [--kills 100] [--json FILE] [--write]`: how long it takes until the first, and until every node of a simulated cluster holds a process for
 // failed that is killed while its host lives: on the fast path, and by the timers alone as the reference; with loss of packets and segments. With `--write` the table goes into
 // docs/dev/PERFORMANCE.md. Takes some ten minutes of one core, nearly all of it for the thousand nodes, and as long again for a thousand with a quarter lost.
 // With `--json` rows that are in that file are not measured again, and `--write` writes all of it.
@@ -89,7 +89,7 @@ for (const nodes of values.nodes.split(",").map(Number))
       rows.sort((a, b) => keyOf(a.cell).localeCompare(keyOf(b.cell)));
       if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(rows, null, 1)}\n`);
     }
-const section = `\`npm run experiment:detection -- --kills ${values.kills}\`, ${new Date().toISOString().slice(0, 10)}:\n\n${render()}`;
+const section = `\`npm run experiment -- detection --kills ${values.kills}\`, ${new Date().toISOString().slice(0, 10)}:\n\n${render()}`;
 console.log(section);
 if (values.write) {
   const page = new URL("../../docs/dev/PERFORMANCE.md", import.meta.url);

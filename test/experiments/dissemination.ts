@@ -1,4 +1,4 @@
-// `npm run experiment:dissemination [-- --quick] [--nodes 2,10,100,1000] [--workers 2] [--write]`: how long one message takes to the last node of a simulated cluster, and how often
+// `npm run experiment -- dissemination [--quick] [--nodes 2,10,100,1000] [--workers 2] [--write]`: how long one message takes to the last node of a simulated cluster, and how often
 // it is sent: by the timer as the reference, and at once; with loss, encrypted, where nodes relay nothing, and where views differ. With `--write` tables and plot go into docs.
 // Takes some ten minutes of two cores with up to 1,000 nodes; 10,000 take 8 GB and half an hour more.
 
@@ -111,7 +111,7 @@ function write(): void {
   const file = "plots/dissemination.svg";
   const axes = { x: "% of the messages that are as fast, or faster", y: "ms", logarithmic: true } as const;
   writeFileSync(`docs/${file}`, `${renderPlot(title, lines, axes)}\n`);
-  const command = `npm run experiment:dissemination --${values.quick ? " --quick" : ""} --nodes ${values.nodes}`;
+  const command = `npm run experiment -- dissemination${values.quick ? " --quick" : ""} --nodes ${values.nodes}`;
   const text = `\`${command}\`, ${new Date().toISOString().slice(0, 10)}:`;
   const path = "docs/dev/PERFORMANCE.md";
   const section = [text, page, `![${title}](../${file})`].join("\n\n");

@@ -1,4 +1,4 @@
-// `npm run experiment:lifeguard [-- --quick] [--workers 2] [--json FILE] [--write]`: Lifeguard's experiment on this implementation, for SWIM without it, with each of its parts
+// `npm run experiment -- lifeguard [--quick] [--workers 2] [--json FILE] [--write]`: Lifeguard's experiment on this implementation, for SWIM without it, with each of its parts
 // alone, with all, and with the default settings. Prints tables; with `--json` what is in that file is not run again, with `--write` tables and plots go into docs. Takes
 // ten minutes of two cores, the quick form some two.
 

@@ -1,4 +1,4 @@
-// `npm run experiment:rapid [-- --nodes 1000] [--workers 1] [--json FILE] [--limit N] [--write]`: Rapid's experiment on this implementation: 1,000 nodes (memberlist alone, LAN
+// `npm run experiment -- rapid [--nodes 1000] [--workers 1] [--json FILE] [--limit N] [--write]`: Rapid's experiment on this implementation: 1,000 nodes (memberlist alone, LAN
 // settings), of which 1 % are at fault for five minutes in a way that is neither life nor death. Prints how many views there are and for how long they change;
 // with `--json` what is in that file is not run again, with `--limit` no more rows than so many are run, with `--write` tables and plots of what there is go into docs.
 // Takes some five minutes of one core for each row.

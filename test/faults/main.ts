@@ -1,4 +1,4 @@
-// `npm run test:faults -- [--only NAME …] [--minutes M] [--seed N] [--agents 20] [--rate 200] [--json FILE [--missing | --report]] [--write]`: real agents,
+// `npm test -- faults [--only NAME …] [--minutes M] [--seed N] [--agents 20] [--rate 200] [--json FILE [--missing | --report]] [--write]`: real agents,
 // every second one Debian's, under one kind of fault after the other. Takes some 45 minutes; --minutes scales all to fit. Needs root. Ctrl-C ends it with
 // what there is by then. With --json the table is made in several sittings: rows of the file stay until their fault is run anew; --missing runs only what
 // has none yet, --report nothing at all. --write puts all rows into docs/dev/RELIABILITY.md.
@@ -35,7 +35,7 @@ const unknown = values.only?.find((name) => !names.includes(name));
 if (values.help || unknown !== undefined) {
   if (unknown !== undefined) console.error(`there is no fault "${unknown}"`);
   console.error(
-    `npm run test:faults -- [--only NAME] [--minutes M] [--seed 1] [--agents 20] [--rate 200] [--json FILE [--missing | --report]] [--write]`,
+    `npm test -- faults [--only NAME] [--minutes M] [--seed 1] [--agents 20] [--rate 200] [--json FILE [--missing | --report]] [--write]`,
   );
   console.error(`faults: ${names.join(" ")}`);
   process.exit(unknown === undefined ? 0 : 1);
@@ -106,7 +106,7 @@ if (!interrupted) finish();
 function finish(): never {
   const machine = `${cpus().length} x ${cpus()[0]?.model ?? "unknown"}, Node ${process.version}`;
   const days = [...new Set(results.map(({ measuredAt }) => measuredAt.slice(0, 10)))].sort();
-  const text = `\`npm run test:faults\`, ${[...days, machine].join(", ")}${sizeOf(results)}:\n\n${formatResults(results)}`;
+  const text = `\`npm test -- faults\`, ${[...days, machine].join(", ")}${sizeOf(results)}:\n\n${formatResults(results)}`;
   console.log(text);
   if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "faults", text));
   const isWhole = !interrupted && notRun.length === 0;

@@ -55,21 +55,20 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
 
     // A push/pull that happens to come between an event and its gossip hands it on uncoalesced, out of order. That is the reference's
     // way, and rare enough to try again, under another name.
-    const tries = { retry: 2 };
 
     // HashiCorp Serf waits for a quiet second before the first as well.
     const isPrompt = newcomerKind === "ours";
     const seen = isPrompt ? ["first", "third"] : ["third"];
     const title = `of user events with one name in quick succession the script sees the ${seen.join(" and the ")}`;
 
-    test.sequential(title, tries, async () => {
+    test.sequential(title, async () => {
       const name = `deploy-${++eventNumber}`;
       await sendQuickly(cluster[0]!, name, () => !isPrompt || watcher.log.includes(`user-event: ${name}`));
       const calls = await settledCalls(name, seen.length);
       expect(calls.map(({ stdin }) => stdin)).toEqual(seen.map((payload) => `${payload}\n`));
     });
 
-    test.sequential("of user events that forbid coalescing the script sees each, in order", tries, async () => {
+    test.sequential("of user events that forbid coalescing the script sees each, in order", async () => {
       const name = `restart-${++eventNumber}`;
       for (const payload of ["first", "second", "third"]) {
         await cluster[0]?.command(["event", "-coalesce=false", name, payload]);
@@ -105,7 +104,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
 describe("coalescing with -coalesce=trailing", () => {
   const sandbox = useSandbox();
 
-  test("the script sees the last of several user events alone", { retry: 2 }, async () => {
+  test("the script sees the last of several user events alone", async () => {
     const handler = await Handler.create(await sandbox.folder());
     const args = [`-event-handler=user=${handler.script}`, "-coalesce=trailing"];
     const agent = await sandbox.startAgent({ kind: "ours", name: "patient", args });

@@ -4,12 +4,14 @@ import { readCorpus } from "../fuzz/corpus.ts";
 import { type FuzzTarget, fuzz } from "../fuzz/fuzz.ts";
 import { targets } from "../fuzz/targets.ts";
 
+/** `npm run fuzz` draws new seeds. The inputs that it finds join the corpus, which runs here. */
+const seed = 1;
+
 /** Those that write a file for each input, or compile an expression. */
 const slowTargets = ["config", "state-file", "plugin-file", "filter"];
 
 test.each(Object.keys(targets))("a decoder takes any bytes, in little time and memory: %s", (name) => {
   const corpus = readCorpus(name);
-  const seed = Math.floor(Math.random() * 2 ** 32);
   const inputs = (slowTargets.includes(name) ? 500 : 5_000) + corpus.length;
   const { findings, decoded, refused } = fuzz(targets[name]!, { seed, inputs, corpus });
   const told = findings.map(({ kind, what, input }) => `${kind}: ${what}, input ${hexEncode(input)}`);

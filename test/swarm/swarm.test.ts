@@ -7,7 +7,7 @@ import { CampaignRecord, sumOf } from "../campaign/record.ts";
 
 const ticks = 1_000;
 const limitMs = 20_000;
-/** A few seeds take minutes. They are left to `npm run simulate:campaign`. */
+/** A few seeds take minutes. They are left to `npm test -- campaign`. */
 const latestMs = 40_000;
 
 test("swarms drawn from new seeds go through their faults without a violation", async () => {

@@ -1,6 +1,6 @@
 /**
  * The scenario by all four combinations of command line and agent: what Debian's two do together, the others do, or docs/DIFFERENCES.md
- * says why not. `npm run test:differential` prints the same as a table.
+ * says why not. `npm test -- differential` prints the same as a table.
  */
 
 import { beforeAll, describe, expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** `npm run test:differential`: plays the scenario and prints the table. `-- --json` prints it with all outcomes, `-- --stage NAME` plays one stage. */
+/** `npm test -- differential`: plays the scenario and prints the table. `--json` prints it with all outcomes, `--stage NAME` plays one stage. */
 
 import { parseArgs } from "node:util";
 import { requirePeer } from "../../support/peers.ts";
@@ -16,7 +16,7 @@ const titles = stages.map(({ title }) => title);
 const unknown = values.stage?.find((title) => !titles.includes(title));
 if (values.help || unknown !== undefined) {
   if (unknown !== undefined) console.error(`there is no stage "${unknown}"`);
-  console.error(`npm run test:differential -- [--stage "${titles.join('"|"')}"] [--json]`);
+  console.error(`npm test -- differential [--stage "${titles.join('"|"')}"] [--json]`);
   process.exit(unknown === undefined ? 0 : 1);
 }
 if (requirePeer("serf") === undefined) {

@@ -1,16 +1,16 @@
-// `npm run bench:floods -- [--only NAME] [--seconds 20] [--rate 100000] [--write]`: floods one agent of a cluster of five, kind by kind, and prints
+// `npm run bench -- floods [--only NAME] [--seconds 20] [--rate 100000] [--write]`: floods one agent of a cluster of five, kind by kind, and prints
 // what became of it. `--write` puts the table into docs/dev/SECURITY-TESTS.md.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../experiments/section.ts";
-import { requirePeer } from "../support/peers.ts";
-import { Sandbox } from "../support/sandbox.ts";
-import { type FloodResult, floods, formatFloods, runFlood } from "./floods.ts";
-import { buildFlood } from "./loader.ts";
+import { replaceSection } from "../test/experiments/section.ts";
+import { type FloodResult, floods, formatFloods, runFlood } from "../test/floods/floods.ts";
+import { buildFlood } from "../test/floods/loader.ts";
+import { requirePeer } from "../test/support/peers.ts";
+import { Sandbox } from "../test/support/sandbox.ts";
 
-const page = new URL("../../docs/dev/SECURITY-TESTS.md", import.meta.url);
+const page = new URL("../docs/dev/SECURITY-TESTS.md", import.meta.url);
 const { values } = parseArgs({
   options: {
     only: { type: "string", multiple: true },

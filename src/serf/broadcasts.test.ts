@@ -54,9 +54,9 @@ test("an event has room if it leaves directly, or until the queue is full", () =
   const broadcasts = new Broadcasts(options, host);
   const queue = () => broadcasts.events.queue({ message: new Uint8Array(10) });
   for (let i = 0; i < 1_023; i++) queue();
-  expect(broadcasts.hasRoomForEvent).toBe(true);
+  expect(broadcasts.hasRoomForEvent(10)).toBe(true);
   queue();
-  expect(broadcasts.hasRoomForEvent).toBe(false);
+  expect(broadcasts.hasRoomForEvent(10)).toBe(false);
   sendsDirectly = true;
-  expect(broadcasts.hasRoomForEvent).toBe(true);
+  expect(broadcasts.hasRoomForEvent(10)).toBe(true);
 });

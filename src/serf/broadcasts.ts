@@ -46,7 +46,8 @@ export class Broadcasts {
   }
 
   /** Whether one more event of this node will be sent: at once, or from the queue before it is dropped there. */
-  get hasRoomForEvent(): boolean {
+  hasRoomForEvent(bytes: number): boolean {
+    if (this.large.isLarge(bytes)) return this.large.hasRoom(bytes);
     return this.options.sendsDirectly() || this.events.length < eventsMax;
   }
 
@@ -66,9 +67,10 @@ export class Broadcasts {
     else queue.queue({ message });
   }
 
-  /** Sends a large message again, to these members, unless other large messages are still being sent. */
+  /** Sends a large message again, to those of the members that have received all others. */
   sendLargeAgain(members: readonly SerfMember[], message: Uint8Array): void {
-    if (this.large.isIdle) this.large.send(message, members);
+    const idle = members.filter((member) => this.large.backlogOf(member) === 0);
+    this.large.send(message, idle);
   }
 
   /** Passes on a message of another node. Large messages come to each member from their sender. */

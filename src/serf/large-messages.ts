@@ -3,10 +3,15 @@ import type { Host } from "../base/host.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import type { SerfMember } from "./members/member.ts";
 
-/** The limit on open streams. A member that does not answer keeps one open until the stream timeout. */
-const streamsMax = 16;
-/** The limit on messages that are being sent or wait. One more is refused, so that its sender knows. */
+const streamsMax = 64;
+/** A member that does not answer keeps its streams open until their timeout, so it gets only a few. */
+const streamsPerMemberMax = 4;
+/** New messages wait or are refused while even the fastest member is this far behind. */
 const messagesMax = 64;
+/** How far a slower member can fall behind. Then new messages wait, unless the member hangs: it loses the oldest. */
+const backlogMax = 1024;
+/** A member hangs if it has taken no message for this time. */
+const hangsAfterMs = 1000;
 
 export interface LargeMessagesDeps {
   /** The space for a message in a gossip packet. It can change when keys are added. */
@@ -16,12 +21,12 @@ export interface LargeMessagesDeps {
   send(to: SerfMember, message: Uint8Array, done: (error?: SerfError) => void): void;
 }
 
-interface LargeMessage {
-  readonly bytes: Uint8Array;
-  readonly receivers: readonly SerfMember[];
-  /** The index of the next receiver. */
-  next: number;
-  underWay: number;
+/** The messages for one member. */
+interface Outbox {
+  receiver: SerfMember;
+  readonly waiting: Uint8Array[];
+  streams: number;
+  deliveredMs: number;
 }
 
 /**
@@ -32,7 +37,10 @@ export class LargeMessages {
   private readonly deps: LargeMessagesDeps;
   private readonly host: Host;
   private readonly complaints: RateLimitedLog;
-  private readonly messages: LargeMessage[] = [];
+  /** By the name of the member. An outbox is removed when its last stream has ended. */
+  private readonly outboxes = new Map<string, Outbox>();
+  /** The outboxes that wait for a stream, in the order of their turns. */
+  private readonly turns = new Set<Outbox>();
   private streams = 0;
   private isStopped = false;
 
@@ -47,61 +55,83 @@ export class LargeMessages {
     return bytes > this.deps.packetBytesMax();
   }
 
-  /** Throws TOO_MANY_LARGE_MESSAGES if a message of this length could not be sent now. */
+  /** Whether a message of this length can be sent now. */
+  hasRoom(bytes: number): boolean {
+    if (!this.isLarge(bytes) || this.outboxes.size === 0) return true;
+    const sinceMs = this.host.clock.monotonicMs() - hangsAfterMs;
+    for (const { waiting, deliveredMs } of this.outboxes.values())
+      if (waiting.length >= backlogMax && deliveredMs > sinceMs) return false;
+    const receivers = this.deps.receivers();
+    return receivers.length === 0 || receivers.some((receiver) => this.backlogOf(receiver) < messagesMax);
+  }
+
+  /** Throws TOO_MANY_LARGE_MESSAGES if a message of this length cannot be sent now. */
   checkRoom(bytes: number): void {
-    if (!this.isLarge(bytes) || this.messages.length < messagesMax) return;
+    if (this.hasRoom(bytes)) return;
     const what = `${messagesMax} messages too large for a packet (${this.deps.packetBytesMax()} bytes) are still being sent`;
     throw new SerfError("TOO_MANY_LARGE_MESSAGES", what);
   }
 
-  /** True while no message is being sent or waits. */
-  get isIdle(): boolean {
-    return this.messages.length === 0;
+  /** The number of messages that are being sent to this member or wait for it. */
+  backlogOf({ name }: SerfMember): number {
+    const outbox = this.outboxes.get(name);
+    return outbox === undefined ? 0 : outbox.waiting.length + outbox.streams;
   }
 
-  send(bytes: Uint8Array, receivers = this.deps.receivers()): void {
-    this.messages.push({ bytes, receivers, next: 0, underWay: 0 });
+  send(message: Uint8Array, receivers = this.deps.receivers()): void {
+    for (const receiver of receivers) {
+      const { name } = receiver;
+      const outbox: Outbox = this.outboxes.get(name) ?? { receiver, waiting: [], streams: 0, deliveredMs: -Infinity };
+      this.outboxes.set(name, outbox);
+      outbox.receiver = receiver;
+      if (outbox.waiting.push(message) > backlogMax)
+        this.complain(name, outbox.waiting.shift()!, `it is ${backlogMax} messages behind`);
+      this.turns.add(outbox);
+    }
     this.proceed();
   }
 
   /** Opens no more streams. */
   stop(): void {
     this.isStopped = true;
-    this.messages.length = 0;
+    this.outboxes.clear();
+    this.turns.clear();
   }
 
-  /** Opens streams up to the limit, for the oldest message first. */
+  /** Opens streams up to the limit, for one member after another. */
   private proceed(): void {
-    for (const message of this.messages) {
-      while (message.next < message.receivers.length && this.streams < streamsMax) {
-        this.sendTo(message.receivers[message.next]!, message);
-        message.next += 1;
-      }
+    for (const outbox of this.turns) {
+      if (this.streams >= streamsMax) return;
+      this.turns.delete(outbox);
+      const message = outbox.streams < streamsPerMemberMax ? outbox.waiting.shift() : undefined;
+      if (message === undefined) continue;
+      this.turns.add(outbox);
+      this.deliver(outbox, message);
     }
-    this.dropFinished();
   }
 
-  private sendTo(receiver: SerfMember, message: LargeMessage): void {
+  private deliver(outbox: Outbox, message: Uint8Array): void {
+    const { name } = outbox.receiver;
     this.streams += 1;
-    message.underWay += 1;
-    this.host.metrics.sample("serf.msgs.sent", message.bytes.length);
-    this.deps.send(receiver, message.bytes, (error) => {
+    outbox.streams += 1;
+    this.host.metrics.sample("serf.msgs.sent", message.length);
+    this.deps.send(outbox.receiver, message, (error) => {
       this.streams -= 1;
-      message.underWay -= 1;
+      outbox.streams -= 1;
       if (this.isStopped) return;
-      if (error !== undefined) this.complain(receiver.name, message.bytes.length, error);
+      if (error === undefined) outbox.deliveredMs = this.host.clock.monotonicMs();
+      else {
+        this.complain(name, message, error.message);
+        if (!this.deps.receivers().some((member) => member.name === name)) outbox.waiting.length = 0;
+      }
+      if (outbox.waiting.length > 0) this.turns.add(outbox);
+      else if (outbox.streams === 0) this.outboxes.delete(name);
       this.proceed();
     });
   }
 
-  private dropFinished(): void {
-    const isPending = ({ next, receivers, underWay }: LargeMessage) => next < receivers.length || underWay > 0;
-    const pending = this.messages.filter(isPending);
-    this.messages.splice(0, this.messages.length, ...pending);
-  }
-
-  private complain(name: string, bytes: number, error: SerfError): void {
-    const what = `a message of ${bytes} bytes, too large for gossip, did not reach ${name}: ${error.message}`;
+  private complain(name: string, message: Uint8Array, why: string): void {
+    const what = `a message of ${message.length} bytes, too large for gossip, did not reach ${name}: ${why}`;
     this.complaints.log("WARN", name, `serf: ${what}`);
   }
 }

@@ -18,7 +18,6 @@ test("the defaults are the reference's times and limits", () => {
     queueCheckIntervalMs: 30 * secondMs,
     queueDepthWarning: 128,
     queueDepthMax: 4_096,
-    queryBufferLength: 512,
     userEventBytesMax: 512,
   });
   expect(userEventBytesHardMax).toBe(9 * 1_024);

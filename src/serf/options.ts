@@ -148,7 +148,7 @@ export const serfOptions = {
   ),
   queryBufferLength: option(
     integer(1, 1 << 20),
-    512,
+    8192,
     "Number of Lamport times whose queries this node remembers, to recognize duplicates. Older queries are refused.",
   ),
   userEventBytesMax: option(

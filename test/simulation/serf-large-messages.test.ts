@@ -105,30 +105,36 @@ describe("a user event", () => {
     expect(lines[0]!.message).toMatch(/^serf: a message of 50\d\d bytes, too large for gossip, did not reach node-2: /);
   });
 
-  test("of the largest size reaches all of fifty, sixteen streams at a time", () => {
+  test("of the largest size reaches all of fifty", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(50, large);
     nodes[7]!.serf.userEvent("e", noise(9000), false);
     cluster.expectSoon(() => nodes.every((node) => eventsOf(node, "user").length === 1), "everybody has it", 2000);
   });
 
-  test("is refused, and told nobody, while 64 of its kind are under way", () => {
+  test("waits while 64 large messages are under way, and a large query is refused", () => {
     // So slow that none of the 64 has arrived when the next event has its turn.
     const cluster = new SerfCluster(1, 5);
-    const [a] = cluster.startJoined(20, large);
-    for (let count = 0; count < 64; count++) a!.serf.userEvent("e", noise(5000), false);
-    const refused: (string | undefined)[] = [];
-    a!.serf.userEvent("e", noise(5000), false, (error) => void refused.push(error?.code));
-    cluster.expectSoon(() => refused.length > 0, "it is its turn");
-    expect(refused).toEqual(["TOO_MANY_LARGE_MESSAGES"]);
-    expect(eventsOf(a!, "user")).toHaveLength(64);
-    expect(() => a!.serf.query("q", noise(5000), {}, {})).toThrow(
+    const nodes = cluster.startJoined(4, withoutPushPull(large));
+    const { serf } = nodes[0]!;
+    const errors: unknown[] = [];
+    for (let count = 0; count < 200; count++) serf.userEvent("e", noise(2000), false, (error) => errors.push(error));
+    expect(errors).toHaveLength(64);
+    expect(() => serf.query("q", noise(5000), {}, {})).toThrow(
       expect.objectContaining({ code: "TOO_MANY_LARGE_MESSAGES" }),
     );
-    a!.serf.userEvent("small", noPayload, false);
-    cluster.network.run(20_000);
-    a!.serf.userEvent("e", noise(5000), false);
-    expect(eventsOf(a!, "user")).toHaveLength(66);
+    cluster.expectSoon(() => nodes.every((node) => eventsOf(node, "user").length === 200), "all arrive", 5000);
+    expect(errors).toEqual(Array(200).fill(undefined));
+  });
+
+  test("reaches a member at once while another member does not answer", () => {
+    const cluster = new SerfCluster(1);
+    const [a, b, hung] = cluster.startJoined(3, large);
+    cluster.network.partition([a!.host, b!.host], [hung!.host]);
+    for (let count = 1; count <= 100; count++) {
+      a!.serf.userEvent("e", noise(2000), false);
+      cluster.expectSoon(() => eventsOf(b!, "user").length === count, `event ${count} arrives`, 20);
+    }
   });
 
   test("does nothing more once the node is shut down", () => {

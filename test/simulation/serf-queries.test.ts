@@ -364,3 +364,21 @@ describe("what cannot be asked or answered", () => {
     expect(a!.host.logger.lines.filter(({ message }) => message.includes("non-running query"))).toHaveLength(1);
   });
 });
+
+test("two nodes that each send 700 queries at once get all answers", () => {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(3);
+  for (const node of nodes) answer(node, () => "yes");
+  const asked = nodes.slice(0, 2).flatMap((node) => Array.from({ length: 700 }, () => ask(cluster, node, "q")));
+  cluster.expectSoon(() => asked.every(({ endedAfterMs }) => endedAfterMs !== undefined), "all queries end");
+  expect(asked.flatMap(({ lines }) => lines.filter((line) => line.endsWith("yes"))).length).toBe(4200);
+});
+
+test.each(["eager", "timer"] as const)("a query is answered without a gossip interval (%s)", (dissemination) => {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(3, { memberlist: { gossipIntervalMs: 0, dissemination } });
+  for (const node of nodes) answer(node, () => "yes");
+  const asked = ask(cluster, nodes[0]!, "q");
+  cluster.expectSoon(() => asked.endedAfterMs !== undefined, "the query ends");
+  expect(asked.lines.at(-1)).toBe("ended complete");
+});

@@ -2,6 +2,7 @@ import { byName } from "../../base/by-name.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type KeyOperation, type KeyReport, KeysError } from "../../base/key-report.ts";
 import { boolean, text } from "../../base/options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { columnize } from "../output.ts";
@@ -124,7 +125,7 @@ async function printDownMembers(client: SerfClient, operation: KeyOperation, ter
 }
 
 /** Prints the keys. Marks the primary key only on a terminal, because scripts read HashiCorp Serf's two columns. */
-function printKeys({ keys, primaryKeys, nodeCount }: KeyReport, terminal: Terminal): void {
+function printKeys({ keys, primaryKeys, nodeCount, messages }: KeyReport, terminal: Terminal): void {
   const mark = (key: string): string => {
     const count = terminal.screen === undefined ? undefined : primaryKeys.get(key);
     if (count === undefined) return "";
@@ -132,4 +133,7 @@ function printKeys({ keys, primaryKeys, nodeCount }: KeyReport, terminal: Termin
   };
   terminal.print("");
   terminal.print(columnize([...keys].sort().map(([key, count]) => `${key} | [${count}/${nodeCount}]${mark(key)}`)));
+  for (const [node, message] of byName(messages))
+    terminal.printError(escapeUnprintable(`The list is incomplete. ${node}: ${message}`));
+  if (messages.size > 0) terminal.printError("Remove unused keys, or raise query_response_size_limit.");
 }

@@ -12,8 +12,8 @@ export interface EventPacerDeps {
   readonly perSecond: number;
   /** The limit on events that wait. One more is refused. */
   readonly waitingMax: number;
-  /** Returns false while the events that were sent before have not left. */
-  hasRoom(): boolean;
+  /** Returns false while an event of this size must wait for those that were sent before. */
+  hasRoom(bytes: number): boolean;
 }
 
 /** Called once for an event: without an error when it is on its way. */
@@ -22,6 +22,7 @@ export type EventAccepted = (error?: SerfError) => void;
 interface WaitingEvent {
   readonly send: () => void;
   readonly done: EventAccepted;
+  readonly bytes: number;
 }
 
 /** Slows a burst of user events down to the rate that other members can take. */
@@ -41,8 +42,8 @@ export class EventPacer {
   /**
    * Calls `send` when it is the event's turn, and then `done`. Throws TOO_MANY_USER_EVENTS, and what `send` throws now.
    */
-  admit(send: () => void, done: EventAccepted): void {
-    if (this.waiting.size === 0 && this.takeTurn()) {
+  admit(send: () => void, done: EventAccepted, bytes = 0): void {
+    if (this.waiting.size === 0 && this.takeTurn(bytes)) {
       send();
       done();
       return;
@@ -52,7 +53,7 @@ export class EventPacer {
       const what = `${waitingMax} user events wait to be sent already, at about ${Math.round(perSecond)} a second`;
       throw new SerfError("TOO_MANY_USER_EVENTS", what);
     }
-    this.waiting.add({ send, done });
+    this.waiting.add({ send, done, bytes });
     this.awaitTurn();
   }
 
@@ -65,8 +66,8 @@ export class EventPacer {
     for (const { done } of refused) done(reason);
   }
 
-  private takeTurn(): boolean {
-    if (this.bucket.waitMs() > 0 || !this.deps.hasRoom()) return false;
+  private takeTurn(bytes: number): boolean {
+    if (this.bucket.waitMs() > 0 || !this.deps.hasRoom(bytes)) return false;
     this.bucket.take(1);
     return true;
   }
@@ -78,7 +79,7 @@ export class EventPacer {
   private sendWaiting(): void {
     this.timer = undefined;
     for (const event of this.waiting) {
-      if (!this.takeTurn()) break;
+      if (!this.takeTurn(event.bytes)) break;
       this.waiting.delete(event);
       event.done(failureOf(event.send));
     }

@@ -30,14 +30,14 @@ export class UserEvents {
     const pace = {
       perSecond: Math.min(eventsPerSecond, eventBufferLength / silenceSeconds),
       waitingMax: eventsWaitingMax,
-      hasRoom: () => isAlone() || (broadcasts.hasRoomForEvent && this.hashicorpPeers.isReady),
+      hasRoom: (bytes: number) => isAlone() || (broadcasts.hasRoomForEvent(bytes) && this.hashicorpPeers.isReady),
     };
     this.pacer = new EventPacer(pace, host);
   }
 
   /**
-   * Sends an event when its turn has come, at once if none waits, and then calls `done`. Throws USER_EVENT_TOO_LARGE,
-   * TOO_MANY_LARGE_MESSAGES or TOO_MANY_USER_EVENTS.
+   * Sends an event when its turn has come, at once if none waits, and then calls `done`. Throws USER_EVENT_TOO_LARGE
+   * or TOO_MANY_USER_EVENTS.
    */
   send(name: string, payload: Uint8Array, coalesce: boolean, done: EventAccepted): void {
     // An event that has to wait gets its Lamport time later.
@@ -45,8 +45,8 @@ export class UserEvents {
       const lamportTime = this.received.clock.time;
       return { kind: "user-event", lamportTime, name, payload, coalesce };
     };
-    this.encode(compose());
-    this.pacer.admit(() => this.sendNow(compose()), done);
+    const { length } = this.encode(compose());
+    this.pacer.admit(() => this.sendNow(compose()), done, length);
   }
 
   /** Reports the reason to all callers whose events wait. */
@@ -64,7 +64,6 @@ export class UserEvents {
   private sendNow(event: UserEventMessage): void {
     const { broadcasts } = this.deps;
     const message = this.encode(event);
-    broadcasts.checkRoom(message.length);
     broadcasts.send(broadcasts.events, message);
     this.received.addOwn(event);
     this.hashicorpPeers.noteSent();

@@ -117,7 +117,9 @@ export class OpenQueries {
   /** Time for gossip to reach all members, and for their answers. */
   private defaultTimeoutMs(): number {
     const { aliveCount, options } = this.deps.memberlist();
-    return options.gossipIntervalMs * this.deps.options.queryTimeoutMult * Math.ceil(Math.log10(aliveCount + 1));
+    // Without a gossip interval, broadcasts travel with pings. Without pings too, only repeats carry the query.
+    const roundMs = options.gossipIntervalMs || options.probeIntervalMs || options.probeTimeoutMs;
+    return roundMs * this.deps.options.queryTimeoutMult * Math.ceil(Math.log10(aliveCount + 1));
   }
 
   private compose(name: string, payload: Uint8Array, params: QueryParams, timeoutMs: number): QueryMessage {

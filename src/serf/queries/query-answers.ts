@@ -17,8 +17,8 @@ import {
 
 /** The first memberlist version that relays messages. */
 const relayProtocolMin = 5;
-/** The number of responses that are kept, in case the query is sent again. */
-const keptMax = 128;
+/** The number of responses that are kept, in case the query is sent again. Bursts are what loses packets. */
+const keptMax = 2048;
 
 /** Sends the acks and responses of this node. The application can respond to each query once. */
 export class QueryAnswers {

@@ -53,6 +53,8 @@ export interface Random {
 export interface Transport {
   /** The address this node listens on, for packets and streams. The port is the one that was actually bound. */
   readonly bound: Endpoint;
+  /** The number of incoming streams that can be open at once, if there is a limit. */
+  readonly acceptedStreamsMax?: number;
   /** Starts delivery. Call it once. Nothing is delivered before this call. */
   listen(receiver: TransportReceiver): void;
   /**

@@ -85,6 +85,10 @@ export class SocketTransport implements Transport {
     this.tcp.on("connection", (socket) => this.accept(socket));
   }
 
+  get acceptedStreamsMax(): number {
+    return this.tcp.maxConnections;
+  }
+
   listen(receiver: TransportReceiver): void {
     this.receiver = receiver;
     this.udp.on("message", (packet, sender) => {

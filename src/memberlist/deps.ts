@@ -2,6 +2,7 @@ import type { Endpoint } from "../base/address.ts";
 import type { Host } from "../base/host.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import { AllowedNetworks } from "./allowed-networks.ts";
+import { Channels } from "./calls/channels.ts";
 import { CrashBackoff } from "./crash/crash-backoff.ts";
 import type { Delegates } from "./delegates.ts";
 import { EnvelopePolicy } from "./envelope-policy.ts";
@@ -35,6 +36,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly allowed: AllowedNetworks;
   readonly acks: AckWaiters;
   readonly crashBackoff: CrashBackoff;
+  readonly channels: Channels;
   readonly packets: PacketSender;
   /** For join addresses without a port: this node's own port. */
   readonly defaultPort: number;
@@ -79,6 +81,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     defaultPort,
     knownPort: (given) => (options.protocolVersion >= 2 && given !== 0 ? given : defaultPort),
     advertised: () => options.advertise ?? transport.bound,
-  } satisfies Omit<Deps, "packets">;
-  return { ...deps, packets: new PacketSender(deps) };
+  } satisfies Omit<Deps, "channels" | "packets">;
+  const channels = new Channels(deps);
+  return { ...deps, channels, packets: new PacketSender(deps) };
 }

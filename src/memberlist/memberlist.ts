@@ -5,6 +5,7 @@ import { Ticker } from "../base/ticker.ts";
 import { encodeMessage } from "../wire/codecs.ts";
 import type { PacketMessage } from "../wire/messages.ts";
 import { openPacket } from "../wire/packet-envelope.ts";
+import type { Channels } from "./calls/channels.ts";
 import { CrashDetector } from "./crash/crash-detector.ts";
 import type { Delegates } from "./delegates.ts";
 import { createDeps, type Deps } from "./deps.ts";
@@ -59,6 +60,8 @@ export class Memberlist implements TransportReceiver {
   readonly options: MemberlistOptions;
   /** Undefined if the node runs without encryption. */
   readonly keyring: Keyring | undefined;
+  /** Sealed, ordered, two-way streams to single members. */
+  readonly channels: Channels;
 
   private readonly deps: Deps;
   private readonly membership: Membership;
@@ -92,6 +95,7 @@ export class Memberlist implements TransportReceiver {
     const { broadcasts, metrics, rejections, timers } = deps;
     this.deps = deps;
     this.keyring = deps.keyring;
+    this.channels = deps.channels;
     const membership = createMembership(deps, (holder, claimant) => this.names.receiveConflict(holder, claimant));
     this.membership = membership;
     this.names = new NameClaims({ ...deps, membership });
@@ -196,6 +200,7 @@ export class Memberlist implements TransportReceiver {
     this.deps.acks.clear();
     this.inbox.clear();
     this.deps.transport.close();
+    this.channels.stop();
     this.reliableSender.stop();
     this.joiner.stop();
     this.announcer.stop();

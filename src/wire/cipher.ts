@@ -3,8 +3,16 @@
  * pads the plain text to the cipher's block size (PKCS #7), although GCM does not need it. Version 1 does not.
  */
 
-import { type CipherGCMTypes, createCipheriv, createDecipheriv } from "node:crypto";
-import { emptyBytes, viewBytes } from "../base/bytes.ts";
+import {
+  type CipherGCMTypes,
+  createCipheriv,
+  createDecipheriv,
+  createHmac,
+  createSecretKey,
+  type DecipherGCM,
+  type KeyObject,
+} from "node:crypto";
+import { emptyBytes, viewBytes, writeUint32 } from "../base/bytes.ts";
 import { assert } from "../base/errors.ts";
 import type { Random } from "../base/host.ts";
 import { type Rejected, rejected } from "../base/rejected.ts";
@@ -13,7 +21,7 @@ export type EncryptionVersion = 0 | 1;
 
 const versionBytes = 1;
 const nonceBytes = 12;
-const tagBytes = 16;
+export const tagBytes = 16;
 const blockBytes = 16;
 const plainStart = versionBytes + nonceBytes;
 
@@ -72,12 +80,21 @@ export function decrypt(
 }
 
 function decryptWith(sealed: Uint8Array, key: Uint8Array, associated: Uint8Array): Uint8Array | undefined {
-  const tagStart = sealed.length - tagBytes;
   const nonce = viewBytes(sealed, versionBytes, plainStart);
   const decipher = createDecipheriv(algorithmOf(key), key, nonce, { authTagLength: tagBytes });
+  return decipherFrom(plainStart, sealed, decipher, associated);
+}
+
+function decipherFrom(
+  start: number,
+  sealed: Uint8Array,
+  decipher: DecipherGCM,
+  associated: Uint8Array,
+): Uint8Array | undefined {
+  const tagStart = sealed.length - tagBytes;
   decipher.setAuthTag(viewBytes(sealed, tagStart, sealed.length));
   if (associated.length > 0) decipher.setAAD(associated);
-  const plain = decipher.update(viewBytes(sealed, plainStart, tagStart));
+  const plain = decipher.update(viewBytes(sealed, start, tagStart));
   try {
     decipher.final();
   } catch {
@@ -85,6 +102,51 @@ function decryptWith(sealed: Uint8Array, key: Uint8Array, associated: Uint8Array
     return undefined;
   }
   return viewBytes(plain, 0, plain.length);
+}
+
+/**
+ * AES-256-GCM for a sequence of messages whose numbers are their nonces. Its key is HMAC-SHA256 of `context` under a
+ * key of the cluster. Random nonces would wear out the cluster's key: they are safe for 2^32 messages, a day of calls.
+ */
+export class SequenceCipher {
+  private readonly context: Uint8Array;
+  private readonly derived = new WeakMap<Uint8Array, KeyObject>();
+  private readonly nonce = new Uint8Array(nonceBytes);
+
+  /** No two sequences may have the same `context`. */
+  constructor(context: Uint8Array) {
+    this.context = context;
+  }
+
+  /** Returns the ciphertext and the tag. */
+  seal(number: number, associated: Uint8Array, plain: Uint8Array, key: Uint8Array): [Uint8Array, Uint8Array] {
+    const cipher = createCipheriv("aes-256-gcm", this.derive(key), this.nonceOf(number));
+    const sealed = cipher.setAAD(associated).update(plain);
+    cipher.final();
+    return [sealed, cipher.getAuthTag()];
+  }
+
+  /** `sealed` is the ciphertext and the whole tag. The result shares no memory with it. */
+  open(number: number, associated: Uint8Array, sealed: Uint8Array, keys: readonly Uint8Array[]): Uint8Array | Rejected {
+    for (const key of keys) {
+      const decipher = createDecipheriv("aes-256-gcm", this.derive(key), this.nonceOf(number));
+      const plain = decipherFrom(0, sealed, decipher, associated);
+      if (plain !== undefined) return plain;
+    }
+    return rejected("undecryptable", "a frame was changed on its way, or has a different encryption key");
+  }
+
+  private derive(key: Uint8Array): KeyObject {
+    if (!this.derived.has(key))
+      this.derived.set(key, createSecretKey(createHmac("sha256", key).update(this.context).digest()));
+    return this.derived.get(key)!;
+  }
+
+  private nonceOf(number: number): Uint8Array {
+    writeUint32(this.nonce, 4, Math.floor(number / 2 ** 32));
+    writeUint32(this.nonce, 8, number >>> 0);
+    return this.nonce;
+  }
 }
 
 function pad(plain: Uint8Array): Uint8Array {

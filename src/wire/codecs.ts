@@ -26,6 +26,7 @@ export const pingSchema: Schema<Ping> = message("ping", {
   sourcePort: optionalField("SourcePort", u16),
   sourceNode: optionalField("SourceNode", text),
   hold: optionalField("Hold", nullable(boolean)),
+  call: optionalField("Call", nullable(bytes)),
 });
 
 export const indirectPingSchema: Schema<IndirectPing> = message("indirect-ping", {

@@ -57,6 +57,8 @@ export interface Ping {
    * in the payload of the ack. Other nodes ignore the key.
    */
   readonly hold?: boolean | undefined;
+  /** Only on a stream: the random value with which serf-ts opens a channel. Other nodes ignore the key. */
+  readonly call?: Uint8Array | undefined;
 }
 
 export interface IndirectPing {

@@ -205,6 +205,7 @@ export class Membership {
         metrics.increment("memberlist.msg.dead");
         table.setIncarnation(row, dead.incarnation);
         table.setState(row, verdict.state, clock.monotonicMs());
+        if (verdict.state === "dead") this.deps.channels.memberFailed(dead.node);
         delegates.members?.memberLeft(table.view(row));
         return;
       default:

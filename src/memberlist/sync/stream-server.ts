@@ -1,7 +1,7 @@
 import { formatEndpoint } from "../../base/address.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { unreachable } from "../../base/errors.ts";
-import type { LogLevel, Stream, StreamHandler, Timer } from "../../base/host.ts";
+import type { LogLevel, Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { Ping, StateExchange, StreamMessage } from "../../wire/messages.ts";
@@ -24,7 +24,7 @@ export interface StreamServerDeps extends Deps {
 /**
  * Handles the streams that other nodes open, for a push/pull, a ping, or a message of the layer above. Each stream
  * brings one message and gets at most one answer. `streamsMax`, `unfinishedStreamBytesMax` and `streamTimeoutMs` limit
- * what strangers can cost. Only the streams of watchers stay open: see `HeldStreams`.
+ * what strangers can cost. Only the streams of watchers and channels stay open: see `HeldStreams` and `Channels`.
  */
 export class StreamServer {
   readonly deps: StreamServerDeps;
@@ -89,6 +89,8 @@ class IncomingStream implements StreamHandler {
   private isPushPull = false;
   /** The node for which the stream stays open. */
   private watcher: string | undefined;
+  /** Gets the rest of the stream after a ping that opens a channel. */
+  private channel: StreamHandler | undefined;
 
   constructor(server: StreamServer, stream: Stream) {
     this.server = server;
@@ -105,6 +107,7 @@ class IncomingStream implements StreamHandler {
   opened(): void {}
 
   received(bytes: Uint8Array): void {
+    this.channel?.received(bytes);
     // A watcher sends nothing after its ping.
     if (this.watcher !== undefined) this.drop();
     if (this.answered) return;
@@ -115,6 +118,7 @@ class IncomingStream implements StreamHandler {
   }
 
   ended(): void {
+    this.channel?.ended();
     if (this.watcher !== undefined) this.drop();
     if (this.answered) return;
     // A stream without a byte is a health check, and is not logged.
@@ -122,7 +126,13 @@ class IncomingStream implements StreamHandler {
     else this.reader.end();
   }
 
-  closed(): void {
+  closed(failure?: TransportFailure): void {
+    this.release();
+    this.channel?.closed(failure);
+  }
+
+  /** From now on, the limits of the server do not apply to this stream. */
+  private release(): void {
     this.answered = true;
     this.reader.stop();
     this.timer.cancel();
@@ -166,14 +176,18 @@ class IncomingStream implements StreamHandler {
   }
 
   private answerPing(ping: Ping): void {
-    const { options } = this.server.deps;
+    const { channels, options } = this.server.deps;
     if (ping.node !== "" && ping.node !== options.nodeName) {
       this.complain("WARN", "unexpected ping", `Got ping for unexpected node ${ping.node} ${this.from}`);
       this.drop();
       return;
     }
     const { sequence, sourceNode } = ping;
-    if (ping.hold === true && this.server.hold(this, sourceNode)) {
+    const channel = channels.answer(this.stream, ping, () => this.release());
+    if (channel !== undefined) {
+      this.channel = channel.handler;
+      this.write(encodeMessage({ kind: "ack", sequence, payload: channel.payload }));
+    } else if (ping.hold === true && this.server.hold(this, sourceNode)) {
       this.watcher = sourceNode;
       this.timer.cancel();
       this.write(encodeMessage({ kind: "ack", sequence, payload: heldPayload }));

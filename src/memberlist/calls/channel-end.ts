@@ -1,0 +1,302 @@
+import { concatBytes, emptyBytes, utf8Decode, utf8Encode, viewBytes } from "../../base/bytes.ts";
+import type { Host, Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
+import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
+import { type Frame, type FrameCodec, type FrameKind, frameBodyBytesMax } from "../../wire/channel-frames.ts";
+import type { EnvelopePolicy } from "../envelope-policy.ts";
+import type { MemberlistOptions } from "../options.ts";
+import type { RejectionLog } from "../rejection-log.ts";
+import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "./channel.ts";
+
+/** A sender waits while the peer's handler has not taken this many bytes. */
+const windowBytes = 512 * 1024;
+/** Each frame takes this much more of the window than its body, so that empty messages are limited too. */
+const frameCostBytes = 128;
+const heartbeatMs = 5_000;
+const silentHeartbeatsMax = 6;
+const reasonLengthMax = 1_024;
+
+export interface ChannelEndDeps extends Pick<Host, "metrics" | "timers"> {
+  readonly options: MemberlistOptions;
+  readonly envelopes: EnvelopePolicy;
+  readonly rejections: RejectionLog;
+}
+
+/** The answer to an opener that gets no channel. */
+export interface Refusal {
+  readonly refusal: "no-service" | "busy" | "abort";
+  readonly reason: string;
+}
+
+export interface ChannelOwner {
+  /** Only for the acceptor: decides on the opener's first frame. */
+  admit?(service: string): ChannelHandler | Refusal;
+  /** The connection is closed. Called once. */
+  released(): void;
+}
+
+/**
+ * One end of a channel, from its first frame on. Back-pressure works by credit, as in SSH, and the connection is always
+ * read. So a paused end still notices aborts and silence, and no frame waits in a socket until its key is removed.
+ */
+export class ChannelEnd implements Channel, StreamHandler {
+  readonly peer: ChannelPeer;
+  pendingBytes = 0;
+  private readonly deps: ChannelEndDeps;
+  private readonly owner: ChannelOwner;
+  private handler: ChannelHandler | undefined;
+  private stream: Stream | undefined;
+  private codec: FrameCodec | undefined;
+  /** "closing": the channel is over, and its last frames are on their way. */
+  private state: "opening" | "open" | "closing" | "closed" = "opening";
+  private timer: Timer | undefined;
+  private silentHeartbeats = 0;
+
+  private outbox: Omit<Frame, "credit">[] = [];
+  /** The part of the window that was sent and not credited yet. */
+  private sentBytes = 0;
+  private hasEnded = false;
+
+  private inbox: Frame[] = [];
+  /** The beginning of a message that is longer than a frame. */
+  private parts: Uint8Array[] = [];
+  /** The part of the peer's window that was received and not credited yet, and how much of it the handler has taken. */
+  private receivedBytes = 0;
+  private takenBytes = 0;
+  private isPaused = false;
+  private hasPeerEnded = false;
+
+  constructor(deps: ChannelEndDeps, peer: ChannelPeer, owner: ChannelOwner, handler?: ChannelHandler) {
+    this.deps = deps;
+    this.peer = peer;
+    this.owner = owner;
+    this.handler = handler;
+  }
+
+  /** From now on this end closes `stream` when it is over. */
+  own(stream: Stream): void {
+    this.stream = stream;
+  }
+
+  /** Begins to use frames. The opener names its `service`. */
+  begin(codec: FrameCodec, service?: string): void {
+    this.codec = codec;
+    if (service !== undefined) this.write("open", utf8Encode(service));
+  }
+
+  send(message: Uint8Array): boolean {
+    if (this.hasEnded || this.isOver) return false;
+    let rest = message;
+    for (; rest.length > frameBodyBytesMax; rest = viewBytes(rest, frameBodyBytesMax, rest.length))
+      this.outbox.push({ kind: "part", body: viewBytes(rest, 0, frameBodyBytesMax) });
+    this.outbox.push({ kind: "message", body: rest });
+    this.pendingBytes += message.length;
+    return this.flush();
+  }
+
+  end(): void {
+    if (this.hasEnded || this.isOver) return;
+    this.hasEnded = true;
+    this.outbox.push({ kind: "end", body: emptyBytes });
+    this.flush();
+  }
+
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    if (this.isPaused && this.inbox.length > 0) this.deps.timers.after(0, () => this.deliver());
+    this.isPaused = false;
+  }
+
+  stayIdle(): void {
+    this.stream?.stayIdle();
+  }
+
+  abort(reason = ""): void {
+    this.handler = undefined;
+    if (this.codec === undefined) this.release();
+    else this.refuse({ refusal: "abort", reason });
+  }
+
+  /** Closes the connection now, and reports it to the handler. */
+  fail(detail: string, kind: ChannelFailure["kind"] = this.state === "opening" ? "unreachable" : "lost"): void {
+    this.release();
+    while (this.handler !== undefined && this.inbox.length > 0) this.take(this.inbox.shift()!);
+    this.report({ kind, detail });
+  }
+
+  opened(): void {
+    this.setTimer(this.deps.options.streamTimeoutMs, () => this.fail("i/o timeout"));
+  }
+
+  received(bytes: Uint8Array): void {
+    const { codec } = this;
+    if (codec === undefined || this.isOver) return;
+    codec.push(bytes);
+    while (!this.isOver) {
+      const frame = codec.next(this.deps.envelopes.opening());
+      if (frame === undefined) return;
+      if (isRejected(frame)) this.reject(frame);
+      else if (this.state === "opening") this.receiveFirst(frame);
+      else this.receive(frame);
+    }
+  }
+
+  ended(): void {
+    this.closed();
+  }
+
+  closed(failure?: TransportFailure): void {
+    this.fail(failure?.detail ?? "the member closed the connection");
+  }
+
+  private get isOver(): boolean {
+    return this.state === "closing" || this.state === "closed";
+  }
+
+  private receiveFirst({ kind, body }: Frame): void {
+    if (this.owner.admit !== undefined && kind === "open") this.answer(this.owner.admit(utf8Decode(body)));
+    else if (this.owner.admit === undefined && kind === "accept") this.open(() => this.handler?.opened?.());
+    else if (kind === "no-service" || kind === "busy") this.fail(utf8Decode(body), kind);
+    else if (kind === "abort") this.fail(utf8Decode(body), "refused");
+    else this.reject(rejected("malformed", `a channel cannot begin with "${kind}"`));
+  }
+
+  private answer(verdict: ChannelHandler | Refusal): void {
+    if ("refusal" in verdict) this.refuse(verdict);
+    else if (!this.isOver) {
+      this.handler = verdict;
+      this.open(() => this.write("accept"));
+    }
+  }
+
+  private open(announce: () => void): void {
+    this.state = "open";
+    this.setTimer(heartbeatMs, () => this.beat());
+    const hasWaited = this.outbox.length > 0;
+    announce();
+    if (hasWaited && this.flush()) this.handler?.drained?.();
+  }
+
+  private receive(frame: Frame): void {
+    const problem = this.problemOf(frame);
+    if (problem !== undefined) this.reject(rejected("malformed", problem));
+    else if (frame.kind === "abort") this.fail(utf8Decode(frame.body), "aborted");
+    else {
+      this.silentHeartbeats = 0;
+      this.sentBytes -= frame.credit;
+      if (frame.kind !== "credit") {
+        this.receivedBytes += frame.body.length + frameCostBytes;
+        this.hasPeerEnded = frame.kind === "end";
+        this.inbox.push(frame);
+      }
+      if (this.outbox.length > 0 && this.flush()) this.handler?.drained?.();
+      this.deliver();
+    }
+  }
+
+  private problemOf({ kind, credit, body }: Frame): string | undefined {
+    if (credit > this.sentBytes || this.stream!.pendingBytes > 4 * windowBytes) return "credit for unsent bytes";
+    if (kind === "credit" || kind === "abort") return undefined;
+    const isData = kind === "message" || kind === "end" || (kind === "part" && body.length === frameBodyBytesMax);
+    if (!isData || this.hasPeerEnded) return `an unexpected frame "${kind}"`;
+    return this.receivedBytes >= windowBytes ? "a frame beyond the window" : undefined;
+  }
+
+  private deliver(): void {
+    while (this.state === "open" && !this.isPaused && this.inbox.length > 0) this.take(this.inbox.shift()!);
+    if (this.state !== "open") return;
+    const hasTakenAll = this.hasPeerEnded && this.inbox.length === 0;
+    // The credit for the end shows the peer that everything was taken.
+    if (this.takenBytes > (hasTakenAll ? 0 : windowBytes / 4)) this.write("credit");
+    if (hasTakenAll && this.hasEnded && this.sentBytes === 0) {
+      this.linger();
+      this.report();
+    }
+  }
+
+  private take({ kind, body }: Frame): void {
+    const { handler, parts } = this;
+    const bytesMax = handler?.messageBytesMax ?? frameBodyBytesMax;
+    this.takenBytes += body.length + frameCostBytes;
+    if (parts.length * frameBodyBytesMax + body.length > bytesMax)
+      this.reject(rejected("too-large", `a message exceeds the limit of ${bytesMax} bytes`));
+    else if (kind === "part") parts.push(body);
+    else if (kind === "message") handler?.received(parts.length === 0 ? body : concatBytes(...parts.splice(0), body));
+    else if (parts.length > 0) this.reject(rejected("truncated", "the channel ends within a message"));
+    else handler?.ended?.();
+  }
+
+  /** Sends as much as the window allows. True if nothing waits. */
+  private flush(): boolean {
+    let count = 0;
+    while (this.state === "open" && count < this.outbox.length && this.sentBytes < windowBytes) {
+      const { kind, body } = this.outbox[count++]!;
+      this.pendingBytes -= body.length;
+      this.sentBytes += body.length + frameCostBytes;
+      this.write(kind, body);
+    }
+    this.outbox.splice(0, count);
+    return this.outbox.length === 0;
+  }
+
+  private write(kind: FrameKind, body = emptyBytes): void {
+    const { envelopes, metrics } = this.deps;
+    const bytes = this.codec!.seal({ kind, credit: this.takenBytes, body }, envelopes.sealing().keys[0]);
+    this.receivedBytes -= this.takenBytes;
+    this.takenBytes = 0;
+    metrics.increment("memberlist.tcp.sent", bytes.length);
+    this.stream!.write(bytes);
+  }
+
+  /** Silence is counted in heartbeats, so that a pause of this process does not look like one of the peer. */
+  private beat(): void {
+    if (++this.silentHeartbeats > silentHeartbeatsMax) {
+      this.fail(`the member was silent for ${(silentHeartbeatsMax * heartbeatMs) / 1_000}s`);
+      return;
+    }
+    this.write("credit");
+    this.setTimer(heartbeatMs, () => this.beat());
+  }
+
+  private reject(problem: Rejected): void {
+    const kind = this.state === "opening" ? "unreachable" : "lost";
+    this.deps.rejections.noteStream(this.stream!.remote, problem);
+    this.refuse({ refusal: "abort", reason: problem.detail });
+    this.report({ kind, detail: problem.detail });
+  }
+
+  private refuse({ refusal, reason }: Refusal): void {
+    if (this.isOver) return;
+    this.write(refusal, utf8Encode(reason.slice(0, reasonLengthMax)));
+    this.linger();
+  }
+
+  private report(failure?: ChannelFailure): void {
+    const { handler } = this;
+    this.handler = undefined;
+    [this.inbox, this.parts, this.outbox, this.pendingBytes] = [[], [], [], 0];
+    handler?.closed(failure);
+  }
+
+  /** Waits until the peer closes too. Closing a socket with unread bytes could discard the last frames. */
+  private linger(): void {
+    this.state = "closing";
+    this.stream!.end();
+    this.setTimer(this.deps.options.streamTimeoutMs, () => this.closed());
+  }
+
+  private release(): void {
+    if (this.state === "closed") return;
+    this.state = "closed";
+    this.timer?.cancel();
+    this.stream?.destroy();
+    this.owner.released();
+  }
+
+  private setTimer(delayMs: number, fire: () => void): void {
+    this.timer?.cancel();
+    this.timer = this.deps.timers.after(delayMs, fire);
+  }
+}

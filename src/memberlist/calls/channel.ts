@@ -1,0 +1,76 @@
+/** The interface of channels: sealed, ordered, two-way streams of messages between two members, on the gossip port. */
+
+import type { Endpoint } from "../../base/address.ts";
+
+/** The other end of a channel. A `Member` fits. */
+export interface ChannelPeer extends Endpoint {
+  readonly name: string;
+}
+
+/** One end of a channel. No method calls the handler synchronously, and none has an effect after the channel closed. */
+export interface Channel {
+  /** For an accepted channel: the name and the advertised address that the opener claims. */
+  readonly peer: ChannelPeer;
+  /**
+   * Sends one message, and owns its bytes from now on. Messages wait until the channel is open and the peer has room.
+   * Returns false if this one waits: send the next after `drained`.
+   */
+  send(message: Uint8Array): boolean;
+  /** The bytes of the messages that wait. */
+  readonly pendingBytes: number;
+  /** Ends this direction after all messages. The other direction stays open. */
+  end(): void;
+  /** Stops `received` and `ended` until `resume`. The peer soon has to wait. */
+  pause(): void;
+  resume(): void;
+  /** From now on, the channel does not keep the process running. */
+  stayIdle(): void;
+  /** Closes now, and discards waiting messages. The handler is not called again. The peer gets "aborted" and `reason`. */
+  abort(reason?: string): void;
+}
+
+/** Receives the events of one channel. */
+export interface ChannelHandler {
+  /** The size limit of a received message. A larger one breaks the channel. The default is 64 KiB. */
+  readonly messageBytesMax?: number;
+  /** Only for the opener: the service has accepted the channel. No message was sent before. */
+  opened?(): void;
+  /** `message` belongs to the handler. */
+  received(message: Uint8Array): void;
+  /** The peer has ended its direction, and all its messages were received. */
+  ended?(): void;
+  /** No message waits any more. */
+  drained?(): void;
+  /**
+   * The last call. Without `failure`, both sides have ended, and each handler has received all messages. Before a
+   * failure, even a paused handler gets the messages that had arrived.
+   */
+  closed(failure?: ChannelFailure): void;
+}
+
+/** Why a channel closed early. */
+export interface ChannelFailure {
+  /**
+   * The peer has received no message:
+   * - `unreachable`: no connection or no valid answer, or this node shut down.
+   * - `unsupported`: the peer has no channels, like HashiCorp Serf.
+   * - `no-service`: the peer does not offer the service.
+   * - `busy`: the peer is at its limit of channels.
+   * - `refused`: the service gave a reason, which is `detail`.
+   *
+   * The peer may have received messages:
+   * - `aborted`: the peer gave a reason, which is `detail`.
+   * - `lost`: the connection broke or fell silent, the member failed, or this node shut down.
+   */
+  readonly kind: "unreachable" | "unsupported" | "no-service" | "busy" | "refused" | "aborted" | "lost";
+  /** For people. The peer may have written it, so escape it for terminals. */
+  readonly detail: string;
+}
+
+/** Accepts the channels that members open under one name. */
+export interface ChannelService {
+  /** The limit for its channels at the same time. Further openers get "busy". */
+  readonly channelsMax: number;
+  /** Returns the handler, or the reason for a refusal. It can already use `channel`. */
+  accept(channel: Channel): ChannelHandler | string;
+}

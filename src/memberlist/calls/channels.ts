@@ -1,0 +1,129 @@
+import { concatBytes } from "../../base/bytes.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { Stream, StreamHandler } from "../../base/host.ts";
+import { channelAckMark, FrameCodec, saltBytes } from "../../wire/channel-frames.ts";
+import type { Ping } from "../../wire/messages.ts";
+import type { AllowedNetworks } from "../allowed-networks.ts";
+import type { Channel, ChannelHandler, ChannelPeer, ChannelService } from "./channel.ts";
+import { ChannelEnd, type Refusal } from "./channel-end.ts";
+import { Handshake, type HandshakeDeps } from "./handshake.ts";
+import { loopbackTo } from "./loopback.ts";
+
+/** Accepted channels get at most 448 of 1,024 incoming streams. The others are for probes, joins and watchers. */
+const acceptedShare = 7 / 16;
+const acceptedStreamsMax = 1_024;
+
+const shutDown = "this node was shut down";
+
+interface ChannelsDeps extends HandshakeDeps {
+  readonly allowed: AllowedNetworks;
+}
+
+/** The channels of one node, and the services that accept them. */
+export class Channels {
+  private readonly deps: ChannelsDeps;
+  private readonly services = new Map<string, ChannelService>();
+  private readonly ends = new Set<ChannelEnd>();
+  /** The ends that a service has accepted, with its name. */
+  private readonly accepted = new Map<ChannelEnd, string>();
+  private isStopped = false;
+
+  /** @internal */
+  constructor(deps: ChannelsDeps) {
+    this.deps = deps;
+  }
+
+  /** Opens a channel to a service of a member, or of this node. `handler` is never called synchronously. */
+  open(peer: ChannelPeer, service: string, handler: ChannelHandler): Channel {
+    const { deps, ends } = this;
+    const end: ChannelEnd = new ChannelEnd(deps, peer, { released: () => ends.delete(end) }, handler);
+    ends.add(end);
+    if (this.isStopped) deps.timers.after(0, () => end.fail(shutDown));
+    else if (peer.name === deps.options.nodeName) this.connectToSelf(end, service);
+    else new Handshake(deps, end, service);
+    return end;
+  }
+
+  /** Offers a service until the returned function is called. Its channels stay open then. Throws INVALID_OPTION. */
+  serve(name: string, service: ChannelService): () => void {
+    if (this.services.has(name)) throw new SerfError("INVALID_OPTION", `"${name}" is already served`);
+    this.services.set(name, service);
+    return () => {
+      if (this.services.get(name) === service) this.services.delete(name);
+    };
+  }
+
+  /** The number of further channels that a service can accept now. */
+  roomOf(name: string): number {
+    let room = this.services.get(name)?.channelsMax ?? 0;
+    for (const service of this.accepted.values()) if (service === name) room -= 1;
+    const streamsMax = Math.min(acceptedStreamsMax, this.deps.transport.acceptedStreamsMax ?? acceptedStreamsMax);
+    return Math.min(room, Math.floor(streamsMax * acceptedShare) - this.accepted.size);
+  }
+
+  /**
+   * If the ping asks for a channel, returns the payload of its ack and the handler for the rest of the stream. The ping
+   * may be a replay. So the caller's limits apply until `settled`: a service has accepted, or the stream is closed.
+   * @internal
+   */
+  answer(stream: Stream, ping: Ping, settled: () => void): { payload: Uint8Array; handler: StreamHandler } | undefined {
+    if (ping.call?.length !== saltBytes || ping.node === "") return undefined;
+    const { allowed, envelopes, random } = this.deps;
+    const peer = { name: ping.sourceNode, address: ping.sourceAddress, port: ping.sourcePort };
+    const salt = random.fill(new Uint8Array(saltBytes));
+    const end = this.createAcceptor(peer, allowed.allows(stream.remote.address), settled);
+    end.own(stream);
+    end.begin(new FrameCodec("acceptor", ping.call, salt, envelopes.opening().label));
+    return { payload: concatBytes(Uint8Array.of(channelAckMark), salt), handler: end };
+  }
+
+  /**
+   * Closes the channels with this member. Their handlers run after the current change of the member list.
+   * @internal
+   */
+  memberFailed(name: string): void {
+    for (const end of this.ends) {
+      if (end.peer.name === name) this.deps.timers.after(0, () => end.fail("the member was marked as failed"));
+    }
+  }
+
+  /** @internal */
+  stop(): void {
+    this.isStopped = true;
+    for (const end of [...this.ends]) end.fail(shutDown);
+  }
+
+  private connectToSelf(opener: ChannelEnd, service: string): void {
+    const { envelopes, random, timers } = this.deps;
+    const { peer } = opener;
+    const { label } = envelopes.opening();
+    const salt = random.fill(new Uint8Array(saltBytes));
+    const acceptor = this.createAcceptor(peer, true, () => undefined);
+    acceptor.own(loopbackTo(opener, peer, timers));
+    opener.own(loopbackTo(acceptor, peer, timers));
+    acceptor.begin(new FrameCodec("acceptor", salt, salt, label));
+    opener.begin(new FrameCodec("opener", salt, salt, label), service);
+  }
+
+  private createAcceptor(peer: ChannelPeer, isAllowed: boolean, settled: () => void): ChannelEnd {
+    const admit = (name: string): ChannelHandler | Refusal => {
+      const service = this.services.get(name);
+      if (!isAllowed) return { refusal: "abort", reason: "this address is outside the member's allowed networks" };
+      if (service === undefined) return { refusal: "no-service", reason: "the member does not offer this service" };
+      if (this.roomOf(name) <= 0) return { refusal: "busy", reason: "the member is at its limit of open streams" };
+      const handler = service.accept(end);
+      if (typeof handler === "string") return { refusal: "abort", reason: handler };
+      this.accepted.set(end, name);
+      settled();
+      return handler;
+    };
+    const released = () => {
+      this.ends.delete(end);
+      this.accepted.delete(end);
+      settled();
+    };
+    const end: ChannelEnd = new ChannelEnd(this.deps, peer, { admit, released });
+    this.ends.add(end);
+    return end;
+  }
+}

@@ -2,14 +2,14 @@
  * Checks the arguments of the public API at run time, for programs in JavaScript. All functions throw INVALID_OPTION.
  */
 
-import { base64Encode, emptyBytes, utf8Encode } from "../base/bytes.ts";
+import { base64Encode, copyBytes, emptyBytes, isBytes, utf8Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
 
-/** Returns the bytes of a payload. An undefined payload is empty. */
+/** Returns the bytes of a payload as a copy, so that the caller can reuse its buffer. An undefined payload is empty. */
 export function payloadBytes(payload: Uint8Array | string | undefined): Uint8Array {
   if (payload === undefined) return emptyBytes;
   if (typeof payload === "string") return utf8Encode(payload);
-  if (isBytes(payload)) return payload;
+  if (isBytes(payload)) return copyBytes(payload);
   throw new SerfError(
     "INVALID_OPTION",
     `payload must be a string or a Uint8Array, is ${kindOf(payload)}. For an object, use JSON.stringify`,
@@ -60,11 +60,6 @@ export function expectNumber(name: string, value: number, min: number, max = Num
 export function expectWaitingMax(value: number): void {
   if (!Number.isInteger(value) || value < 1)
     throw new SerfError("INVALID_OPTION", `waitingMax must be an integer of at least 1, is ${value}`);
-}
-
-/** Also true for bytes from another realm, such as that of a test runner. */
-function isBytes(value: unknown): value is Uint8Array {
-  return Object.prototype.toString.call(value) === "[object Uint8Array]";
 }
 
 function kindOf(value: unknown): string {

@@ -64,10 +64,15 @@ export class Listeners<E extends { readonly kind: string }> {
    * others.
    */
   dispatch(event: E): void {
-    for (const { kind, listener, isOnce, end } of [...this.all]) {
+    for (const registration of [...this.all]) {
+      const { kind, listener, isOnce, end } = registration;
       if (kind !== event.kind) continue;
-      if (isOnce) end();
-      queueMicrotask(() => listener(event));
+      queueMicrotask(() => {
+        // The listener may have been removed during an earlier event.
+        if (!this.all.has(registration)) return;
+        if (isOnce) end();
+        listener(event);
+      });
     }
   }
 }

@@ -123,7 +123,17 @@ const copyOverheadBytes = 256;
  * this buffer can be freed.
  */
 export function bytesToKeep(bytes: Uint8Array): Uint8Array {
-  return bytes.buffer.byteLength - bytes.length <= copyOverheadBytes ? bytes : bytes.slice();
+  return bytes.buffer.byteLength - bytes.length <= copyOverheadBytes ? bytes : copyBytes(bytes);
+}
+
+/** Returns a copy with memory of its own. `slice` is not enough: on a Buffer, it returns a view. */
+export function copyBytes(bytes: Uint8Array): Uint8Array {
+  return new Uint8Array(bytes);
+}
+
+/** Also true for bytes from another realm, such as that of a test runner. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return Object.prototype.toString.call(value) === "[object Uint8Array]";
 }
 
 export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {

@@ -97,7 +97,9 @@ export class SerfError extends Error {
 
 /** Returns the message of any thrown value. */
 export function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
+  // Under jest, the errors of Node's own modules come from another realm.
+  const isError = thrown instanceof Error || Object.prototype.toString.call(thrown) === "[object Error]";
+  return isError ? (thrown as Error).message : String(thrown);
 }
 
 /** Throws if a condition that serf-ts guarantees does not hold. A failure is a bug in serf-ts. */

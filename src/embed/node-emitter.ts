@@ -53,6 +53,10 @@ const Emitter = EventEmitter as unknown as new () => Emitter;
 export abstract class NodeEmitter extends Emitter {
   /** Resolves with the reason when the node has shut down and its port is free. */
   abstract readonly ended: NodeEnded;
+  /** Events for the next microtask, each with the listeners that existed when it happened. */
+  private readonly unemitted: { readonly kind: string; readonly event: unknown; readonly listeners: Listener[] }[] = [];
+  /** The promises of `once` that wait. They share one reaction to `ended`, because a reaction cannot be removed. */
+  private endWaiters: Set<(end: NodeEnd) => void> | undefined;
 
   constructor() {
     super();
@@ -75,7 +79,7 @@ export abstract class NodeEmitter extends Emitter {
   override on(kind: string, listener: (event: never) => void, { signal }: ListenOptions = {}): this & (() => void) {
     if (signal?.aborted) return this.chain(() => undefined);
     super.on(kind, listener as Listener);
-    const stopListening = onAbort(signal, () => stop());
+    const stopListening = this.removeOnAbort(kind, listener, signal, () => stop());
     let isListening = true;
     const stop = (): void => {
       stopListening();
@@ -101,30 +105,79 @@ export abstract class NodeEmitter extends Emitter {
   }
 
   /**
-   * Calls each listener in its own microtask. So a listener can call any method of the node, and its errors do not
-   * interrupt the protocol.
+   * Calls the listeners in a microtask. So a listener can call any method of the node, and its errors do not interrupt
+   * the protocol.
    */
   protected notify(kind: string, event: unknown): void {
-    for (const listener of this.rawListeners(kind)) queueMicrotask(() => Reflect.apply(listener, this, [event]));
+    if (this.unemitted.push({ kind, event, listeners: this.rawListeners(kind) }) === 1)
+      queueMicrotask(() => this.emitPending());
+  }
+
+  /** As with `emit`, a listener that adds or removes listeners decides who gets the next event. */
+  private emitPending(): void {
+    const batch = this.unemitted.splice(0).map(({ kind, event, listeners }) => {
+      const inTime = new Set(listeners);
+      return { kind, event, tooLate: new Set(this.rawListeners(kind).filter((one) => !inTime.has(one))) };
+    });
+    for (const { kind, event, tooLate } of batch)
+      for (const listener of this.rawListeners(kind)) if (!tooLate.has(listener)) this.callListener(listener, event);
+  }
+
+  private callListener(listener: Listener, event: unknown): void {
+    try {
+      Reflect.apply(listener, this, [event]);
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
+  }
+
+  /** Calls `stop` when the signal fires, unless the listener is gone by then. Returns a function that cancels this. */
+  private removeOnAbort(
+    kind: string,
+    listener: unknown,
+    signal: AbortSignal | undefined,
+    stop: () => void,
+  ): () => void {
+    if (signal === undefined) return () => undefined;
+    const forgetSignal = onAbort(signal, stop);
+    const cancel = (): void => {
+      forgetSignal();
+      this.off("removeListener", review);
+    };
+    const review = (_kind: unknown, removed: unknown): void => {
+      if (removed === listener && this.listenerCount(kind, listener as Listener) === 0) cancel();
+    };
+    super.on("removeListener", review);
+    return cancel;
   }
 
   private async next(kind: string, { signal }: ListenOptions): Promise<unknown> {
-    const isOver = this.isOver();
-    const stop = new AbortController();
+    let stop = (): void => undefined;
     const wait = (): Promise<unknown> =>
       new Promise((resolve, reject) => {
+        const fail = (): void => reject(new SerfError("NOT_RUNNING", `the node ended before an event "${kind}"`));
         super.once(kind, resolve);
-        onAbort(stop.signal, () => this.off(kind, resolve));
-        void this.ended.then(({ reason }) => {
-          if (isOver || reason === "shutdown")
-            reject(new SerfError("NOT_RUNNING", `the node ended before an event "${kind}"`));
-        });
+        if (this.isOver()) void this.ended.then(fail);
+        const forgetEnd = this.waitForEnd(({ reason }) => reason === "shutdown" && fail());
+        stop = () => {
+          this.off(kind, resolve);
+          forgetEnd();
+        };
       });
     try {
       return await untilAborted(signal, wait);
     } finally {
-      stop.abort();
+      stop();
     }
+  }
+
+  /** Returns a function that removes the waiter. */
+  private waitForEnd(waiter: (end: NodeEnd) => void): () => void {
+    this.endWaiters ??= waitersOf(this.ended);
+    const waiters = this.endWaiters.add(waiter);
+    return () => waiters.delete(waiter);
   }
 
   /** Whether the node has ended, so that no more events follow. */
@@ -140,4 +193,13 @@ export abstract class NodeEmitter extends Emitter {
       },
     }) as this & (() => void);
   }
+}
+
+/** Returns a set whose functions are called when the node has ended. */
+function waitersOf(ended: NodeEnded): Set<(end: NodeEnd) => void> {
+  const waiters = new Set<(end: NodeEnd) => void>();
+  void ended.then((end) => {
+    for (const waiter of waiters) waiter(end);
+  });
+  return waiters;
 }

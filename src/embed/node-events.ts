@@ -3,6 +3,7 @@
 import { payloadBytes } from "../async/arguments.ts";
 import type { OfKind } from "../async/listeners.ts";
 import { type Payload, toBuffer } from "../async/payload.ts";
+import { copyBytes } from "../base/bytes.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
 import type { MemberEvent, QueryEvent, SerfEvent, UserEvent } from "../serf/events/events.ts";
@@ -48,9 +49,9 @@ export interface NodeEnd {
 /** The value of `ended`. Its type is also assignable to `Promise<void>`. */
 export type NodeEnded = Promise<NodeEnd & Awaited<Promise<void>>>;
 
-/** Converts an event to the form that programs receive: payloads are Buffers, and answering a query cannot throw. */
+/** Converts an event to the form that programs receive: payloads are copies in Buffers, and `respond` cannot throw. */
 export function toNodeEvent(event: SerfEvent, logger: Logger): NodeEvent {
-  if (event.kind === "user") return { ...event, payload: toBuffer(event.payload) };
+  if (event.kind === "user") return { ...event, payload: toBuffer(copyBytes(event.payload)) };
   if (event.kind !== "query") return event;
   const respond = (payload: Uint8Array | string): RespondResult => {
     try {
@@ -62,5 +63,5 @@ export function toNodeEvent(event: SerfEvent, logger: Logger): NodeEvent {
       return { error };
     }
   };
-  return { ...event, payload: toBuffer(event.payload), respond };
+  return { ...event, payload: toBuffer(copyBytes(event.payload)), respond };
 }

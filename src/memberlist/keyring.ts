@@ -1,4 +1,4 @@
-import { bytesEqual } from "../base/bytes.ts";
+import { bytesEqual, copyBytes } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 
@@ -39,7 +39,7 @@ export class Keyring {
   /** Adds a key after the others. Does nothing if the keyring has it. Throws INVALID_KEY for a wrong size. */
   add(key: Uint8Array): void {
     validateKey(key);
-    if (this.find(key) === undefined) this.install([...this.current, key.slice()]);
+    if (this.find(key) === undefined) this.install([...this.current, copyBytes(key)]);
   }
 
   /** Makes a key the primary one. Throws INVALID_KEY if the keyring does not have it. */

@@ -1,4 +1,5 @@
 import { canonicalIp, type Endpoint } from "../base/address.ts";
+import { copyBytes, isBytes } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
 import {
   boolean,
@@ -274,10 +275,10 @@ function keyList(): OptionType<readonly Uint8Array[]> {
   return {
     name: "list of keys",
     check: (value) => {
-      if (!Array.isArray(value) || !value.every((key) => key instanceof Uint8Array)) {
+      if (!Array.isArray(value) || !value.every(isBytes)) {
         return { problem: "must be a list of byte arrays" };
       }
-      return problemOf(() => value.forEach(validateKey)) ?? { value: value.map((key) => key.slice()) };
+      return problemOf(() => value.forEach(validateKey)) ?? { value: value.map(copyBytes) };
     },
   };
 }

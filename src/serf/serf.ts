@@ -1,3 +1,4 @@
+import { copyBytes } from "../base/bytes.ts";
 import { assert, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
 import type { KeyOperation, KeyReport } from "../base/key-report.ts";
@@ -310,7 +311,7 @@ export class Serf {
 
   private createQueries(deps: SerfDeps): Queries {
     const tags = () => this.tags;
-    const keepKeys = (keys: readonly Uint8Array[]) => this.keepKeys(keys);
+    const keepKeys = (keys: readonly Uint8Array[]) => this.keepKeys(keys.map(copyBytes));
     return new Queries({ ...deps, tags, keepKeys, shutdown: () => this.shutdown() }, this.host);
   }
 

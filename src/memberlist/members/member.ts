@@ -1,3 +1,4 @@
+import { copyBytes } from "../../base/bytes.ts";
 import type { Alive, NodeState, VersionVector } from "../../wire/messages.ts";
 import { unknownVersions } from "../../wire/versions.ts";
 
@@ -17,5 +18,5 @@ export interface Member {
 /** The member that an alive message describes. The meta is copied, because the message's is a view of the packet. */
 export function claimedMember(alive: Alive): Member {
   const { node: name, address, port, meta, incarnation, versions = unknownVersions } = alive;
-  return { name, address, port, meta: meta.slice(), incarnation, versions, state: "alive" };
+  return { name, address, port, meta: copyBytes(meta), incarnation, versions, state: "alive" };
 }

@@ -20,9 +20,11 @@ export class ReliableSender {
    * `done` is called once, never synchronously: when the peer has taken the message and closed, or with SEND_FAILED.
    */
   send({ address, port }: Endpoint, message: Uint8Array, done: SendDone): void {
+    // Encoded now, because the caller can reuse its buffer before the stream is open.
+    const encoded = encodeStreamUserMessage(message);
     const conversation = new StreamConversation(this.deps, {
       to: { address, port },
-      compose: () => encodeStreamUserMessage(message),
+      compose: () => encoded,
       answered: false,
       limitMs: this.deps.options.streamTimeoutMs,
       done: (outcome) => {

@@ -1,8 +1,9 @@
 import type { Endpoint } from "../base/address.ts";
 import { readMemoryLimit } from "../host/process-limits.ts";
-import { type MemberlistOptions, memberlistOptions, memberlistProfiles } from "../memberlist/options.ts";
+import { type MemberlistOptions, memberlistOptions } from "../memberlist/options.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import type { AgentConfig } from "./config/config.ts";
+import { resolveTiming } from "./options/timing.ts";
 import type { RestoredState } from "./state-files.ts";
 
 /** Enough for the largest message that a stream can contain. */
@@ -49,7 +50,7 @@ export function createSerfOptions(
     queryResponseBytesMax: config.queryResponseBytesMax,
     resolveNameConflicts: !config.disableNameResolution,
     memberlist: {
-      ...memberlistProfiles[config.profile],
+      ...resolveTiming(config),
       advertise,
       label: config.label,
       compression: config.compression,

@@ -80,6 +80,7 @@ export function flagForms(option: Option<unknown>): readonly string[] {
 /** Returns the sentence about the default value, or an empty string if it needs none. */
 export function describeDefault({ type, default: value, flagNegates }: Option<unknown>): string {
   if (value === undefined) return "";
+  if (value === undefined) return "";
   if (type.name === "duration") return ` Default: ${formatDuration(value as number)}.`;
   if (flagNegates || value === false || value === "" || typeof value === "object") return "";
   return ` Default: ${value}.`;

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
 import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
+import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, parseEventHandler } from "../scripts/event-handler.ts";
 import { readConfigPaths } from "./config-files.ts";
 import { type Environment, readEnvironment } from "./environment.ts";
@@ -47,6 +48,7 @@ export function loadConfig(flags: OptionSource, hostName: string, environment: E
 export function completeConfig(given: AgentOptions, hostName: string): LoadedConfig {
   const { options, notices: blanks } = tidyValues(given);
   checkDiscovery(options);
+  resolveTiming(options);
   const notices = [...blanks];
   if (options.role !== "") notices.push("Deprecation warning: 'Role' has been replaced with 'Tags'");
   if (options.retryIntervalMs < retryIntervalMsMin) notices.push("Warning: 'RetryInterval' is too low. Setting to 1s");

@@ -9,11 +9,12 @@ import { joiningOptions } from "./joining.ts";
 import { memberOptions } from "./member.ts";
 import { networkOptions } from "./network.ts";
 import { operationOptions } from "./operation.ts";
+import { timingOptions } from "./timing.ts";
 
 /** The declarations in groups, for `serf agent -h` and docs/CONFIG.md. */
 export const agentOptionThemes: readonly { readonly title: string; readonly options: OptionDeclarations }[] = [
   { title: "Node", options: memberOptions },
-  { title: "Network and encryption", options: networkOptions },
+  { title: "Network and encryption", options: { ...networkOptions, ...timingOptions } },
   { title: "Joining and failure detection", options: joiningOptions },
   { title: "Events and queries", options: eventOptions },
   { title: "Files, RPC, logs and metrics", options: operationOptions },
@@ -22,6 +23,7 @@ export const agentOptionThemes: readonly { readonly title: string; readonly opti
 export const agentOptions = {
   ...memberOptions,
   ...networkOptions,
+  ...timingOptions,
   ...joiningOptions,
   ...eventOptions,
   ...operationOptions,

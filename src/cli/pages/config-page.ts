@@ -79,6 +79,7 @@ function code(names: readonly string[]): string {
 }
 
 function describeDefault({ type, default: value }: Option<unknown>): string {
+  if (value === undefined) return "";
   if (type.name === "duration") return code([formatDuration(value as number)]);
   return value === "" || typeof value === "object" ? "" : code([String(value)]);
 }

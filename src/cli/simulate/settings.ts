@@ -1,6 +1,7 @@
+import { timingOptions } from "../../agent/options/timing.ts";
 import { SerfError } from "../../base/errors.ts";
 import { suggestWord } from "../../base/nearest-word.ts";
-import { addText, type Option } from "../../base/options.ts";
+import { addText, findOption, type Option } from "../../base/options.ts";
 import { type MemberlistOptions, memberlistOptions } from "../../memberlist/options.ts";
 import type { ForecastOptions } from "../../simulator/forecast.ts";
 import type { SimulateOptions } from "./options.ts";
@@ -26,11 +27,12 @@ export function toForecastOptions(options: SimulateOptions): ForecastOptions {
 
 function readSettings(set: Readonly<Record<string, string>>): Partial<MemberlistOptions> {
   const settings: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(set)) {
+  for (const [given, value] of Object.entries(set)) {
+    const name = findOption(timingOptions, "key", given) ?? given;
     if (!settingNames.includes(name)) throw new SerfError("INVALID_OPTION", unknownSetting(name));
     const isDuration = /^\d+$/.test(value) && name.endsWith("Ms");
     const wrong = addText(memberlistOptions, settings, name, isDuration ? `${value}ms` : value);
-    if (wrong !== undefined) throw new SerfError("INVALID_OPTION", `Invalid value for setting ${name}: ${wrong}`);
+    if (wrong !== undefined) throw new SerfError("INVALID_OPTION", `Invalid value for setting ${given}: ${wrong}`);
   }
   return settings as Partial<MemberlistOptions>;
 }

@@ -14,7 +14,7 @@ const named = /(?<=serf-ts[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g;
 
 /** The files to change, with the pattern and its replacement. */
 const places = [
-  ["src/cli/version.ts", /(?<=version = ")[^"]+/g, version],
+  ["src/base/version.ts", /(?<=version = ")[^"]+/g, version],
   ["deploy/kubernetes/serf.yaml", named, version],
   ["deploy/nomad/serf.nomad.hcl", named, version],
   ["docs/INSTALL.md", named, version],

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { version } from "../base/version.ts";
 import type { Terminal } from "./command.ts";
 import { parseCommandLine, runCommandLine } from "./command-line.ts";
 import { commandLoaders } from "./commands/index.ts";
-import { version } from "./version.ts";
 
 /** Runs a command line without an agent. `agent` is an address where no agent listens. */
 async function run(...words: string[]) {

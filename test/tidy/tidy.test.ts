@@ -41,8 +41,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   /** What runs them beside an agent. */
   "plugin-host": ["base", "host", "rpc", "serf", "agent", "plugins"],
   simulator: ["base", "wire", "memberlist", "coordinate", "serf"],
+  /** Finds what is wrong with a cluster, over an agent's RPC. */
+  doctor: ["base", "async", "rpc", "client"],
   /** A page, an HTTP API and metrics for any agent. */
-  dashboard: ["base", "async", "coordinate", "rpc", "client"],
+  dashboard: ["base", "async", "coordinate", "rpc", "client", "doctor"],
   cli: [
     "base",
     "async",
@@ -59,6 +61,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "local-cluster",
     "simulator",
     "dashboard",
+    "doctor",
   ],
   /** A node for whoever embeds one: the protocol with promises. */
   embed: ["base", "async", "wire", "memberlist", "coordinate", "serf", "host"],

@@ -27,6 +27,10 @@ export class ScriptQueue<Run extends WaitingRun> {
     return this.runs.length;
   }
 
+  get oldest(): Run | undefined {
+    return this.runs[0];
+  }
+
   /** Returns the runs that were dropped. */
   push(run: Run): readonly Run[] {
     const repeated = this.runs.length >= this.lengthMax ? this.removeRepeated(run) : [];

@@ -25,8 +25,18 @@ export interface ScriptRunnerOptions {
   readonly slowMs?: number;
 }
 
+/** A queue with waiting runs. */
+export interface Backlog {
+  /** The script that they wait for. */
+  readonly script: string;
+  readonly waiting: number;
+  /** How long the oldest run has waited. */
+  readonly waitedMs: number;
+}
+
 /** One run of a script for one event. */
 interface Run extends WaitingRun {
+  readonly queuedMs: number;
   /** The time after which its answer is too late, on the clock of `performance.now`. */
   readonly expiresMs: number;
   /** Called with the script's output if it succeeded. Called with empty output if it failed or did not run. */
@@ -40,6 +50,7 @@ interface Lane {
   readonly concurrency: number;
   readonly waiting: ScriptQueue<Run>;
   readonly running: Set<StartedScript>;
+  lastStarted: string;
 }
 
 const nothing = new Uint8Array(0);
@@ -56,6 +67,8 @@ const stopCheckMs = 20;
  * has its own lane.
  */
 export class ScriptRunner {
+  /** The scripts whose last run failed, with the reason. */
+  readonly failures = new Map<string, string>();
   private scripts: readonly EventScript[];
   private readonly self: () => SerfMember;
   private readonly logger: Logger;
@@ -81,16 +94,23 @@ export class ScriptRunner {
     this.scripts = scripts;
   }
 
+  backlogs(): readonly Backlog[] {
+    return [...this.lanes.values()].flatMap(({ lastStarted: script, waiting: { length, oldest } }) =>
+      oldest === undefined ? [] : { script, waiting: length, waitedMs: performance.now() - oldest.queuedMs },
+    );
+  }
+
   handle(event: SerfEvent): void {
     const isQuery = event.kind === "query";
     const answer = isQuery ? new FirstAnswer((output) => this.respond(event, output)) : undefined;
-    const expiresMs = isQuery ? performance.now() + event.timeoutMs : Number.POSITIVE_INFINITY;
+    const queuedMs = performance.now();
+    const expiresMs = isQuery ? queuedMs + event.timeoutMs : Number.POSITIVE_INFINITY;
     let place = 0;
     for (const handler of this.scripts) {
       const concerning = matchesEvent(handler.filter, event) ? this.restrict(event, handler) : undefined;
       if (concerning === undefined) continue;
       const at = place++;
-      this.enqueue({ handler, event: concerning, expiresMs, settle: (output) => answer?.take(at, output) });
+      this.enqueue({ handler, event: concerning, queuedMs, expiresMs, settle: (output) => answer?.take(at, output) });
     }
   }
 
@@ -135,6 +155,7 @@ export class ScriptRunner {
       concurrency,
       waiting: new ScriptQueue(this.queueLengthMax),
       running: new Set(),
+      lastStarted: script,
     };
     this.lanes.set(key, lane);
     return lane;
@@ -174,6 +195,7 @@ export class ScriptRunner {
     const startedMs = performance.now();
     const started = startScript(script, event, this.self(), { detached: timeoutMs !== undefined });
     running.add(started);
+    lane.lastStarted = script;
     const slow = setTimeout(() => {
       this.logger.log("WARN", `agent: Script '${script}' slow, execution exceeding ${formatDuration(this.slowMs)}`);
     }, this.slowMs).unref();
@@ -195,7 +217,9 @@ export class ScriptRunner {
       this.logger.log("WARN", `agent: Script '${script}' ${cut}`);
     }
     this.logger.log("DEBUG", `agent: Event '${event.kind}' script output: ${Buffer.from(output).toString("utf8")}`);
+    this.failures.delete(script);
     if (problem === undefined) return output;
+    this.failures.set(script, problem);
     this.logger.log("ERR", `agent: Error invoking script '${script}': ${problem}`);
     return nothing;
   }

@@ -1,6 +1,6 @@
+import { version } from "../../base/version.ts";
 import { serfProtocolVersionMax, serfProtocolVersionMin } from "../../serf/protocol-version.ts";
 import { defineCommand } from "../command.ts";
-import { version } from "../version.ts";
 
 export const versionCommand = defineCommand({
   name: "version",

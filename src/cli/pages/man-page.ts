@@ -5,10 +5,10 @@
 
 import { agentOptionThemes } from "../../agent/options/agent-options.ts";
 import { type Option, variableOf } from "../../base/options.ts";
+import { version } from "../../base/version.ts";
 import type { Command } from "../command.ts";
 import { commandLoaders } from "../commands/index.ts";
 import { describeDefault, flagText, groupOptions, valueName } from "../help.ts";
-import { version } from "../version.ts";
 import { configIntroduction } from "./config-page.ts";
 
 export interface ManPage {

@@ -13,6 +13,7 @@ import { decodeTags } from "./tags.ts";
 
 /** A member with the data that only this class needs. */
 interface MemberRecord {
+  flapsAtMs?: readonly number[];
   view: SerfMember;
   /** Lamport time of the newest intent about it. */
   statusTime: number;
@@ -28,6 +29,7 @@ interface MemberRecord {
 const leaveLimitMs = 30_000;
 /** The time limit for a member to refute or confirm that it leaves. */
 const leaveRefutationMs = 15_000;
+const flapsKept = 10;
 
 export interface MembershipTimes {
   /** A member that returns within this time after it failed counts as flapping. */
@@ -96,6 +98,12 @@ export class SerfMembership implements MemberDelegate {
     this.reportChange = listener;
   }
 
+  /** How often the member failed and soon came back, within this time before now. At most `flapsKept`. */
+  countFlaps(name: string, withinMs: number): number {
+    const sinceMs = this.host.clock.monotonicMs() - withinMs;
+    return this.records.get(name)?.flapsAtMs?.filter((atMs) => atMs >= sinceMs).length ?? 0;
+  }
+
   /** Returns true if the name is not a member, and a recent intent says that it left. */
   hasHeardOfLeave(name: string): boolean {
     return !this.records.has(name) && this.recentIntents.find(name)?.kind === "leave";
@@ -152,7 +160,7 @@ export class SerfMembership implements MemberDelegate {
     const known = this.records.get(member.name);
     const record = known ?? this.createRecord(member);
     if (known !== undefined) {
-      this.countFlap(known);
+      this.noteFlap(known);
       this.show(known, this.viewOf(member, "alive"));
       known.goneAtMs = undefined;
     }
@@ -295,10 +303,12 @@ export class SerfMembership implements MemberDelegate {
     return this.recentIntents.keep(intent.node, kind, intent.lamportTime, this.host.clock.monotonicMs());
   }
 
-  private countFlap(record: MemberRecord): void {
+  private noteFlap(record: MemberRecord): void {
     if (record.view.status !== "failed" || record.goneAtMs === undefined) return;
     const goneForMs = this.host.clock.monotonicMs() - record.goneAtMs;
-    if (goneForMs < this.times.flapTimeoutMs) this.host.metrics.increment("serf.member.flap");
+    if (goneForMs >= this.times.flapTimeoutMs) return;
+    this.host.metrics.increment("serf.member.flap");
+    record.flapsAtMs = [...(record.flapsAtMs ?? []), this.host.clock.monotonicMs()].slice(-flapsKept);
   }
 
   /** A failed member becomes "left". No node tries to reach it again. */

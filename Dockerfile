@@ -25,7 +25,7 @@ COPY deploy/docker/agent.json /etc/serf/
 COPY --from=build /src/LICENSE /src/dist/THIRD-PARTY-LICENSES.txt /usr/share/doc/serf-ts/
 VOLUME /var/lib/serf
 EXPOSE 7946/tcp 7946/udp
-HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["serf", "info", "-format=json"]
+HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["serf", "healthcheck", "-data-dir=/var/lib/serf"]
 ENTRYPOINT ["tini", "-s", "--", "serf", "agent", "-config-dir=/etc/serf"]
 
 FROM base AS standalone

@@ -72,10 +72,7 @@ spec:
               value: srv:_serf._tcp.serf.$(NAMESPACE).svc.cluster.local
             - name: SERF_TAGS
               value: role=member
-            # `serf plugin install` cannot write to /etc/serf/plugins, because the root is read-only. If your own image has
-            # plugins in that folder, remove this variable.
-            - name: SERF_PLUGIN_DIR
-              value: /var/lib/serf/plugins
+            # The volume keeps the changes of `serf keys`. Update the secret afterwards, for pods with a new volume.
             - name: SERF_ENCRYPT_KEY
               valueFrom:
                 secretKeyRef:
@@ -91,12 +88,12 @@ spec:
               protocol: UDP
           readinessProbe:
             exec:
-              command: [serf, info, -format=json]
+              command: [serf, healthcheck, -data-dir=/var/lib/serf]
             periodSeconds: 10
             timeoutSeconds: 5
           livenessProbe:
             exec:
-              command: [serf, info, -format=json]
+              command: [serf, healthcheck, -data-dir=/var/lib/serf]
             initialDelaySeconds: 15
             periodSeconds: 30
             timeoutSeconds: 10

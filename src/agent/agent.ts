@@ -32,7 +32,7 @@ import { createRpcServer, type RpcServer } from "./rpc/rpc-server.ts";
 import type { AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { createSerfOptions } from "./serf-options.ts";
-import { checkTagsSource, type RestoredState, writeKeyringFile, writeTagsFile } from "./state-files.ts";
+import { checkTagsSource, type RestoredState, writeTagsFile } from "./state-files.ts";
 import { collectAgentStats } from "./stats.ts";
 import type { Telemetry } from "./telemetry/telemetry.ts";
 
@@ -77,8 +77,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     const options = createSerfOptions(config, restored, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = new Seeds(this.serf, host);
-    const { keyringFile } = config;
-    if (keyringFile !== "") this.serf.onKeysChanged((keys) => writeKeyringFile(keyringFile, keys));
+    if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
       scripts: config.eventScripts,

@@ -14,20 +14,19 @@ import { writeFileWhole } from "../host/write-file.ts";
 import type { Tags } from "../serf/members/member.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 import type { AgentConfig } from "./config/config.ts";
+import { openSavedKeyring, type RestoredKeys } from "./saved-keyring.ts";
 
 /** Tags and keys can be confidential. */
 const fileMode = 0o600;
 
 /** The tags and keys from the configuration or from files. */
-export interface RestoredState {
+export interface RestoredState extends RestoredKeys {
   readonly tags: Tags;
-  /** The primary key comes first. Without keys, the node does not encrypt. */
-  readonly keys: readonly Uint8Array[];
 }
 
 /** Throws STATE_FILE_FAILED or INVALID_OPTION, so that the agent does not start with wrong tags or keys. */
 export function restoreState(config: AgentConfig, logger: Logger): RestoredState {
-  return { tags: restoreTags(config, logger), keys: restoreKeys(config, logger) };
+  return { tags: restoreTags(config, logger), ...restoreKeys(config, logger) };
 }
 
 /** Throws if there are tags in both the configuration and a file, because they could contradict each other. */
@@ -62,8 +61,12 @@ function restoreTags(config: AgentConfig, logger: Logger): Tags {
   return restored;
 }
 
-function restoreKeys({ encryptKey, keyringFile: path }: AgentConfig, logger: Logger): readonly Uint8Array[] {
-  if (path === "") return encryptKey === "" ? [] : [decodeKey(encryptKey)];
+function restoreKeys({ encryptKey, keyringFile: path, dataDir }: AgentConfig, logger: Logger): RestoredKeys {
+  if (path === "") {
+    if (encryptKey === "") return { keys: [] };
+    const key = decodeKey(encryptKey);
+    return dataDir === "" ? { keys: [key] } : openSavedKeyring(dataDir, key, logger);
+  }
   if (encryptKey !== "")
     throw new SerfError("INVALID_OPTION", "Encryption key not allowed while using a keyring", {
       hint: "Use either -encrypt or -keyring-file.",
@@ -77,7 +80,7 @@ function restoreKeys({ encryptKey, keyringFile: path }: AgentConfig, logger: Log
   }
   const keys = readKeys(readJson(path, "keyring"));
   logger.log("INFO", `agent: Restored keyring with ${keys.length} keys from ${path}`);
-  return keys;
+  return { keys, saveKeys: (changed) => writeKeyringFile(path, changed) };
 }
 
 function readTags(json: unknown): Tags {

@@ -14,6 +14,9 @@ export const keyCommands = {
  */
 export type KeyOperation = keyof typeof keyCommands;
 
+/** The message in the successful answer of a node that has changed its keys only in memory. Nodes compare it. */
+export const unsavedMessage = "key change not saved: a restart undoes it";
+
 /** The result of a key operation. */
 export interface KeyReport {
   /** The number of members that should answer: those that are alive. */
@@ -22,6 +25,8 @@ export interface KeyReport {
   readonly errorCount: number;
   /** Messages by node name. A node has a message if it failed or did not answer. */
   readonly messages: ReadonlyMap<string, string>;
+  /** The nodes that report that a restart undoes the change. Absent if there are none. HashiCorp Serf never reports it. */
+  readonly unsaved?: readonly string[];
   /** Only for `list`: the number of nodes that have each key. Keys are in base64. */
   readonly keys: ReadonlyMap<string, number>;
   /**
@@ -46,6 +51,14 @@ export class KeysError extends SerfError {
     this.name = "KeysError";
     this.report = report;
   }
+}
+
+/** Moves the nodes with `unsavedMessage` from `messages` to `unsaved`, because they have not failed. */
+export function separateUnsaved(report: KeyReport): KeyReport {
+  const all = [...report.messages];
+  const unsaved = all.flatMap(([name, message]) => (message === unsavedMessage ? [name] : [])).sort();
+  if (unsaved.length === 0) return report;
+  return { ...report, unsaved, messages: new Map(all.filter(([, message]) => message !== unsavedMessage)) };
 }
 
 /** Returns the report, or throws a KeysError if it contains a problem. */

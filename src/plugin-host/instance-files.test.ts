@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -51,4 +51,27 @@ test("an instance that is written is read back as it was", () => {
   const instance: InstanceConfig = { name: "web", ...config, origin: { kind: "package", package: "x" } };
   files.write(instance);
   expect(files.read()).toEqual({ configs: [instance], broken: [] });
+});
+
+test("new instances go to the data directory, and those next to the configuration stay there", () => {
+  const state = join(folder, "state");
+  write("old.json", sample);
+  mkdirSync(join(folder, "data/old"), { recursive: true });
+  const files = new InstanceFiles(state, folder);
+  const [added, changed] = ["new", "old"].map((name) => ({ ...config, name, enabled: false }) as InstanceConfig);
+  files.write(added!);
+  files.write(changed!);
+  expect(files.read().configs).toEqual([added, changed]);
+  expect([state, folder].map((one) => new InstanceFiles(one).read().configs)).toEqual([[added], [changed]]);
+  expect([files.dataFolder("new"), files.packagesFolder("new")]).toEqual([`${state}/data/new`, `${state}/packages`]);
+  expect([files.dataFolder("old"), files.packagesFolder("old")]).toEqual([`${folder}/data/old`, `${folder}/packages`]);
+});
+
+test("a file next to the configuration replaces an installed instance, and a removal deletes both", () => {
+  const files = new InstanceFiles(join(folder, "state"), folder);
+  files.write({ ...config, name: "a", enabled: false } as InstanceConfig);
+  write("a.json", sample);
+  expect(files.read().configs).toEqual([{ ...config, name: "a" }]);
+  files.remove("a");
+  expect(files.read().configs).toEqual([]);
 });

@@ -1,6 +1,6 @@
-/** The plugin directory, which holds one JSON file per instance. */
+/** The plugin directories, which hold one JSON file per instance. */
 
-import { mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
 import { describeFileFailure } from "../host/file-failure.ts";
@@ -27,17 +27,24 @@ export interface ReadFiles {
 }
 
 export class InstanceFiles {
-  readonly folder: string;
+  private readonly folder: string;
+  private readonly configured: string;
 
-  constructor(folder: string) {
+  /**
+   * New instances go to `folder`. An instance with a file in `configured`, the directory next to the agent's
+   * configuration, is read and changed there. So a saved copy never hides a file that an operator has deployed.
+   */
+  constructor(folder: string, configured = folder) {
     this.folder = folder;
+    this.configured = configured;
   }
 
   /** Returns every instance in alphabetical order, or none if the folder does not exist. Throws PLUGIN_FILE_FAILED. */
   read(): ReadFiles {
     const configs: InstanceConfig[] = [];
     const broken: BrokenFile[] = [];
-    for (const file of this.listFiles()) {
+    const files = [this.folder, this.configured].flatMap((folder) => this.listFiles(folder));
+    for (const file of new Set(files.map((path) => basename(path)).sort())) {
       const name = basename(file, ".json");
       const config = this.readFile(name);
       if ("problem" in config) broken.push(config);
@@ -56,7 +63,7 @@ export class InstanceFiles {
           : { package: origin.package };
     const text = `${JSON.stringify({ plugin, ...from, enabled, options }, undefined, 2)}\n`;
     try {
-      mkdirSync(this.folder, { recursive: true, mode: folderMode });
+      mkdirSync(this.folderOf(name), { recursive: true, mode: folderMode });
     } catch (error) {
       throw failed(describeFileFailure(error));
     }
@@ -67,7 +74,7 @@ export class InstanceFiles {
   /** Deletes the file of an instance. Throws PLUGIN_FILE_FAILED. */
   remove(name: string): void {
     try {
-      rmSync(this.pathOf(name), { force: true });
+      for (const folder of [this.configured, this.folder]) rmSync(join(folder, `${name}.json`), { force: true });
     } catch (error) {
       throw failed(describeFileFailure(error));
     }
@@ -75,7 +82,8 @@ export class InstanceFiles {
 
   /** Creates and returns the data folder of an instance. Throws PLUGIN_FILE_FAILED. */
   dataFolder(name: string): string {
-    const folder = join(this.folder, "data", name);
+    const former = join(this.configured, "data", name);
+    const folder = existsSync(former) ? former : join(this.folder, "data", name);
     try {
       mkdirSync(folder, { recursive: true, mode: folderMode });
     } catch (error) {
@@ -84,14 +92,23 @@ export class InstanceFiles {
     return folder;
   }
 
-  private pathOf(name: string): string {
-    return join(this.folder, `${name}.json`);
+  /** Returns the folder with the npm package of an instance. Without a name, it is the folder for new packages. */
+  packagesFolder(name?: string): string {
+    return join(name === undefined ? this.folder : this.folderOf(name), "packages");
   }
 
-  private listFiles(): readonly string[] {
+  private folderOf(name: string): string {
+    return existsSync(join(this.configured, `${name}.json`)) ? this.configured : this.folder;
+  }
+
+  private pathOf(name: string): string {
+    return join(this.folderOf(name), `${name}.json`);
+  }
+
+  private listFiles(folder: string): readonly string[] {
     try {
-      const files = listJsonFiles(this.folder);
-      if (files.length > filesMax) throw failed(`${this.folder} contains more than ${filesMax} files`);
+      const files = listJsonFiles(folder);
+      if (files.length > filesMax) throw failed(`${folder} contains more than ${filesMax} files`);
       return files;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];

@@ -126,10 +126,12 @@ export class PluginAdmin {
   remove(name: string): Promise<void> {
     return this.inTurn(async () => {
       const instance = this.findUnused(name);
-      this.host.options.files?.remove(name);
+      const { files } = this.host.options;
+      const packagesFolder = files?.packagesFolder(name);
+      files?.remove(name);
       await this.retire(instance);
       this.host.instances.delete(name);
-      await this.removeUnusedPackage(instance.config);
+      await this.removeUnusedPackage(instance.config, packagesFolder);
     });
   }
 
@@ -240,8 +242,8 @@ export class PluginAdmin {
   }
 
   private async inspect(config: InstanceConfig, texts: Texts = [], describeOnly = false): Promise<Inspection> {
-    const { spawn, timers, packagesFolder } = this.host.options;
-    const source = sourceOf(config, packagesFolder);
+    const { spawn, timers, files } = this.host.options;
+    const source = sourceOf(config, files?.packagesFolder(config.name));
     const setup = { source, instance: config.name, options: config.options, texts, describeOnly };
     return inspectPlugin(setup, spawn, timers);
   }
@@ -269,15 +271,15 @@ export class PluginAdmin {
       findEntry(what);
       return { kind: "folder", folder: what };
     }
-    const { packagesFolder, logger } = this.host.options;
-    if (packagesFolder === undefined)
+    const { files, logger } = this.host.options;
+    if (files === undefined)
       throw new SerfError("PLUGIN_FAILED", "This agent has no directory for packages. Start it with -plugin-dir");
     logger.log("INFO", `plugins: installing the package ${wanted}`);
-    return { kind: "package", package: await installPackage(wanted, packagesFolder) };
+    return { kind: "package", package: await installPackage(wanted, files.packagesFolder()) };
   }
 
-  private async removeUnusedPackage({ origin }: InstanceConfig): Promise<void> {
-    const { packagesFolder, logger } = this.host.options;
+  private async removeUnusedPackage({ origin }: InstanceConfig, packagesFolder: string | undefined): Promise<void> {
+    const { logger } = this.host.options;
     if (origin.kind !== "package" || packagesFolder === undefined) return;
     const others = [...this.host.instances.values()].map(({ config }) => config.origin);
     if (others.some((other) => other.kind === "package" && other.package === origin.package)) return;

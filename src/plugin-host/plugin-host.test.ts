@@ -100,7 +100,6 @@ function world() {
     logger: { enabled: () => true, log: (level, line) => void log.push(`${level} ${line}`) },
     builtIn: { base: { description: "Others build on it" } },
     files: undefined,
-    packagesFolder: undefined,
   });
   const settle = () => new Promise((resolve) => setImmediate(resolve));
   const advance = async (ms: number): Promise<void> => {

@@ -28,8 +28,6 @@ export interface PluginHostOptions {
   readonly builtIn: Readonly<Record<string, { readonly description: string }>>;
   /** The plugin directory. Without it, the agent forgets its plugins when it exits. */
   readonly files: InstanceFiles | undefined;
-  /** The folder where packages are installed. */
-  readonly packagesFolder: string | undefined;
 }
 
 export class PluginHost {
@@ -136,8 +134,9 @@ export class PluginHost {
 
   private createRun(config: InstanceConfig, listener: RunListener): PluginRun {
     if (this.stopping) throw new SerfError("NOT_RUNNING", "the agent is stopping");
-    const { agent, rpcAccess, spawn, timers, files, packagesFolder } = this.options;
-    const setup = { source: sourceOf(config, packagesFolder), instance: config.name, options: config.options };
+    const { agent, rpcAccess, spawn, timers, files } = this.options;
+    const source = sourceOf(config, files?.packagesFolder(config.name));
+    const setup = { source, instance: config.name, options: config.options };
     const deps = {
       spawn,
       timers,

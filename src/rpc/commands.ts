@@ -136,6 +136,8 @@ const keyReportRecord = v.object({
   NumNodes: count,
   NumResp: count,
 });
+/** `Unsaved` has the nodes on which a restart undoes the change. Only serf-ts sends it. */
+const keyChangeRecord = v.object({ ...keyReportRecord.entries, Unsaved: v.nullish(v.array(v.string())) });
 /** `PrimaryKeys` is the number of nodes that encrypt with each key. Only serf-ts sends it. */
 const keyListRecord = v.object({
   ...keyReportRecord.entries,
@@ -143,7 +145,7 @@ const keyListRecord = v.object({
 });
 const readCoordinate = body(coordinateRecord);
 const readMember = body(memberRecord);
-const readKeyReport = body(keyReportRecord);
+const readKeyReport = body(keyChangeRecord);
 const readKeyList = body(keyListRecord);
 const keyChange = { request: body(v.object({ Key: text })), response: readKeyReport };
 

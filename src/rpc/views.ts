@@ -2,7 +2,7 @@
 
 import { bytesToIp, ipToBytes } from "../base/address.ts";
 import { emptyBytes } from "../base/bytes.ts";
-import type { KeyReport } from "../base/key-report.ts";
+import { type KeyReport, separateUnsaved } from "../base/key-report.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { CoordinateRecord, KeyReportRecord, MemberRecord } from "./commands.ts";
 
@@ -108,7 +108,9 @@ export function decodeCoordinate({ Vec, Error: error, Adjustment, Height }: Coor
 }
 
 export function decodeKeyReport(record: KeyReportRecord, error: string): KeyReport {
-  return {
+  // An agent of HashiCorp Serf passes the warnings of serf-ts nodes on as messages.
+  return separateUnsaved({
+    ...(record.Unsaved && { unsaved: record.Unsaved }),
     nodeCount: record.NumNodes,
     responseCount: record.NumResp,
     errorCount: record.NumErr,
@@ -116,5 +118,5 @@ export function decodeKeyReport(record: KeyReportRecord, error: string): KeyRepo
     keys: new Map(Object.entries(record.Keys)),
     primaryKeys: new Map(Object.entries(record.PrimaryKeys ?? {})),
     problem: error === "" ? undefined : error,
-  };
+  });
 }

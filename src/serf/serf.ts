@@ -67,7 +67,7 @@ export class Serf {
   private tags: Tags;
   private currentState: SerfState = "alive";
   private reportShutdown: () => void = () => undefined;
-  private keepKeys: (keys: readonly Uint8Array[]) => string | undefined = () => undefined;
+  private keepKeys: ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
 
   /**
    * Throws INVALID_OPTION, INVALID_KEY, TAGS_TOO_LARGE or SNAPSHOT_FAILED. Nothing is sent or received before `start`.
@@ -217,7 +217,12 @@ export class Serf {
    * the change gets it.
    */
   onKeysChanged(keep: (keys: readonly Uint8Array[]) => string | undefined): void {
-    this.keepKeys = keep;
+    this.keepKeys = (keys) => keep(keys.map(copyBytes));
+  }
+
+  /** False if a restart undoes changes of the keys, because `onKeysChanged` was not called. */
+  get savesKeys(): boolean {
+    return this.keepKeys !== undefined;
   }
 
   get state(): SerfState {
@@ -311,8 +316,7 @@ export class Serf {
 
   private createQueries(deps: SerfDeps): Queries {
     const tags = () => this.tags;
-    const keepKeys = (keys: readonly Uint8Array[]) => this.keepKeys(keys.map(copyBytes));
-    return new Queries({ ...deps, tags, keepKeys, shutdown: () => this.shutdown() }, this.host);
+    return new Queries({ ...deps, tags, keyStore: () => this.keepKeys, shutdown: () => this.shutdown() }, this.host);
   }
 
   /** The parts of Serf that memberlist calls. */

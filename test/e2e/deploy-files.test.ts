@@ -62,7 +62,7 @@ describe("user-data of cloud-init", () => {
       mkdirSync(join(folder, path), { recursive: true });
     for (const command of ["serf", "git", "systemctl", "podman", "docker-registry"])
       writeFileSync(join(folder, "bin", command), "#!/bin/sh\n", { mode: 0o755 });
-    const script = read(`deploy/cloud-init/${role}`).replace(/(?<=[ >])\/(?=etc\/|run\/)/g, `${folder}/`);
+    const script = read(`deploy/cloud-init/${role}`).replace(/(?<=[ >])\/(?=etc\/|run\/|var\/)/g, `${folder}/`);
     const secrets = { KEY: hostile, WEBHOOK_TOKEN: hostile, REGISTRY_TOKEN: hostile, CHAT_SECRET: hostile };
     const env = { PATH: `${folder}/bin:${process.env["PATH"]}`, CHAT_URL: "http://chat.example/", ...secrets };
     execFileSync("sh", ["-s"], { input: script, env, stdio: ["pipe", "inherit", "inherit"] });

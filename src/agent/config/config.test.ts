@@ -195,6 +195,7 @@ describe("configuration", () => {
       "eventsWaitingMax",
       "rpcAuthTimeoutMs",
       "logFormat",
+      "dataDir",
       "pluginDir",
     ]);
   });

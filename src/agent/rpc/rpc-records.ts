@@ -55,7 +55,7 @@ export function coordinateBody(coordinate: Coordinate | undefined): Body {
 
 /** `Keys` is nil for a change of keys. */
 export function keyReportBody(
-  { messages, keys, primaryKeys, errorCount, nodeCount, responseCount }: KeyReport,
+  { messages, keys, primaryKeys, errorCount, nodeCount, responseCount, unsaved }: KeyReport,
   lists: boolean,
 ): Body {
   return {
@@ -65,6 +65,7 @@ export function keyReportBody(
     NumNodes: nodeCount,
     NumResp: responseCount,
     ...(lists && { PrimaryKeys: Object.fromEntries(primaryKeys) }),
+    ...(unsaved && { Unsaved: [...unsaved] }),
   };
 }
 

@@ -29,7 +29,7 @@ export interface AgentPluginsHandle {
  * problem.
  */
 export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger): AgentPluginsHandle {
-  const folder = choosePluginFolder(config);
+  const [folder, configured] = choosePluginFolders(config);
   const host = new PluginHost({
     agent,
     rpcAccess: { address: agent.rpcAddress, authKey: config.rpcAuthKey },
@@ -38,8 +38,7 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
     timers: realTimers,
     logger,
     builtIn: builtInPlugins,
-    files: folder === undefined ? undefined : new InstanceFiles(folder),
-    packagesFolder: folder === undefined ? undefined : join(folder, "packages"),
+    files: folder === undefined ? undefined : new InstanceFiles(folder, configured),
   });
   const admin = new PluginAdmin(host);
   agent.plugins = new PluginCommands(host, admin);
@@ -59,10 +58,10 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
   };
 }
 
-/** Returns the plugin directory, or undefined if neither -plugin-dir nor a configuration path is given. */
-export function choosePluginFolder({ pluginDir, configPaths }: AgentConfig): string | undefined {
-  if (pluginDir !== "") return resolve(pluginDir);
+/** Returns up to two plugin directories. New instances go to the first. */
+function choosePluginFolders({ pluginDir, dataDir, configPaths }: AgentConfig): readonly string[] {
+  if (pluginDir !== "") return [resolve(pluginDir)];
   const isFolder = (path: string) => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const place = configPaths.find(isFolder) ?? configPaths.map((path) => dirname(path))[0];
-  return place === undefined ? undefined : resolve(place, "plugins");
+  return [dataDir, place].flatMap((parent) => (parent ? [resolve(parent, "plugins")] : []));
 }

@@ -15,6 +15,7 @@ import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
 import { superviseAgent } from "../agent/supervisor.ts";
 import { defineCommand, type Terminal } from "../command.ts";
+import { writeRpcAddress } from "../rpc-address-file.ts";
 
 export const agentCommand = defineCommand({
   name: "agent",
@@ -78,6 +79,7 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
   // supervisor.
   process.exitCode = 1;
   process.on("SIGUSR1", () => process.stderr.write(agent.renderTelemetry()));
+  writeRpcAddress(config.dataDir, agent.rpcAddress, log);
   describeAgent(agent, config, banner);
   // A join can take long and needs no cleanup, so let a signal end the process.
   if (config.startJoin.length > 0) signals.release();

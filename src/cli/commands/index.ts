@@ -8,6 +8,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   dev: async () => (await import("./agent-bundle.ts")).devCommand,
   event: async () => (await import("./event.ts")).eventCommand,
   "force-leave": async () => (await import("./force-leave.ts")).forceLeaveCommand,
+  healthcheck: async () => (await import("./healthcheck.ts")).healthcheckCommand,
   info: async () => (await import("./info.ts")).infoCommand,
   join: async () => (await import("./join.ts")).joinCommand,
   keygen: async () => (await import("./keygen.ts")).keygenCommand,

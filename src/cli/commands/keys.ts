@@ -101,6 +101,7 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
     const report = await client.requestKeys(operation, key);
     terminal.print(`==> ${done}`);
     if (operation === "list") printKeys(report, terminal);
+    printUnsaved(report, terminal);
     return 0;
   } catch (error) {
     const messages = error instanceof KeysError ? error.report.messages : [];
@@ -109,8 +110,15 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
       terminal.print(columnize(failures.map(([node, message]) => `failed: | ${node} | ${message}`)));
     terminal.print("");
     terminal.print(`${failing}: ${messageOf(error)}`);
+    if (error instanceof KeysError) printUnsaved(error.report, terminal);
     return 1;
   }
+}
+
+function printUnsaved({ unsaved }: KeyReport, terminal: Terminal): void {
+  if (unsaved === undefined) return;
+  const names = unsaved.join(", ");
+  terminal.printError(`Warning: A restart undoes this change on: ${names}. Set data_dir or keyring_file there.`);
 }
 
 /**

@@ -31,7 +31,7 @@ ${table(["Command", "Purpose", "Example"], commands.map(commandRow))}
 
 Write options before other arguments. [Configuration](CONFIG.md) lists those of \`serf agent\`.
 
-${wrap(`All commands except ${local.slice(0, -1).join(", ")} and ${local.at(-1)} connect to an agent. They have these options:`, 0, width)}
+${wrap(`All commands except ${local.slice(0, -1).join(", ")} and ${local.at(-1)} have these options, to connect to an agent:`, 0, width)}
 
 ${table(["Option", "Description"], Object.values(rpcOptions).map(optionCells))}
 

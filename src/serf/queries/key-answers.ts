@@ -1,7 +1,7 @@
 import { base64Encode } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
-import { keyCommands } from "../../base/key-report.ts";
+import { keyCommands, unsavedMessage } from "../../base/key-report.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Keyring } from "../../memberlist/keyring.ts";
 import type { SerfDeps } from "../deps.ts";
@@ -13,8 +13,8 @@ import { encodeKeyResponse, type KeyResponse, keyRequest } from "./key-messages.
 const keyBytesMin = 25;
 
 export interface KeyAnswersDeps extends SerfDeps {
-  /** Stores the keys. Returns what went wrong. */
-  keepKeys(keys: readonly Uint8Array[]): string | undefined;
+  /** The function that stores the keys and returns what went wrong, if the node has one. */
+  keyStore(): ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
 }
 
 interface KeyChange {
@@ -62,7 +62,9 @@ export class KeyAnswers {
     } catch (error) {
       return this.fail(messageOf(error), `Failed to ${what}: `);
     }
-    const problem = this.deps.keepKeys(keyring.keys());
+    const store = this.deps.keyStore();
+    if (store === undefined) return { ...failed, succeeded: true, message: unsavedMessage };
+    const problem = store(keyring.keys());
     if (problem !== undefined) return this.fail(problem);
     return { ...failed, succeeded: true };
   }

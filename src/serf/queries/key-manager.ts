@@ -2,7 +2,13 @@ import { base64Encode } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { goBase64Decode } from "../../base/go-base64.ts";
 import type { Logger } from "../../base/host.ts";
-import { type KeyOperation, type KeyReport, keyCommands } from "../../base/key-report.ts";
+import {
+  type KeyOperation,
+  type KeyReport,
+  keyCommands,
+  separateUnsaved,
+  unsavedMessage,
+} from "../../base/key-report.ts";
 import { isRejected } from "../../base/rejected.ts";
 import { keyIsUnknown } from "../../memberlist/keyring.ts";
 import type { SerfDeps } from "../deps.ts";
@@ -138,7 +144,7 @@ export class KeyManager {
     const { succeeded, message, keys = [], primaryKey } = response;
     if (!succeeded) tally.errorCount += 1;
     if (!succeeded || message !== "") tally.messages.set(from, message);
-    if (succeeded && message !== "") this.logger.log("WARN", `serf: ${message}`);
+    if (succeeded && message !== "" && message !== unsavedMessage) this.logger.log("WARN", `serf: ${message}`);
     // A list with a message is incomplete.
     if (succeeded && message === "" && !keys.includes(asked)) tally.lacking.push(from);
     for (const key of keys) increment(tally.keys, key);
@@ -177,7 +183,7 @@ function conclude({ lacking: _, ...tally }: Tally, given?: string): KeyReport {
   if (problem !== undefined) return { ...tally, problem };
   if (errorCount > 0) problem = `${errorCount}/${nodeCount} nodes reported failure`;
   else if (responseCount !== nodeCount) problem = `${responseCount}/${nodeCount} nodes reported success`;
-  return { ...tally, problem };
+  return separateUnsaved({ ...tally, problem });
 }
 
 function increment(counts: Map<string, number>, key: string): void {

@@ -1,0 +1,40 @@
+import { messageOf } from "../../base/errors.ts";
+import { text } from "../../base/options.ts";
+import { connectSerf } from "../../client/client.ts";
+import { fail } from "../advice.ts";
+import { defineCommand } from "../command.ts";
+import { readRpcAddress } from "../rpc-address-file.ts";
+import { rpcOptions } from "../rpc-options.ts";
+import { agentAddress } from "../with-agent.ts";
+
+export const healthcheckCommand = defineCommand({
+  name: "healthcheck",
+  usage: "[options]",
+  synopsis: "Check that the agent answers",
+  description: [
+    "Exit with code 0 if the agent answers an RPC handshake, which needs no key. Use it as a container's liveness probe. It does not check the cluster.",
+  ],
+  example: "healthcheck -data-dir=/var/lib/serf",
+  options: {
+    dataDir: {
+      type: text(),
+      default: "",
+      doc: "The agent's data directory. An RPC address that the agent has left there replaces the default.",
+      flag: "data-dir",
+      suggests: "folders",
+    },
+    // A copy, because the help lists the original together with -rpc-auth.
+    rpcAddress: { ...rpcOptions.rpcAddress },
+  },
+  async run({ options }, terminal) {
+    const rpcAddress = options.rpcAddress || readRpcAddress(options.dataDir);
+    const address = agentAddress({ rpcAddress, rpcAuthKey: "" }, terminal);
+    try {
+      (await connectSerf({ address, authKey: "", reconnect: false })).close();
+    } catch (error) {
+      return fail(`Error connecting to Serf agent: ${messageOf(error)}`, terminal);
+    }
+    terminal.print(`The agent at ${address} answers`);
+    return 0;
+  },
+});

@@ -9,6 +9,9 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { improveDeclarations } from "./library-declarations.mjs";
 
+/** The main file of jsonc-parser cannot be bundled, and brings a formatter that is not needed. */
+export const alias = { "jsonc-parser": "jsonc-parser/lib/esm/impl/parser.js" };
+
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const entries = Object.values(exports).flatMap((entry) => entry.default ?? []);
@@ -44,6 +47,7 @@ async function writeModules(folder) {
     outdir: folder,
     chunkNames: "shared/[name]-[hash]",
     bundle: true,
+    alias,
     splitting: true,
     platform: "node",
     format: "esm",

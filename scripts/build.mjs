@@ -14,7 +14,7 @@ import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { buildLibrary } from "./build-library.mjs";
+import { alias, buildLibrary } from "./build-library.mjs";
 import { loadSource } from "./load-source.mjs";
 import { thirdPartyLicenses } from "./third-party-licenses.mjs";
 
@@ -162,6 +162,7 @@ async function bundle(entry, name, options = {}) {
     entryPoints: entry && [join(root, entry)],
     outfile: unfinished(name),
     bundle: true,
+    alias,
     platform: "node",
     format: "cjs",
     target: "node20.19",

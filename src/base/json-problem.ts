@@ -3,6 +3,8 @@
  * errors. Operators need it for every error in a configuration file.
  */
 
+import { type JSONVisitor, visit } from "jsonc-parser";
+
 export interface JsonProblem {
   /** The first line is 1. */
   readonly line: number;
@@ -23,8 +25,17 @@ export function parseJson(text: string): { readonly value: unknown } | { readonl
 
 /** Returns the first position that is not valid JSON, or undefined if the whole text is valid. */
 export function findJsonProblem(text: string): JsonProblem | undefined {
-  const offset = new Scanner(text).findProblem();
-  if (offset === undefined) return undefined;
+  if (isJson(text)) return undefined;
+  let offset = text.length;
+  const tooDeepAt = walk(text, {
+    onError: (_code, start) => {
+      const end = start + (validStringStart.exec(text.slice(start))?.[0].length ?? 0);
+      // A string that is complete stands in the wrong place.
+      offset = text[end] === '"' ? start : end;
+      throw stop;
+    },
+  });
+  if (tooDeepAt !== undefined) return { ...placeOf(text, tooDeepAt), found: `more than ${depthMax} open brackets` };
   return { ...placeOf(text, offset), ...describeFound(text.codePointAt(offset)) };
 }
 
@@ -39,16 +50,18 @@ export function findRepeatedKey(
   text: string,
   identify: (path: KeyPath) => string,
 ): { readonly path: KeyPath; readonly line: number; readonly column: number } | undefined {
-  const scanner = new Scanner(text);
-  scanner.findProblem();
   const seen = new Set<string>();
-  const repeated = scanner.keys.find(({ path }) => {
-    const name = identify(path);
-    const isRepeated = seen.has(name);
-    seen.add(name);
-    return isRepeated;
+  let repeated: ReturnType<typeof findRepeatedKey>;
+  walk(text, {
+    onObjectProperty: (key, offset, _length, _line, _column, outerKeys) => {
+      const [outer, inner] = outerKeys();
+      if (inner !== undefined || typeof outer === "number") return;
+      const path: KeyPath = outer === undefined ? [key] : [outer, key];
+      if (seen.has(identify(path))) repeated ??= { path, ...placeOf(text, offset) };
+      seen.add(identify(path));
+    },
   });
-  return repeated && { path: repeated.path, ...placeOf(text, repeated.offset) };
+  return repeated;
 }
 
 function placeOf(text: string, offset: number): { readonly line: number; readonly column: number } {
@@ -73,94 +86,34 @@ const hints: readonly (readonly [characters: string, hint: string])[] = [
   ["'“”„‟‘’«»＂", 'Put strings in straight double quotes: "'],
 ];
 
-const space = /[ \t\r\n]*/y;
-const scalar =
-  /"(?:[ !#-[\]-\u{10ffff}]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null/uy;
-/** Matches the longest valid beginning of a string. The character after it is the error. */
-const stringStart = /"(?:[ !#-[\]-\u{10ffff}]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*/uy;
+/** The parser reports where a wrong string begins. The wrong character is the one after this match. */
+const validStringStart = /^"(?:[ !#-[\]-\uffff]+|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*/;
+/** The parser is recursive, so deep nesting would overflow the call stack. */
+const depthMax = 100;
+/** A visitor throws this to end the walk. */
+const stop = Symbol("stop");
 
-/** Scans the text with an explicit stack of brackets, so that deep nesting cannot overflow the call stack. */
-class Scanner {
-  private readonly text: string;
-  private offset = 0;
-  private readonly open: ("{" | "[")[] = [];
-  /** The key of the current object in the outermost one. */
-  private outerKey = "";
-  readonly keys: { readonly path: KeyPath; readonly offset: number }[] = [];
-
-  constructor(text: string) {
-    this.text = text;
+/** Visits the parts of a text. If it ends early because brackets are nested too deeply, it returns that offset. */
+function walk(text: string, visitor: JSONVisitor): number | undefined {
+  let tooDeepAt: number | undefined;
+  const enter: JSONVisitor["onArrayBegin"] = (offset, _length, _line, _column, path) => {
+    if (path().length < depthMax) return;
+    tooDeepAt = offset;
+    throw stop;
+  };
+  try {
+    visit(text, { ...visitor, onArrayBegin: enter, onObjectBegin: enter }, { disallowComments: true });
+  } catch (error) {
+    if (error !== stop) throw error;
   }
+  return tooDeepAt;
+}
 
-  findProblem(): number | undefined {
-    do {
-      if (!this.enterValue()) return this.offset;
-      if (!this.leaveValue()) return this.offset;
-    } while (this.open.length > 0);
-    this.take(space);
-    return this.offset < this.text.length ? this.offset : undefined;
-  }
-
-  /** Moves past the next scalar or empty container, including the brackets and keys before it. */
-  private enterValue(): boolean {
-    for (;;) {
-      this.take(space);
-      const bracket = this.text[this.offset];
-      if (bracket !== "{" && bracket !== "[") return this.take(scalar) || this.stopInString();
-      this.open.push(bracket);
-      this.offset += 1;
-      this.take(space);
-      if (this.text[this.offset] === (bracket === "{" ? "}" : "]")) return true;
-      if (bracket === "{" && !this.takeKey()) return false;
-    }
-  }
-
-  /** Closes finished containers, then moves past the comma and the key before the next value. */
-  private leaveValue(): boolean {
-    while (this.open.length > 0) {
-      this.take(space);
-      const mark = this.text[this.offset];
-      const isObject = this.open.at(-1) === "{";
-      if (mark === ",") {
-        this.offset += 1;
-        return !isObject || this.takeKey();
-      }
-      if (mark !== (isObject ? "}" : "]")) return false;
-      this.offset += 1;
-      this.open.pop();
-    }
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
     return true;
-  }
-
-  private takeKey(): boolean {
-    this.take(space);
-    if (this.text[this.offset] !== '"') return false;
-    const start = this.offset;
-    if (!this.take(scalar)) return this.stopInString();
-    this.noteKey(start);
-    this.take(space);
-    if (this.text[this.offset] !== ":") return false;
-    this.offset += 1;
-    return true;
-  }
-
-  private noteKey(offset: number): void {
-    if (this.open.length > 2 || this.open[0] !== "{") return;
-    const key: string = JSON.parse(this.text.slice(offset, this.offset));
-    if (this.open.length === 1) this.outerKey = key;
-    this.keys.push({ path: this.open.length === 1 ? [key] : [this.outerKey, key], offset });
-  }
-
-  private stopInString(): false {
-    this.take(stringStart);
+  } catch {
     return false;
-  }
-
-  private take(pattern: RegExp): boolean {
-    pattern.lastIndex = this.offset;
-    const found = pattern.exec(this.text);
-    if (found === null) return false;
-    this.offset += found[0].length;
-    return true;
   }
 }

@@ -8,6 +8,7 @@ export async function bundlePrograms(programs: readonly string[], folder: string
     outdir: folder,
     outExtension: { ".js": ".mjs" },
     bundle: true,
+    mainFields: ["module", "main"],
     platform: "node",
     format: "esm",
     target: "node20",

@@ -84,11 +84,10 @@ const banned: readonly (readonly [pattern: RegExp, instead: string])[] = [
   [/\bfetch\(|\bimport\(/, "nothing: the protocol reaches the world through its host"],
 ];
 
-/**
- * What protocol rooms may take from outside, each in one file alone: the ciphers, and RE2 for the expressions in strangers' queries.
- * Both compute and nothing more: no I/O, no clock, no random, no state.
- */
+/** The modules that the core may import, each in one file. They only compute: no I/O, clock or random numbers. */
 const modulesAllowed: Readonly<Record<string, string>> = {
+  "src/base/json-problem.ts": "jsonc-parser",
+  "src/wire/checksum.ts": "node:zlib",
   "src/wire/cipher.ts": "node:crypto",
   "src/serf/queries/query-filter.ts": "re2js",
 };

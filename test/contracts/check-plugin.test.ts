@@ -11,9 +11,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { plugin } from "../../src/plugins/check/index.ts";
 import { checkPluginOptions } from "../../src/plugins/check/options.ts";
-import { type Finding, probeOf } from "../../src/plugins/check/probes.ts";
+import { probeOf } from "../../src/plugins/check/probes.ts";
 import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
 import { readByKeys } from "../../src/plugins/runtime/keyed-options.ts";
+import type { Finding } from "../../src/plugins/shared/probes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const dayMs = 86_400_000;

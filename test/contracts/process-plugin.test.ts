@@ -130,7 +130,7 @@ describe("programs", () => {
       { ...rest, name: "http", check_http: `http://127.0.0.1:${port}/health`, check_every: "100ms", check_failures: 1 },
     );
     await bench.start();
-    await waitFor(() => expect(bench.problem).toBe("http: HTTP 503"), { what: "the check to fail" });
+    await waitFor(() => expect(bench.problem).toBe("http: the check failed: HTTP 503"), { what: "the check to fail" });
     status = 302;
     await until(bench, "ready ready");
     status = 404;

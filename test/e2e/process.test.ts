@@ -91,7 +91,7 @@ test("a program that is not well takes the tag back, one prints to the agent's o
   await sees(watcher, "web1", { tags: { ready: "false" } });
   const { stdout } = await askAgent(agent, "plugin", "process", "status");
   expect(JSON.parse(stdout)).toMatchObject([
-    { name: "web", state: "unwell", starts: 1, problem: "the check ended with 1" },
+    { name: "web", state: "unwell", starts: 1, problem: "the check failed: exit code 1" },
     { name: "job", state: "ready", starts: 1 },
   ]);
   const [, pid] = /web: pid (\d+)/.exec(agent.log) ?? [];

@@ -1,5 +1,5 @@
+import type { Finding, Probe } from "../shared/probes.ts";
 import type { CheckOptions } from "./options.ts";
-import type { Finding, Probe } from "./probes.ts";
 
 /** The state in `serf plugin check status`. A service with a warning counts as up. */
 export type CheckState = "up" | "warning" | "down";

@@ -1,22 +1,23 @@
 /** Checks a service once: by an HTTP request, a connection, a command, or its certificate. */
 
 import { readFile } from "node:fs/promises";
-import { connect, isIP, type Socket } from "node:net";
-import { connect as connectSecure, type TLSSocket } from "node:tls";
-import { messageOf } from "../../base/errors.ts";
+import { isIP } from "node:net";
+import { connect as connectSecure } from "node:tls";
 import type { PluginProcesses } from "../plugin.ts";
-import { type HttpRequest, requestHttp } from "../shared/http-request.ts";
+import type { HttpRequest } from "../shared/http-request.ts";
+import {
+  type Finding,
+  failed,
+  failingOnError,
+  opened,
+  type Probe,
+  passed,
+  probeCommand,
+  probeHttp,
+  probeTcp,
+} from "../shared/probes.ts";
 import type { CheckOptions } from "./options.ts";
 import { readTarget, type Target } from "./targets.ts";
-
-/** The result of one check. A warning counts as passed. */
-export interface Finding {
-  readonly level: "passed" | "warning" | "failed";
-  readonly text: string;
-}
-
-/** Never rejects. */
-export type Probe = () => Promise<Finding>;
 
 export interface ProbeSurroundings {
   readonly processes: Pick<PluginProcesses, "shell">;
@@ -26,13 +27,11 @@ export interface ProbeSurroundings {
   readonly wallClockMs: () => number;
 }
 
-const bodyBytesMax = 65_536;
 const dayMs = 86_400_000;
 
 /** Returns the probe for the options, which must be valid. */
 export function probeOf(options: CheckOptions, around: ProbeSurroundings): Probe {
-  const look = chooseProbe(options, around);
-  return () => look().catch((error: unknown) => failed(messageOf(error)));
+  return failingOnError(chooseProbe(options, around));
 }
 
 /** Returns the default name of a check. It omits the parameters of a URL, which can be secret. */
@@ -47,63 +46,25 @@ export function describeTarget({ http, tcp, command, tls }: CheckOptions): strin
 }
 
 function chooseProbe(options: CheckOptions, around: ProbeSurroundings): Probe {
-  if (options.http !== "") return () => probeHttp(options, around.signal);
-  if (options.command !== "") return () => probeByCommand(options, around.processes);
+  if (options.http !== "") return () => probeUrl(options, around.signal);
+  if (options.command !== "")
+    return () =>
+      probeCommand(around.processes, options.command, { timeoutMs: options.timeoutMs, nagios: options.nagios });
   const target = readTarget(options.tcp === "" ? options.tls : options.tcp);
   if ("problem" in target) throw new Error(target.problem);
   if (options.tcp !== "") return () => probeTcp(target, options.timeoutMs);
   return () => probeCertificate(target, options, around.wallClockMs);
 }
 
-async function probeHttp(options: CheckOptions, signal: AbortSignal): Promise<Finding> {
-  const { http: url, host, headers, status: wanted, body: text, timeoutMs } = options;
-  const answer = await requestHttp({
-    url,
-    headers: { ...headers, ...(host !== "" && { Host: host }) },
-    timeoutMs,
-    signal,
-    isDirect: true,
-    bodyBytesMax: text === "" ? 0 : bodyBytesMax,
-    tls: await tlsOptions(options),
-  });
-  const { status } = answer;
-  if (!includesStatus(wanted, status)) return failed(`HTTP ${status}`);
-  if (!answer.body.includes(text))
-    return failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`);
-  return passed(`HTTP ${status}`);
+async function probeUrl(options: CheckOptions, signal: AbortSignal): Promise<Finding> {
+  const { http: url, host, status, body, timeoutMs } = options;
+  const headers = { ...options.headers, ...(host !== "" && { Host: host }) };
+  return probeHttp({ url, headers, timeoutMs, signal, tls: await tlsOptions(options) }, status, body);
 }
 
 /** Reads the file for each check, because certificates are renewed. */
 async function tlsOptions({ ca, verify }: CheckOptions): Promise<NonNullable<HttpRequest["tls"]>> {
   return { rejectUnauthorized: verify, ...(ca !== "" && { ca: await readFile(ca) }) };
-}
-
-/** Returns whether ranges such as "200,300-399" contain the status. */
-function includesStatus(ranges: string, status: number): boolean {
-  return ranges.split(",").some((range) => {
-    const [first, last = first] = range.split("-").map(Number);
-    return status >= first! && status <= last!;
-  });
-}
-
-async function probeByCommand(
-  { command, nagios, timeoutMs }: CheckOptions,
-  processes: ProbeSurroundings["processes"],
-): Promise<Finding> {
-  const { exitCode, signal, timedOut, stdout, stderr } = await processes.shell(command, { timeoutMs });
-  if (timedOut) return failed(`no result in ${timeoutMs} ms`);
-  const [firstLine = ""] = (stderr.trim() || stdout.trim()).split("\n");
-  // Nagios plugins append measurements for programs.
-  const said = (nagios ? firstLine.replace(/\s*\|.*/, "") : firstLine).trim();
-  const how = exitCode === null ? `ended by ${signal}` : `exit code ${exitCode}`;
-  const text = said === "" ? how : `${how}: ${said}`;
-  if (exitCode === 0) return passed(text);
-  return exitCode === 1 && nagios ? { level: "warning", text } : failed(text);
-}
-
-async function probeTcp({ host, port }: Target, timeoutMs: number): Promise<Finding> {
-  await opened(connect({ host, port }), "connect", timeoutMs, () => undefined);
-  return passed("connected");
 }
 
 /** Checks only the dates of the certificate. A check of an https URL shows whether clients trust it. */
@@ -130,25 +91,4 @@ async function probeCertificate(
   const text = `the certificate expires on ${date}, ${days === 1 ? "1 day" : `${days} days`} from now`;
   if (days < minDays) return failed(text);
   return days < warnDays ? { level: "warning", text } : passed(text);
-}
-
-/** Calls `read` when the connection is open, closes it, and resolves to the result. */
-function opened<T>(socket: Socket | TLSSocket, event: string, timeoutMs: number, read: () => T): Promise<T> {
-  return new Promise<T>((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no connection in ${timeoutMs} ms`)), timeoutMs);
-    socket.once(event, () => resolve(read()));
-    socket.on("error", reject);
-    socket.once("close", () => {
-      clearTimeout(timer);
-      reject(new Error("the connection was closed"));
-    });
-  }).finally(() => socket.destroy());
-}
-
-function passed(text: string): Finding {
-  return { level: "passed", text };
-}
-
-function failed(text: string): Finding {
-  return { level: "failed", text };
 }

@@ -114,7 +114,7 @@ describe("a program", () => {
     world.isWell = false;
     await program.start();
     await advance(0);
-    expect(states.at(-1)).toBe("starting: the check ended with 1: no answer");
+    expect(states.at(-1)).toBe("starting: the check failed: exit code 1: no answer");
     world.isWell = true;
     await advance(1000);
     expect(states.at(-1)).toBe("ready");
@@ -122,7 +122,7 @@ describe("a program", () => {
     await advance(5000);
     expect(states.at(-1)).toBe("ready");
     await advance(5000);
-    expect(states.at(-1)).toBe("unwell: the check ended with 1: no answer");
+    expect(states.at(-1)).toBe("unwell: the check failed: exit code 1: no answer");
     world.isWell = true;
     await advance(1000);
     expect(states.at(-1)).toBe("ready");

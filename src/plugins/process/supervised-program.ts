@@ -5,7 +5,8 @@ import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../plugin.ts";
-import { type Check, checkOf } from "./checks.ts";
+import type { Probe } from "../shared/probes.ts";
+import { checkOf } from "./checks.ts";
 import type { ProgramOptions } from "./options.ts";
 
 /**
@@ -46,7 +47,7 @@ export class SupervisedProgram {
   starts = 0;
   private readonly options: ProgramOptions;
   private readonly deps: ProgramDeps;
-  private readonly check: Check | undefined;
+  private readonly check: Probe | undefined;
   private process: StartedProcess | undefined;
   private readonly backoff: Backoff;
   private failures = 0;
@@ -151,7 +152,8 @@ export class SupervisedProgram {
   }
 
   private async runCheck(process: StartedProcess): Promise<void> {
-    const problem = await this.check?.();
+    const finding = await this.check?.();
+    const problem = finding?.level === "failed" ? `the check failed: ${finding.text}` : undefined;
     // The program may have ended during the check.
     if (!this.runs(process)) return;
     this.failures = problem === undefined ? 0 : this.failures + 1;

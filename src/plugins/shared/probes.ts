@@ -1,0 +1,86 @@
+/** The ways to check a service once, for the plugins `check` and `process`. */
+
+import { connect, type Socket } from "node:net";
+import { messageOf } from "../../base/errors.ts";
+import type { PluginProcesses, RunOptions } from "../plugin.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { type HttpRequest, requestHttp } from "./http-request.ts";
+
+/** The result of one check. A warning counts as passed. */
+export interface Finding {
+  readonly level: "passed" | "warning" | "failed";
+  readonly text: string;
+}
+
+/** Never rejects. */
+export type Probe = () => Promise<Finding>;
+
+const bodyBytesMax = 65_536;
+
+/** Turns errors, such as a refused connection, into failed checks. */
+export function failingOnError(look: () => Promise<Finding>): Probe {
+  return () => look().catch((error: unknown) => failed(messageOf(error)));
+}
+
+/** Connects without a proxy. Passes if the status is one of `statuses` and the body contains `text`. */
+export async function probeHttp(request: HttpRequest, statuses: string, text = ""): Promise<Finding> {
+  const { status, body } = await requestHttp({
+    ...request,
+    isDirect: true,
+    bodyBytesMax: text === "" ? 0 : bodyBytesMax,
+  });
+  if (!includesStatus(statuses, status)) return failed(`HTTP ${status}`);
+  if (!body.includes(text)) return failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`);
+  return passed(`HTTP ${status}`);
+}
+
+/** Returns whether ranges such as "200,300-399" contain the status. */
+function includesStatus(ranges: string, status: number): boolean {
+  return ranges.split(",").some((range) => {
+    const [first, last = first] = range.split("-").map(Number);
+    return status >= first! && status <= last!;
+  });
+}
+
+/** With `nagios`, exit code 1 is a warning. */
+export async function probeCommand(
+  processes: Pick<PluginProcesses, "shell">,
+  command: string,
+  { nagios = false, ...options }: RunOptions & { readonly timeoutMs: number; readonly nagios?: boolean },
+): Promise<Finding> {
+  const { exitCode, signal, timedOut, stdout, stderr } = await processes.shell(command, options);
+  if (timedOut) return failed(`no result in ${options.timeoutMs} ms`);
+  const [firstLine = ""] = (stderr.trim() || stdout.trim()).split("\n");
+  // Nagios plugins append measurements for programs.
+  const said = (nagios ? firstLine.replace(/\s*\|.*/, "") : firstLine).trim();
+  const how = exitCode === null ? `ended by ${signal}` : `exit code ${exitCode}`;
+  const text = said === "" ? how : `${how}: ${said}`;
+  if (exitCode === 0) return passed(text);
+  return exitCode === 1 && nagios ? { level: "warning", text } : failed(text);
+}
+
+export async function probeTcp({ host, port }: Endpoint, timeoutMs: number): Promise<Finding> {
+  await opened(connect({ host, port }), "connect", timeoutMs, () => undefined);
+  return passed("connected");
+}
+
+/** Calls `read` when the connection is open, closes it, and resolves to the result. */
+export function opened<T>(socket: Socket, event: string, timeoutMs: number, read: () => T): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`no connection in ${timeoutMs} ms`)), timeoutMs);
+    socket.once(event, () => resolve(read()));
+    socket.on("error", reject);
+    socket.once("close", () => {
+      clearTimeout(timer);
+      reject(new Error("the connection was closed"));
+    });
+  }).finally(() => socket.destroy());
+}
+
+export function passed(text: string): Finding {
+  return { level: "passed", text };
+}
+
+export function failed(text: string): Finding {
+  return { level: "failed", text };
+}

@@ -139,7 +139,7 @@ export const serfOptions = {
   eventsPerSecond: option(
     integer(1, 1_000_000),
     20_000,
-    "Limit of user events that this node sends per second. It is never higher than a sixth of eventBufferLength (2,731 by default), so that a member that receives nothing for six seconds can still get all events. Events beyond the limit wait.",
+    "Limit of user events that this node sends per second. It is never higher than a sixth of the event buffer (2,731 by default), so that a member that receives nothing for six seconds can still get all events. Events beyond the limit wait.",
   ),
   eventsWaitingMax: option(
     integer(0, 1 << 20),
@@ -154,17 +154,17 @@ export const serfOptions = {
   userEventBytesMax: option(
     integer(0, userEventBytesHardMax),
     512,
-    "Largest user event that this node sends. The limit applies to name and payload together, and to the encoded message. If an event does not fit into a gossip packet (about 1,390 bytes, less with encryption and a label), it is sent to each member over TCP.",
+    "Largest user event that this node sends, in bytes. Name and payload count, and about 30 bytes of encoding. If an event does not fit into a gossip packet (about 1,390 bytes, less with encryption and a label), it is sent to each member over TCP.",
   ),
   queryBytesMax: option(
     integer(0, 65_535),
     1024,
-    "Largest query that this node sends, encoded. If it does not fit into a gossip packet (about 1,390 bytes), it is sent to each member over TCP.",
+    "Largest query that this node sends, in bytes of the encoded message. If it does not fit into a gossip packet (about 1,390 bytes), it is sent to each member over TCP.",
   ),
   queryResponseBytesMax: option(
     integer(0, 65_535),
     1024,
-    "Largest response to a query, encoded. The limit also applies to the message that others relay. If a response does not fit into a packet (about 1,390 bytes), it is sent over TCP and not relayed.",
+    "Largest response to a query, in bytes of the encoded message. The limit also applies to the message that others relay. If a response does not fit into a packet (about 1,390 bytes), it is sent over TCP and not relayed.",
   ),
   queryTimeoutMult: option(
     integer(1, 1 << 20),
@@ -184,7 +184,7 @@ export const serfOptions = {
   snapshotPath: option(
     text(),
     "",
-    "File that stores the known members and the Lamport times. With it, the node rejoins its cluster after a restart. An empty string turns this off.",
+    "File that stores the known members and the Lamport times. With it, the node rejoins its cluster after a restart. HashiCorp Serf and serf-ts can use each other's file.",
   ),
   rejoinAfterLeave: option(
     boolean(),

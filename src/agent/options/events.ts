@@ -3,8 +3,6 @@
 import { type OptionDeclarations, type OptionType, texts } from "../../base/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 
-const secondMs = 1000;
-
 export const eventOptions = {
   eventHandlers: {
     type: eventHandlers(),
@@ -23,51 +21,36 @@ export const eventOptions = {
     key: "coalesce",
   },
   userEventBytesMax: {
-    type: serfOptions.userEventBytesMax.type,
-    default: 512,
-    doc: "Largest user event that this node sends, in bytes. The limit applies to name and payload together, and to the encoded message.",
+    ...serfOptions.userEventBytesMax,
     key: "user_event_size_limit",
   },
   eventBufferLength: {
-    type: serfOptions.eventBufferLength.type,
-    default: 16_384,
-    doc: "Number of Lamport times whose user events this node remembers, to recognize duplicates and to send events to members that missed them. Older events are refused.",
+    ...serfOptions.eventBufferLength,
     key: "user_event_buffer",
   },
   eventOrderWaitMs: {
-    type: serfOptions.eventOrderWaitMs.type,
-    default: secondMs,
-    doc: "How long a user event waits for missing earlier ones, so that events are reported in the order of their Lamport times. 0 reports each event at once.",
+    ...serfOptions.eventOrderWaitMs,
     key: "user_event_order_wait",
   },
   eventsPerSecond: {
-    type: serfOptions.eventsPerSecond.type,
-    default: 20_000,
-    doc: "Limit of user events that this node sends per second. It is never higher than a sixth of user_event_buffer (2,731 by default), so that a member that receives nothing for six seconds can still get all events. Events beyond the limit wait.",
+    ...serfOptions.eventsPerSecond,
     key: "user_event_rate",
   },
   eventsWaitingMax: {
-    type: serfOptions.eventsWaitingMax.type,
-    default: 65_536,
-    doc: "How many user events can wait to be sent. Further events are refused.",
+    ...serfOptions.eventsWaitingMax,
     key: "user_events_waiting",
   },
   queryBytesMax: {
-    type: serfOptions.queryBytesMax.type,
-    default: 1024,
-    doc: "Largest query that this node sends, in bytes of the encoded message. A query must fit into a packet. Raise the limit only if your network has larger packets.",
+    ...serfOptions.queryBytesMax,
     key: "query_size_limit",
   },
   queryResponseBytesMax: {
-    type: serfOptions.queryResponseBytesMax.type,
-    default: 1024,
-    doc: "Largest response to a query, in bytes of the encoded message. A response must fit into a packet. Raise the limit only if your network has larger packets.",
+    ...serfOptions.queryResponseBytesMax,
     key: "query_response_size_limit",
   },
   broadcastTimeoutMs: {
-    type: serfOptions.broadcastTimeoutMs.type,
-    default: 5 * secondMs,
-    doc: "How long leave, force-leave and tag changes wait until their messages are sent. Less than 1s counts as 1s.",
+    ...serfOptions.broadcastTimeoutMs,
+    doc: `${serfOptions.broadcastTimeoutMs.doc} Less than 1s counts as 1s.`,
     flag: "broadcast-timeout",
     key: "broadcast_timeout",
   },

@@ -1,6 +1,7 @@
 /** Options for the member itself: its name, its tags and when it leaves. */
 
 import { boolean, type OptionDeclarations, type OptionType, pairs, text } from "../../base/options.ts";
+import { serfOptions } from "../../serf/options.ts";
 
 export const memberOptions = {
   nodeName: {
@@ -37,9 +38,7 @@ export const memberOptions = {
     reloads: true,
   },
   validateNodeNames: {
-    type: boolean(),
-    default: false,
-    doc: "Accept only node names of letters, digits, dashes and dots, with at most 128 characters. The agent does not start if its own name is invalid. Other nodes with an invalid name cannot join.",
+    ...serfOptions.validateNodeNames,
     key: "validate_node_names",
   },
   disableNameResolution: {
@@ -49,9 +48,7 @@ export const memberOptions = {
     key: "disable_name_resolution",
   },
   disableCoordinates: {
-    type: boolean(),
-    default: false,
-    doc: "Do not estimate this node's position in the network. `serf rtt` then has no estimate for it.",
+    ...serfOptions.disableCoordinates,
     key: "disable_coordinates",
   },
   leaveOnTerminate: {

@@ -1,21 +1,10 @@
 /** Options for addresses, timing and encryption. */
 
 import { base64Decode } from "../../base/bytes.ts";
-import {
-  boolean,
-  choice,
-  durationMs,
-  integer,
-  type OptionDeclarations,
-  type OptionType,
-  text,
-} from "../../base/options.ts";
+import { choice, type OptionDeclarations, type OptionType, text } from "../../base/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
-import { serfProtocolVersionMax, serfProtocolVersionMin } from "../../serf/protocol-version.ts";
+import { serfOptions } from "../../serf/options.ts";
 import { isKeyLength } from "../../wire/cipher.ts";
-import { labelBytesMax } from "../../wire/limits.ts";
-
-const dayMs = 24 * 60 * 60 * 1000;
 
 export const networkOptions = {
   bind: {
@@ -43,9 +32,8 @@ export const networkOptions = {
     key: "advertise",
   },
   label: {
-    type: text(labelBytesMax),
-    default: "",
-    doc: "Label in front of every packet and stream. Members with another label, or without one, are ignored. Use it to separate clusters that can reach each other. A label is not a secret. HashiCorp Serf agents cannot have one.",
+    ...memberlistOptions.label,
+    doc: `${memberlistOptions.label.doc} HashiCorp Serf agents cannot have one.`,
     flag: "label",
     valueName: "label",
     key: "label",
@@ -74,46 +62,34 @@ export const networkOptions = {
     key: "profile",
   },
   dissemination: {
-    type: choice("eager", "timer"),
-    default: "eager",
-    doc: "When this node sends updates. eager: at once, directly to all members, or to 256 of them in larger clusters. timer: at the profile's gossip interval and with pings, as HashiCorp Serf does. A cluster can have members of both kinds.",
+    ...memberlistOptions.dissemination,
     flag: "dissemination",
     key: "dissemination",
     reloads: true,
   },
   flapDampingMs: {
-    type: durationMs(0, dayMs),
-    default: 0,
-    doc: "Keep unstable members out of the cluster. The value is the half-life of a failure. If a member fails twice within this time, this node lists it as failed for 1 to 1.5 times as long, even if it comes back earlier. 0s accepts every member back at once, as HashiCorp Serf does.",
+    ...memberlistOptions.flapDampingMs,
     flag: "flap-damping",
     key: "flap_damping",
   },
   confirmDeaths: {
-    type: boolean(),
-    default: false,
-    doc: "Treat a report that a member failed only as a suspicion, unless this node already suspected the member. The member then has time to show that it is alive. This way, a single member with a bad network cannot mark others as failed.",
+    ...memberlistOptions.confirmDeaths,
     flag: "confirm-deaths",
     key: "confirm_deaths",
   },
   protocolVersion: {
-    type: integer(serfProtocolVersionMin, serfProtocolVersionMax),
-    default: serfProtocolVersionMax,
-    doc: "Version of the Serf protocol to use. Lower it only while you upgrade members with old versions.",
+    ...serfOptions.protocolVersion,
     flag: "protocol",
     key: "protocol",
   },
   compression: {
-    type: boolean(),
-    default: true,
-    doc: "Compress messages between members.",
+    ...memberlistOptions.compression,
     flag: "disable-compression",
     flagNegates: "Do not compress messages between members.",
     key: "enable_compression",
   },
   compressedPacketBytesMin: {
-    type: memberlistOptions.compressedPacketBytesMin.type,
-    default: 256,
-    doc: "Smallest packet to compress, in bytes. Compression hardly shrinks pings, acks and single events. 0 tries to compress all packets, as HashiCorp Serf does.",
+    ...memberlistOptions.compressedPacketBytesMin,
     key: "compression_min_size",
   },
 } as const satisfies OptionDeclarations;

@@ -7,7 +7,7 @@ export const fastFailureOptions = {
   fastFailure: option(
     boolean(),
     true,
-    "Marks a member as failed about 1 second after its process ended, if its host refuses connections. Other members must confirm that they cannot reach it. Requires streamPings and probing.",
+    "Marks a member as failed about 1 second after its process ended, if its host refuses connections. Other members must confirm that they cannot reach it. Requires probes, and pings over TCP.",
   ),
   fastFailureIntervalMs: option(
     durationMs(50, minuteMs),

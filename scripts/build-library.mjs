@@ -7,6 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { writeCommonJs } from "./library-commonjs.mjs";
 import { improveDeclarations } from "./library-declarations.mjs";
 
 /** The main file of jsonc-parser cannot be bundled, and brings a formatter that is not needed. */
@@ -28,6 +29,10 @@ export async function buildLibrary(dist) {
     await improveDeclarations(
       fresh,
       entries.map((path) => path.replace(/^\.\/dist\/(.*)\.js$/, "$1.d.ts")),
+    );
+    await writeCommonJs(
+      fresh,
+      entries.map((path) => path.replace("./dist/", "")),
     );
     for (const name of readdirSync(dist)) {
       if (!name.endsWith(".cjs") && !name.startsWith("library-")) rmSync(join(dist, name), { recursive: true });

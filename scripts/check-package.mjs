@@ -3,8 +3,9 @@
 // - checks its files, their sizes and the links between them
 // - installs it in an empty project, and imports and requires every export
 // - type-checks a sample program, and checks that editors explain each option
+// - runs tests with it under jest
 // - installs it globally under a temporary prefix, and runs an agent
-// - packs a fresh clone, as an installation from git does
+// - packs a fresh clone, which writes the API pages and fails if something public has no docstring
 // `--all` also tests installations from git and folders, by npm, pnpm and yarn, and on other versions of Node. That
 // takes minutes, see check-installs.mjs.
 
@@ -16,6 +17,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { undocumentedOptions } from "./api-pages/editor-view.mjs";
 import { checkInstalls } from "./check-installs.mjs";
+import { checkJest } from "./check-jest.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
@@ -25,7 +27,7 @@ const shell = { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"
 /** The maximum size of all declarations together. */
 const declarationBytesMax = 450_000;
 const expectedFiles =
-  /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|examples\/([\w-]+\/)?README\.md|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
+  /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|examples\/([\w-]+\/)?README\.md|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
 
 /** A sample program that uses each entry point as its documentation shows. */
 const sampleProgram = `
@@ -88,12 +90,13 @@ try {
     if (name.endsWith(".json")) continue;
     const specifier = JSON.stringify(name.replace(/^\./, manifest.name));
     const count = `import { createRequire } from "node:module";
-      const required = Object.keys(createRequire(import.meta.url)(${specifier})).length;
-      console.log(Object.keys(await import(${specifier})).length === required ? required : 0);`;
+      const required = createRequire(import.meta.url)(${specifier});
+      const imported = Object.entries(await import(${specifier}));
+      console.log(imported.every(([name, value]) => required[name] === value) ? imported.length : 0);`;
     const exported = Number(
       execFileSync(process.execPath, ["--input-type=module", "-e", count], { ...shell, cwd: folder }),
     );
-    if (!(exported > 0)) throw new Error(`${specifier} exports nothing, or less to require() than to import`);
+    if (!(exported > 0)) throw new Error(`${specifier} exports nothing, or other values to require() than to import`);
     console.log(`${specifier}: ${exported} exports`);
   }
   writeFileSync(join(folder, "sample.ts"), sampleProgram);
@@ -112,6 +115,7 @@ try {
   const undocumented = undocumentedOptions(folder);
   if (undocumented.length > 0) throw new Error(`an editor shows no explanation of ${undocumented.join(", ")}`);
   console.log(`${packed.entryCount} files, ${Math.round(packed.size / 1024)} KiB packed`);
+  checkJest(folder);
   await checkGlobalInstall(tarball);
   checkFreshClone();
   if (process.argv.includes("--all")) checkInstalls(tarball);
@@ -157,10 +161,8 @@ function checkFreshClone() {
   const clone = join(folder, "clone");
   execFileSync("git", ["clone", "--quiet", "--depth=1", `file://${root}`, clone], shell);
   symlinkSync(join(root, "node_modules"), join(clone, "node_modules"));
-  const [{ files }] = JSON.parse(
-    execFileSync("npm", ["pack", "--json"], { ...shell, cwd: clone, stdio: ["ignore", "pipe", "ignore"] }),
-  );
-  for (const path of ["dist/index.js", "dist/index.d.ts", "dist/serf.cjs"]) {
+  const [{ files }] = JSON.parse(execFileSync("npm", ["pack", "--json"], { ...shell, cwd: clone }));
+  for (const path of ["dist/index.js", "dist/index.d.ts", "dist/serf.cjs", "docs/api/serf-ts.md"]) {
     if (!files.some((file) => file.path === path)) throw new Error(`a package from a fresh clone has no ${path}`);
   }
   console.log("a fresh clone packs what it builds");

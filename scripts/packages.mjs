@@ -14,7 +14,6 @@ const { commit, isChanged } = describeRelease();
 if (commit !== undefined)
   console.error(`No release: commit ${commit}${isChanged ? " with changes" : ""} has no version tag.`);
 
-run("npm", "run", "--silent", "docs:api");
 run("npm", "pack", "--silent", "--pack-destination", out);
 const debian = run("npm", "run", "--silent", "package:deb");
 run("npm", "run", "--silent", "build:bin");

@@ -22,6 +22,8 @@ import type { Membership } from "./members/membership.ts";
 import { NameClaims } from "./members/name-claims.ts";
 import { isGone } from "./members/transitions.ts";
 import { type MemberlistOptions, resolveMemberlistOptions } from "./options.ts";
+import { PathTests } from "./paths/path-tests.ts";
+import { TcpFallback } from "./paths/tcp-fallback.ts";
 import type { AckWaiters } from "./probe/ack-waiters.ts";
 import { PingResponder } from "./probe/ping-responder.ts";
 import { Prober } from "./probe/prober.ts";
@@ -62,6 +64,10 @@ export class Memberlist implements TransportReceiver {
   readonly keyring: Keyring | undefined;
   /** Sealed, ordered, two-way streams to single members. */
   readonly channels: Channels;
+  /** @internal */
+  readonly paths: PathTests;
+  /** @internal */
+  readonly tcpFallback: TcpFallback;
 
   private readonly deps: Deps;
   private readonly membership: Membership;
@@ -101,9 +107,12 @@ export class Memberlist implements TransportReceiver {
     this.names = new NameClaims({ ...deps, membership });
     this.dissemination = new Dissemination(deps);
     this.crashes = new CrashDetector({ ...deps, membership });
-    this.prober = new Prober({ ...deps, crashes: this.crashes, membership });
-    this.pings = new PingResponder(deps);
     this.pushPull = new PushPull({ ...deps, membership, names: this.names });
+    this.paths = new PathTests(deps);
+    const pathDeps = { ...deps, membership, paths: this.paths, pushPull: this.pushPull };
+    this.tcpFallback = new TcpFallback(pathDeps, (from, packet, atMs) => this.open(from, packet, atMs, false));
+    this.prober = new Prober({ ...deps, crashes: this.crashes, membership, tcpFallback: this.tcpFallback });
+    this.pings = new PingResponder(pathDeps);
     this.joinSync = new JoinSync({ ...deps, dissemination: this.dissemination, pushPull: this.pushPull });
     this.joiner = new Joiner({ ...deps, pushPull: this.pushPull });
     this.streamServer = new StreamServer({ ...deps, pushPull: this.pushPull });
@@ -194,6 +203,7 @@ export class Memberlist implements TransportReceiver {
   shutdown(): void {
     if (this.state === "shutdown") return;
     this.state = "shutdown";
+    for (const one of [this.tcpFallback, this.paths]) one.stop();
     const { crashes, dissemination, joinSync, membership, names, prober, pushPull, queueCheck, streamServer } = this;
     for (const one of [prober, crashes, dissemination, pushPull, joinSync, queueCheck, streamServer, names, membership])
       one.stop();
@@ -297,17 +307,21 @@ export class Memberlist implements TransportReceiver {
   receivePacket(from: Endpoint, packet: Uint8Array, atMs: number): void {
     if (this.state !== "running") return;
     this.deps.metrics.increment("memberlist.udp.received", packet.length);
+    this.open(from, packet, atMs, true);
+  }
+
+  private open(from: Endpoint, packet: Uint8Array, atMs: number, isUdp: boolean): void {
     const opening = this.deps.envelopes.opening();
-    const problem = openPacket(packet, opening, (message) => this.receive(from, message, atMs));
+    const problem = openPacket(packet, opening, (message) => this.receive(from, message, atMs, isUdp));
     if (problem === undefined) this.crashes.heardFrom(from);
     else this.deps.rejections.notePacket(from, problem);
   }
 
   /** Pings and acks measure time, so they are handled at once. All other messages wait in the inbox. */
-  private receive(from: Endpoint, message: PacketMessage, atMs: number): void {
+  private receive(from: Endpoint, message: PacketMessage, atMs: number, isUdp: boolean): void {
     switch (message.kind) {
       case "ping":
-        this.pings.receivePing(from, message);
+        this.pings.receivePing(from, message, isUdp);
         return;
       case "indirect-ping":
         this.pings.receiveIndirectPing(from, message);

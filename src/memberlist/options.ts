@@ -89,6 +89,11 @@ export const memberlistOptions = {
     true,
     "Pings over TCP if UDP pings fail, and logs a warning if only TCP works. Turn it off if a member that is reachable only over TCP should count as failed.",
   ),
+  fallbackStreamsMax: option(
+    integer(0, 200),
+    200,
+    "If a member answers over TCP but not over UDP, its packets go over a TCP connection until UDP works again. A node opens at most this number of such connections, and accepts as many. 0 turns this off.",
+  ),
   awarenessMaxMultiplier: option(
     integer(1, 100),
     8,

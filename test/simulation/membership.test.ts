@@ -243,7 +243,7 @@ describe("failure detection", () => {
   });
 
   it("spares a node that only streams reach, and says that the network is odd", () => {
-    const cluster = new Cluster({ memberlist: { pushPullIntervalMs: 5_000 } });
+    const cluster = new Cluster({ memberlist: { fallbackStreamsMax: 0, pushPullIntervalMs: 5_000 } });
     cluster.grow(3);
     cluster.network.setLoss(1);
     cluster.run(60_000);

@@ -1,4 +1,4 @@
-import type { Endpoint } from "../../base/address.ts";
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import type { Logger, Metrics, Transport } from "../../base/host.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { compoundPartOverheadBytes } from "../../wire/compound.ts";
@@ -6,6 +6,7 @@ import { compoundPartsMax } from "../../wire/limits.ts";
 import type { VersionVector } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
 import { understandsChecksum } from "../../wire/versions.ts";
+import type { Channel } from "../calls/channel.ts";
 import type { Delegates } from "../delegates.ts";
 import type { EnvelopePolicy } from "../envelope-policy.ts";
 import type { Member } from "../members/member.ts";
@@ -26,6 +27,8 @@ interface PacketSenderDeps {
 
 /** Seals messages into packets, and fills the free space with pending broadcasts. */
 export class PacketSender {
+  /** The streams that replace UDP, by the address and port of the member. `TcpFallback` keeps them. */
+  readonly streams = new Map<string, Channel>();
   private readonly deps: PacketSenderDeps;
 
   constructor(deps: PacketSenderDeps) {
@@ -42,7 +45,7 @@ export class PacketSender {
    * packet has a checksum if the receiver understands it.
    */
   send(to: Endpoint, name: string, messages: readonly Uint8Array[], versions?: VersionVector): void {
-    const { options, envelopes, logger, metrics, transport } = this.deps;
+    const { options, envelopes, logger } = this.deps;
     if (name === "" && options.requireNodeNames) {
       logger.log("ERR", "memberlist: node names are required by configuration but one was not provided");
       return;
@@ -51,10 +54,19 @@ export class PacketSender {
     // A compound counts its parts in one byte.
     for (let start = 0; start < messages.length; start += compoundPartsMax) {
       const part = messages.slice(start, start + compoundPartsMax);
-      const packet = sealPacket(part, envelopes.sealing(), checksum);
-      metrics.increment("memberlist.udp.sent", packet.length);
-      transport.sendPacket({ address: to.address, port: to.port }, packet);
+      this.transmit(to, name, sealPacket(part, envelopes.sealing(), checksum));
     }
+  }
+
+  /** Sends these messages by UDP, even if the receiver has a stream. */
+  sendDatagram(to: Endpoint, messages: readonly Uint8Array[]): void {
+    this.transmitByUdp(to, sealPacket(messages, this.deps.envelopes.sealing(), false));
+  }
+
+  /** The stream that carries the packets for this receiver. `name` is as for `send`. */
+  streamTo(to: Endpoint, name: string): Channel | undefined {
+    const stream = this.streams.size === 0 ? undefined : this.streams.get(formatEndpoint(to));
+    return name === "" || name === stream?.peer.name ? stream : undefined;
   }
 
   /** Sends a packet with this message and as many broadcasts as fit. */
@@ -88,15 +100,27 @@ export class PacketSender {
    * old versions.
    */
   sendToAll(members: readonly Member[], messages: readonly Uint8Array[]): void {
-    const { envelopes, metrics, transport } = this.deps;
+    const { envelopes } = this.deps;
     const sealed = new Map<boolean, Uint8Array>();
-    for (const { address, port, versions } of members) {
-      const checksum = understandsChecksum(versions);
+    for (const member of members) {
+      const checksum = understandsChecksum(member.versions);
       const packet = sealed.get(checksum) ?? sealPacket(messages, envelopes.sealing(), checksum);
       sealed.set(checksum, packet);
-      metrics.increment("memberlist.udp.sent", packet.length);
-      transport.sendPacket({ address, port }, packet);
+      this.transmit(member, member.name, packet);
     }
+  }
+
+  /** A full stream drops packets, as a full socket does, so that a slow member costs no memory. */
+  private transmit(to: Endpoint, name: string, packet: Uint8Array): void {
+    const stream = this.streamTo(to, name);
+    if (stream === undefined) this.transmitByUdp(to, packet);
+    else if (stream.pendingBytes === 0) stream.send(packet);
+    else this.deps.metrics.increment("memberlist.fallback.dropped");
+  }
+
+  private transmitByUdp({ address, port }: Endpoint, packet: Uint8Array): void {
+    this.deps.metrics.increment("memberlist.udp.sent", packet.length);
+    this.deps.transport.sendPacket({ address, port }, packet);
   }
 
   /**

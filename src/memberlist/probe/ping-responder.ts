@@ -3,20 +3,25 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { IndirectPing, Ping } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
+import type { PathTests } from "../paths/path-tests.ts";
 import { encodePing } from "./pings.ts";
 
 /** The limit for pings that this node relays at the same time: strangers could fill its memory with small requests. */
 const relaysMax = 1024;
 
+interface PingResponderDeps extends Deps {
+  readonly paths: PathTests;
+}
+
 /** Answers pings, and relays pings for other nodes. */
 export class PingResponder {
-  private readonly deps: Deps;
+  private readonly deps: PingResponderDeps;
 
-  constructor(deps: Deps) {
+  constructor(deps: PingResponderDeps) {
     this.deps = deps;
   }
 
-  receivePing(from: Endpoint, ping: Ping): void {
+  receivePing(from: Endpoint, ping: Ping, isUdp: boolean): void {
     const { delegates, limitedLog, options, packets } = this.deps;
     if (ping.node !== "" && ping.node !== options.nodeName) {
       const line = `memberlist: Got ping for unexpected node '${ping.node}' from=${formatEndpoint(from)}`;
@@ -25,7 +30,11 @@ export class PingResponder {
     }
     const payload = delegates.ping?.ackPayload() ?? emptyBytes;
     const ack = encodeMessage({ kind: "ack", sequence: ping.sequence, payload });
-    packets.sendFilled(answerTo(from, ping), ping.sourceNode, ack);
+    const asker = answerTo(from, ping);
+    if (isUdp) this.deps.paths.noteUdpPing(ping.sourceNode);
+    // An ack over a stream would make the asker believe that UDP works.
+    if (isUdp && packets.streamTo(asker, ping.sourceNode) !== undefined) packets.sendDatagram(asker, [ack]);
+    else packets.sendFilled(asker, ping.sourceNode, ack);
   }
 
   /**

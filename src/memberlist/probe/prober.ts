@@ -7,6 +7,7 @@ import { understandsNack, understandsStreamPing } from "../../wire/versions.ts";
 import type { CrashDetector } from "../crash/crash-detector.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
+import type { TcpFallback } from "../paths/tcp-fallback.ts";
 import { isRefused, StreamConversation, type StreamOutcome } from "../sync/stream-client.ts";
 import { encodeIndirectPing, encodePing } from "./pings.ts";
 import { decideProbe, type Evidence, type ProbeVerdict } from "./probe-verdict.ts";
@@ -16,6 +17,7 @@ const evidenceMax = 64;
 
 export interface ProberDeps extends MemberDeps {
   readonly crashes: CrashDetector;
+  readonly tcpFallback: TcpFallback;
 }
 
 /** One probe: from the ping to the verdict. */
@@ -196,7 +198,8 @@ export class Prober {
   }
 
   private conclude(probe: Probe, verdict: Exclude<ProbeVerdict, { kind: "open" }>): void {
-    const { awareness, clock, logger, metrics, options } = this.deps;
+    const { awareness, clock, logger, metrics, options, tcpFallback } = this.deps;
+    if (probe.pingTimer === undefined) tcpFallback.noteMissedAck(probe.target, verdict.kind === "alive");
     const stillOpen = probe.fallback?.isOpen === true;
     this.release(probe);
     this.current = undefined;
@@ -207,7 +210,7 @@ export class Prober {
       if (stillOpen) this.logFallbackFailure(`timeout ${probe.limitMs}ms`);
       logger.log("INFO", `memberlist: Suspect ${name} has failed, no acks received`);
       this.deps.membership.receiveSuspect({ kind: "suspect", incarnation, node: name, from: options.nodeName });
-    } else if (verdict.by === "stream") {
+    } else if (verdict.by === "stream" && !tcpFallback.covers(probe.target)) {
       const advice = "other probes failed, network may be misconfigured";
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }

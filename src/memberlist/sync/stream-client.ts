@@ -7,7 +7,8 @@ import type { Deps } from "../deps.ts";
 import { StreamReader } from "./stream-reader.ts";
 
 /** A member closes without an answer if the label is wrong, or if it is overloaded. */
-const refusedSilently = "the member closed the connection without an answer. Check that both have the same label";
+export const refusedSilently =
+  "the member closed the connection without an answer. Check that both have the same label";
 
 export interface StreamFailure {
   readonly kind: "failed";

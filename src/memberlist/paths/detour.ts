@@ -1,0 +1,111 @@
+import { isSameEndpoint } from "../../base/address.ts";
+import type { Timer } from "../../base/host.ts";
+import type { Channel, ChannelFailure, ChannelPeer } from "../calls/channel.ts";
+import type { MemberDeps } from "../members/membership.ts";
+import { isGone } from "../members/transitions.ts";
+import type { PathTests, UdpTest } from "./path-tests.ts";
+
+export const packetService = "packets";
+
+/** The interval of the pings that find out whether UDP works again, in probe timeouts. */
+const retestTimeouts = 10;
+/** The wait after TCP did not reach the member either. */
+const unreachableRestMs = 10_000;
+/** A member that declined the stream accepts one only after an upgrade, or when it has room again. */
+const declinedRestMs = 120_000;
+
+/** The part of `TcpFallback` that a detour uses. */
+export interface DetourOwner {
+  /** Whether the member has opened a stream to this node, which serves both directions. */
+  hasIncoming(): boolean;
+  opened(channel: Channel): void;
+  received(packet: Uint8Array): void;
+  closed(): void;
+  /** UDP works, or the member is gone. This is the last call. */
+  ended(): void;
+}
+
+/**
+ * The way to one member that missed a ping. It tests UDP, and ends with the first ack. If none comes, it keeps a stream
+ * open, and still pings by UDP from time to time.
+ */
+export class Detour {
+  /** Defined while the stream is open. */
+  channel: Channel | undefined;
+  /** Whether the last attempt to open a stream failed. */
+  hasFailed = false;
+
+  private readonly deps: MemberDeps & { readonly paths: PathTests };
+  private readonly peer: ChannelPeer;
+  private readonly owner: DetourOwner;
+  private dialled: Channel | undefined;
+  private test: Timer | undefined;
+  private restUntilMs = Number.NEGATIVE_INFINITY;
+  private hasFoundBlock = false;
+  private hasWorked = false;
+
+  constructor(deps: MemberDeps & { readonly paths: PathTests }, peer: ChannelPeer, owner: DetourOwner) {
+    this.deps = deps;
+    this.peer = peer;
+    this.owner = owner;
+    this.testUdp({});
+  }
+
+  /** Closes the stream. Another one is opened unless UDP works by then, or the member has opened one. */
+  reconnect(): void {
+    if (!this.hasFoundBlock) return;
+    this.stop();
+    this.testUdp({ pings: 1 });
+    this.owner.closed();
+  }
+
+  stop(): void {
+    this.test?.cancel();
+    this.dialled?.abort();
+    this.dialled = undefined;
+    this.channel = undefined;
+  }
+
+  private testUdp(test: UdpTest): void {
+    const { membership, paths } = this.deps;
+    this.test = paths.testUdp(this.peer, test, (isAnswered) => {
+      const member = membership.find(this.peer.name);
+      if (isAnswered || member === undefined || isGone(member.state) || !isSameEndpoint(member, this.peer)) {
+        this.stop();
+        this.owner.ended();
+      } else this.handleSilence();
+    });
+  }
+
+  private handleSilence(): void {
+    const { channels, clock, options } = this.deps;
+    this.hasFoundBlock = true;
+    if (this.channel !== undefined || this.owner.hasIncoming() || clock.monotonicMs() < this.restUntilMs) {
+      this.testUdp({ pings: 1, waitMs: retestTimeouts * options.probeTimeoutMs });
+      return;
+    }
+    // A member that was only paused or cut off answers this ping before it accepts the stream.
+    this.testUdp({ pings: 1 });
+    this.dialled ??= channels.open(this.peer, packetService, {
+      opened: () => {
+        this.channel = this.dialled!;
+        this.hasWorked = true;
+        this.hasFailed = false;
+        this.owner.opened(this.channel);
+      },
+      received: (packet) => this.owner.received(packet),
+      ended: () => this.reconnect(),
+      closed: (failure) => this.handleClose(failure),
+    });
+  }
+
+  private handleClose(failure: ChannelFailure | undefined): void {
+    if (this.channel === undefined) {
+      const nowMs = this.deps.clock.monotonicMs();
+      this.hasFailed = true;
+      if (failure?.kind !== "unreachable" && failure?.kind !== "lost") this.restUntilMs = nowMs + declinedRestMs;
+      else if (!this.hasWorked) this.restUntilMs = nowMs + unreachableRestMs;
+    }
+    this.reconnect();
+  }
+}

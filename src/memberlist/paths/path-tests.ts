@@ -1,0 +1,120 @@
+import type { Endpoint } from "../../base/address.ts";
+import { emptyBytes } from "../../base/bytes.ts";
+import type { Timer } from "../../base/host.ts";
+import { encodeMessage } from "../../wire/codecs.ts";
+import { compoundPartOverheadBytes } from "../../wire/compound.ts";
+import type { Deps } from "../deps.ts";
+import { encodePing, streamSequence } from "../probe/pings.ts";
+import { StreamConversation, type StreamOutcome } from "../sync/stream-client.ts";
+
+/** If 30 % of all packets are lost, one test in 50,000 gets no ack. */
+const pingsPerTest = 16;
+const pingsPerTimeout = 10;
+/** A payload of this length has a longer header than an empty one. */
+const paddingHeaderBytes = 2;
+
+/** An empty name fits any node. */
+type Target = Endpoint & { readonly name: string };
+
+export interface UdpTest {
+  /** The number of pings, unless one is answered. The default tells a firewall from packet loss. */
+  readonly pings?: number;
+  /** How long to wait after the last ping. The default is the probe timeout. */
+  readonly waitMs?: number;
+  /** Fills the packets as a node with this `packetBytesMax` would. */
+  readonly packetBytes?: number;
+}
+
+/**
+ * Tests whether one protocol reaches one node. Unlike probes, tests take no other way, and never cause a suspicion.
+ * HashiCorp's agents answer them too. `done` is called once, never synchronously, and not after `stop`.
+ */
+export class PathTests {
+  private readonly deps: Deps;
+  private readonly running = new Set<Timer>();
+  private readonly listeners = new Set<(sourceNode: string) => void>();
+  private isStopped = false;
+
+  constructor(deps: Deps) {
+    this.deps = deps;
+  }
+
+  testUdp(target: Target, test: UdpTest, done: (isAnswered: boolean) => void): Timer {
+    if (this.isStopped) return { cancel: () => undefined };
+    const { acks, options, packets, timers } = this.deps;
+    const { pings = pingsPerTest, waitMs = options.probeTimeoutMs, packetBytes = 0 } = test;
+    const stepMs = options.probeTimeoutMs / pingsPerTimeout;
+    const sequences: number[] = [];
+    let timer: Timer | undefined;
+    const running = this.track(() => {
+      timer?.cancel();
+      for (const sequence of sequences) acks.forget(sequence);
+    });
+    const finish = (isAnswered: boolean) => {
+      running.cancel();
+      done(isAnswered);
+    };
+    // Only the last ping ends the test, so that a pause of this process does not shorten it.
+    const send = (left: number) => {
+      const expired = () => left === 0 && finish(false);
+      const sequence = acks.expect(left * stepMs + waitMs, { ack: () => finish(true), expired });
+      sequences.push(sequence);
+      packets.sendDatagram(target, this.pad(encodePing(this.deps, sequence, target.name), packetBytes));
+      if (left > 0) timer = timers.after(stepMs, () => send(left - 1));
+    };
+    send(pings - 1);
+    return running;
+  }
+
+  testTcp({ address, name, port }: Target, limitMs: number, done: (outcome: StreamOutcome) => void): void {
+    if (this.isStopped) return;
+    const running = this.track(() => conversation.abandon());
+    const conversation = new StreamConversation(this.deps, {
+      to: { address, port },
+      compose: () => encodePing(this.deps, streamSequence, name),
+      answered: true,
+      limitMs,
+      done: (outcome) => {
+        running.cancel();
+        done(outcome);
+      },
+    });
+  }
+
+  /**
+   * Calls `listener` for each ping that arrives by UDP. If another node's test fails, this shows in which direction.
+   * Returns a function that removes the listener.
+   */
+  onUdpPing(listener: (sourceNode: string) => void): () => void {
+    this.listeners.add(listener);
+    return () => this.listeners.delete(listener);
+  }
+
+  noteUdpPing(sourceNode: string): void {
+    if (this.listeners.size > 0) for (const listener of this.listeners) listener(sourceNode);
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    for (const test of this.running) test.cancel();
+  }
+
+  private track(release: () => void): Timer {
+    const test = {
+      cancel: () => {
+        if (this.running.delete(test)) release();
+      },
+    };
+    this.running.add(test);
+    return test;
+  }
+
+  /** Every node ignores an ack that it does not expect. Random bytes keep their size under compression. */
+  private pad(ping: Uint8Array, packetBytes: number): readonly Uint8Array[] {
+    const { envelopes, options, random } = this.deps;
+    const encodeAck = (payload: Uint8Array) => encodeMessage({ kind: "ack", sequence: streamSequence, payload });
+    const space = envelopes.messageBytesMax() - options.packetBytesMax + packetBytes;
+    const used = ping.length + encodeAck(emptyBytes).length + paddingHeaderBytes + 2 * compoundPartOverheadBytes;
+    return space > used ? [ping, encodeAck(random.fill(new Uint8Array(space - used)))] : [ping];
+  }
+}

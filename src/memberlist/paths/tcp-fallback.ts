@@ -1,0 +1,175 @@
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { encodeMessage } from "../../wire/codecs.ts";
+import { sealPacket } from "../../wire/packet-envelope.ts";
+import { understandsStreamPing } from "../../wire/versions.ts";
+import type { Channel, ChannelHandler, ChannelPeer } from "../calls/channel.ts";
+import type { Member } from "../members/member.ts";
+import type { MemberDeps } from "../members/membership.ts";
+import type { PushPull } from "../sync/push-pull.ts";
+import { Detour, packetService } from "./detour.ts";
+import type { PathTests } from "./path-tests.ts";
+
+/**
+ * Each new stream starts tests of this many other members. If the firewall is in front of this node, the tests reach
+ * all members within seconds, where probes need a second for each. Otherwise they end after one ping.
+ */
+const testsPerStream = 4;
+const warningIntervalMs = 60_000;
+
+export interface TcpFallbackDeps extends MemberDeps {
+  readonly paths: PathTests;
+  readonly pushPull: PushPull;
+}
+
+/**
+ * Carries packets over streams to members that UDP does not reach. The node that finds the block opens the stream, and
+ * closes it when UDP works again: see `Detour`. Both ends send their packets over it, including probes.
+ */
+export class TcpFallback {
+  private readonly deps: TcpFallbackDeps;
+  private readonly receive: (from: Endpoint, packet: Uint8Array) => void;
+  private readonly streamsMax: number;
+  /** Both are keyed by the member's address and port. */
+  private readonly detours = new Map<string, Detour>();
+  private readonly incoming = new Map<string, Channel>();
+  private warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: TcpFallbackDeps, receive: (from: Endpoint, packet: Uint8Array, atMs: number) => void) {
+    this.deps = deps;
+    this.receive = (from, packet) => receive(from, packet, deps.clock.monotonicMs());
+    const { fallbackStreamsMax, streamPings } = deps.options;
+    // With few open files, room must remain for calls, probes and joins.
+    const share = Math.floor((deps.transport.acceptedStreamsMax ?? Number.POSITIVE_INFINITY) / 3);
+    this.streamsMax = streamPings ? Math.min(fallbackStreamsMax, share) : 0;
+    if (this.streamsMax > 0)
+      deps.channels.serve(packetService, { channelsMax: this.streamsMax, accept: (channel) => this.accept(channel) });
+  }
+
+  /** The names of the members whose packets go over a stream. */
+  members(): readonly string[] {
+    return [...this.deps.packets.streams.values()].map(({ peer }) => peer.name);
+  }
+
+  /** The direct ping of a probe got no ack in time. `isAlive` is true if the member answered in another way. */
+  noteMissedAck(member: Member, isAlive: boolean): void {
+    const key = formatEndpoint(member);
+    // After an outage, TCP can wait for minutes until it sends again. A new stream works at once.
+    this.closeIncoming(key);
+    this.detours.get(key)?.reconnect();
+    if (isAlive) this.test(member);
+  }
+
+  /** Whether the member has a stream, or is about to get one. */
+  covers(member: Member): boolean {
+    return this.detours.get(formatEndpoint(member))?.hasFailed === false;
+  }
+
+  stop(): void {
+    for (const detour of this.detours.values()) detour.stop();
+    for (const channel of this.incoming.values()) channel.abort();
+    for (const map of [this.detours, this.incoming, this.deps.packets.streams]) map.clear();
+  }
+
+  private isUntested(member: Member | undefined): boolean {
+    if (member === undefined || !understandsStreamPing(member.versions)) return false;
+    const key = formatEndpoint(member);
+    return !this.detours.has(key) && !this.incoming.has(key);
+  }
+
+  private test(member: Member): void {
+    if (this.detours.size >= this.streamsMax || !this.isUntested(member)) return;
+    const key = formatEndpoint(member);
+    const detour = new Detour(this.deps, member, {
+      hasIncoming: () => this.incoming.has(key),
+      opened: (channel) => this.begin(key, channel),
+      received: (packet) => this.receive(member, packet),
+      closed: () => this.route(key),
+      ended: () => {
+        this.detours.delete(key);
+        this.route(key);
+      },
+    });
+    this.detours.set(key, detour);
+  }
+
+  private accept(channel: Channel): ChannelHandler | string {
+    const { peer } = channel;
+    const key = formatEndpoint(peer);
+    const holder = this.deps.packets.streams.get(key)?.peer ?? peer;
+    if (holder.name !== peer.name || key === formatEndpoint(this.deps.advertised()))
+      return "another node has this address";
+    this.incoming.get(key)?.abort();
+    this.incoming.set(key, channel);
+    this.begin(key, channel);
+    const closed = () => {
+      this.closeIncoming(key);
+      const detour = this.detours.get(key);
+      if (detour?.channel === undefined) detour?.reconnect();
+    };
+    return { received: (packet) => this.receive(peer, packet), ended: closed, closed };
+  }
+
+  private closeIncoming(key: string): void {
+    this.incoming.get(key)?.abort();
+    if (this.incoming.delete(key)) this.route(key);
+  }
+
+  private begin(key: string, channel: Channel): void {
+    const { membership, options, peers } = this.deps;
+    channel.stayIdle();
+    this.greet(channel);
+    this.route(key);
+    // If both have opened a stream, that of the lower name stays.
+    if (this.incoming.has(key) && options.nodeName > channel.peer.name) this.detours.get(key)?.reconnect();
+    for (const other of peers.forGossip(testsPerStream, (name) => this.isUntested(membership.find(name))))
+      this.test(other);
+  }
+
+  /** Without UDP, the member may never have heard of this node, or of a suspicion that it must refute. */
+  private greet(channel: Channel): void {
+    const { envelopes, membership } = this.deps;
+    if (membership.hasLeft) return;
+    const { self } = membership;
+    const messages = [encodeMessage({ ...self, kind: "alive", node: self.name })];
+    const member = membership.find(channel.peer.name);
+    if (member?.state === "suspect" || member?.state === "dead")
+      messages.push(
+        encodeMessage({ kind: "suspect", incarnation: member.incarnation, node: member.name, from: self.name }),
+      );
+    channel.send(sealPacket(messages, envelopes.sealing(), false));
+  }
+
+  /** An incoming stream comes first, because it is the newer one. */
+  private route(key: string): void {
+    const { logger, metrics, packets } = this.deps;
+    const before = packets.streams.get(key);
+    const channel = this.incoming.get(key) ?? this.detours.get(key)?.channel;
+    if (channel === before) return;
+    if (channel === undefined) {
+      packets.streams.delete(key);
+      logger.log("INFO", `memberlist: Stopped sending packets over TCP to ${key}`);
+    } else {
+      packets.streams.set(key, channel);
+      if (before === undefined) this.report(channel.peer);
+    }
+    metrics.gauge("memberlist.fallback.streams", packets.streams.size);
+  }
+
+  /** One firewall causes many streams. Only the first gets a warning, and a push/pull for the gossip that was lost. */
+  private report(peer: ChannelPeer): void {
+    const { advertised, clock, logger, pushPull } = this.deps;
+    const fact = `memberlist: ${escapeUnprintable(peer.name)} answers over TCP but not over UDP, sending its packets over TCP`;
+    if (clock.monotonicMs() - this.warnedAtMs < warningIntervalMs) {
+      logger.log("INFO", fact);
+      return;
+    }
+    this.warnedAtMs = clock.monotonicMs();
+    const ports = [peer, advertised()].map(({ address, port }) => `UDP port ${port} on ${address}`);
+    logger.log("WARN", `${fact}. Open ${ports.join(" and ")}`);
+    pushPull.exchangeNow(
+      () => undefined,
+      (name) => name === peer.name,
+    );
+  }
+}

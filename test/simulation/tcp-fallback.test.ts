@@ -1,0 +1,116 @@
+import { expect, test } from "vitest";
+import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+
+const blocked = { loss: 1 };
+const streamsOf = ({ serf }: SimulatedNode) => serf.memberlist.tcpFallback.members().length;
+const warningsOf = ({ host }: SimulatedNode) =>
+  host.logger.lines.filter(({ level }) => level === "WARN" || level === "ERR").map(({ message }) => message);
+const failuresOf = (node: SimulatedNode) => told(node).filter((line) => line.startsWith("member-failed"));
+
+function startWithoutUdp(count: number, from?: { address: string }[], to?: { address: string }[]) {
+  const cluster = new SerfCluster(1);
+  cluster.network.setLink(from, to, blocked);
+  const nodes = Array.from({ length: count }, (_, index) => cluster.start(`n${index + 1}`));
+  for (const node of nodes.slice(1)) cluster.join(node, nodes[0]!);
+  cluster.network.run(8_000);
+  return { cluster, network: cluster.network, nodes };
+}
+
+function expectFastDelivery({ network }: SerfCluster, nodes: readonly SimulatedNode[]): void {
+  for (const sender of [nodes[0]!, nodes.at(-1)!]) {
+    const name = `at-${network.nowMs}`;
+    let acks = 0;
+    sender.serf.userEvent(name, new Uint8Array(0), false);
+    sender.serf.query("q", new Uint8Array(0), { requestAck: true }, { acked: () => void acks++ });
+    network.run(20);
+    expect(nodes.filter((node) => told(node).includes(`user ${name}`)).length).toBe(nodes.length);
+    expect(acks).toBe(nodes.length);
+  }
+}
+
+test.each([
+  ["to one member", undefined, [{ address: "10.0.0.5" }], [1, 1, 1, 1, 4]],
+  ["from one member", [{ address: "10.0.0.5" }], undefined, [1, 1, 1, 1, 4]],
+  ["between all members", undefined, undefined, [4, 4, 4, 4, 4]],
+])("with UDP blocked %s, packets go over TCP after one warning, and return to UDP", (_, from, to, streams) => {
+  const { cluster, network, nodes } = startWithoutUdp(5, from, to);
+  expect(nodes.map((node) => countOf(node, "alive"))).toEqual([5, 5, 5, 5, 5]);
+  expectFastDelivery(cluster, nodes);
+  network.run(180_000);
+  expect(nodes.map(streamsOf)).toEqual(streams);
+  network.clearLinks();
+  network.run(7_000);
+  expect(nodes.map(streamsOf)).toEqual([0, 0, 0, 0, 0]);
+  expectFastDelivery(cluster, nodes);
+  for (const node of nodes)
+    expect(warningsOf(node)).toEqual([expect.stringContaining("Open UDP port 7946 on 10.0.0.")]);
+  expect(nodes.flatMap(failuresOf)).toEqual([]);
+});
+
+test("a member without UDP has streams to 39 others within 8 seconds", () => {
+  const { cluster, nodes } = startWithoutUdp(40, undefined, [{ address: "10.0.0.40" }]);
+  expect(nodes.map(streamsOf)).toEqual([...Array(39).fill(1), 39]);
+  expectFastDelivery(cluster, nodes);
+});
+
+test("a healthy cluster sends the same packets and opens the same connections as without the fallback", () => {
+  const [on, off] = [200, 0].map((fallbackStreamsMax) => {
+    const cluster = new SerfCluster(1);
+    cluster.startJoined(8, { memberlist: { fallbackStreamsMax } });
+    cluster.network.run(60_000);
+    return cluster.network.traffic;
+  });
+  expect(on).toEqual(off);
+});
+
+test("a loss of 30 % of all packets opens no stream", () => {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(8);
+  cluster.network.setLoss(0.3);
+  expect(cluster.network.runUntil(() => nodes.some((node) => streamsOf(node) > 0), 120_000)).toBe(false);
+});
+
+test("without UDP, a member that is cut off delays no other, is marked as failed, and comes back", () => {
+  const { cluster, network, nodes } = startWithoutUdp(5);
+  const others = nodes.slice(0, 4);
+  network.partition(
+    others.map(({ host }) => host),
+    [nodes[4]!.host],
+  );
+  expectFastDelivery(cluster, others);
+  cluster.expectSoon(() => others.every((node) => statusOf(node, "n5") === "failed"), "n5 fails", 10_000);
+  network.run(120_000);
+  expect(nodes.map(streamsOf)).toEqual([3, 3, 3, 3, 0]);
+  network.heal();
+  cluster.expectSoon(() => nodes.every((node) => streamsOf(node) === 4), "n5 is back", 45_000);
+  network.run(5_000);
+  expectFastDelivery(cluster, nodes);
+  expect(new Set(others.flatMap(failuresOf))).toEqual(new Set(["member-failed n5"]));
+});
+
+test("without UDP, a process that ends is marked as failed within 2 seconds", () => {
+  const { cluster, nodes } = startWithoutUdp(5);
+  nodes.pop()!.serf.shutdown();
+  cluster.expectSoon(() => nodes.every((node) => statusOf(node, "n5") === "failed"), "n5 fails", 2_000);
+});
+
+test("packets for a member that reads nothing are dropped instead of queued", () => {
+  const { nodes } = startWithoutUdp(2);
+  const { serf, host } = nodes[0]!;
+  const message = host.random.fill(new Uint8Array(50_000));
+  for (let sent = 0; sent < 20; sent++) serf.memberlist.sendBestEffort(serf.memberlist.member("n2")!, message);
+  expect(host.metrics.counters.get("memberlist.fallback.dropped")).toBeGreaterThan(5);
+});
+
+test.each([0, 1])("a node with a limit of %i streams opens and accepts no more, and stays alive", (limit) => {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(5);
+  const limited = cluster.start("limited", { memberlist: { fallbackStreamsMax: limit } });
+  cluster.join(limited, nodes[0]!);
+  cluster.network.setLink(undefined, [limited.host], blocked);
+  cluster.network.run(60_000);
+  expect(streamsOf(limited)).toBeGreaterThanOrEqual(limit);
+  expect(streamsOf(limited)).toBeLessThanOrEqual(2 * limit);
+  expect(nodes.flatMap(failuresOf)).toEqual([]);
+  if (limit === 0) expect(warningsOf(nodes[0]!).join()).toContain("Was able to connect to limited");
+});

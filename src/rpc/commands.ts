@@ -6,6 +6,7 @@
 
 import * as v from "valibot";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
+import { withAnyKey } from "./any-key.ts";
 import type { FrameValue } from "./framing.ts";
 
 /** The only version of the protocol. */
@@ -77,7 +78,7 @@ const bytes = v.nullish(
 );
 const flag = v.nullish(v.boolean(), false);
 const textList = v.nullish(v.array(text), () => []);
-const textMap = v.nullish(v.record(v.string(), text), () => ({}));
+const textMap = v.nullish(withAnyKey(v.record(v.string(), text)), () => ({}));
 /** Up to 64 bits. It is a bigint only if a number would not be exact. */
 const unsigned = v.nullish(
   v.union([v.pipe(v.number(), v.safeInteger(), v.minValue(0)), v.pipe(v.bigint(), v.minValue(0n))]),

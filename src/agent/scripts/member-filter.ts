@@ -23,7 +23,7 @@ export function compileMemberFilter(
     const name = anchored(criteria.name);
     return {
       matches: (member) =>
-        tags.every(({ tag, pattern }) => pattern.test(member.tags[tag] ?? "")) &&
+        tags.every(({ tag, pattern }) => pattern.test(Object.hasOwn(member.tags, tag) ? member.tags[tag]! : "")) &&
         (criteria.status === "" || status.test(member.status)) &&
         (criteria.name === "" || name.test(member.name)),
     };

@@ -12,7 +12,9 @@ export function compileTags(
 ): { readonly matches: (tags: Tags) => boolean } | { readonly problem: string } {
   try {
     const patterns = Object.entries(wanted).map(([tag, pattern]) => ({ tag, pattern: RE2JS.compile(`^${pattern}$`) }));
-    return { matches: (tags) => patterns.every(({ tag, pattern }) => pattern.test(tags[tag] ?? "")) };
+    return {
+      matches: (tags) => patterns.every(({ tag, pattern }) => pattern.test(Object.hasOwn(tags, tag) ? tags[tag]! : "")),
+    };
   } catch (error) {
     return { problem: `tags: ${messageOf(error)}` };
   }

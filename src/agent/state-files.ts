@@ -7,6 +7,7 @@ import { SerfError } from "../base/errors.ts";
 import { indentedJson } from "../base/go-json.ts";
 import type { Logger } from "../base/host.ts";
 import { findJsonProblem } from "../base/json-problem.ts";
+import { nullsAsEmpty } from "../base/options.ts";
 import type { DecodedText } from "../base/text-encoding.ts";
 import { describeFileFailure } from "../host/file-failure.ts";
 import { readTextFile } from "../host/read-file.ts";
@@ -56,7 +57,7 @@ function restoreTags(config: AgentConfig, logger: Logger): Tags {
   checkTagsSource(config);
   // The file does not exist at the first start.
   if (statSync(path, { throwIfNoEntry: false }) === undefined) return {};
-  const restored = readTags(readJson(path, "tags"));
+  const restored = readTags(nullsAsEmpty(readJson(path, "tags")));
   logger.log("INFO", `agent: Restored ${Object.keys(restored).length} tag(s) from ${path}`);
   return restored;
 }

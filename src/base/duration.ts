@@ -16,7 +16,7 @@ const unitMs: Readonly<Record<string, number>> = {
 };
 
 /** The range of Go's `time.Duration`, which counts nanoseconds in 64 bits: about 292 years. */
-const durationMsMax = 2 ** 63 / 1e6;
+export const durationMsMax = 2 ** 63 / 1e6;
 
 /**
  * Parses a duration into milliseconds. `problem` has the error text of Go's `time.ParseDuration`, which operators know.

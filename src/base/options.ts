@@ -5,7 +5,7 @@
  */
 
 import { utf8Length } from "./bytes.ts";
-import { formatDuration, parseDuration } from "./duration.ts";
+import { durationMsMax, formatDuration, parseDuration } from "./duration.ts";
 import { SerfError } from "./errors.ts";
 import { orList } from "./or-list.ts";
 
@@ -152,8 +152,16 @@ export function variableOf({ variable, key }: Option<unknown>): string | undefin
 export function addJson(declarations: OptionDeclarations, source: OptionSource, name: string, value: unknown) {
   const { type } = declarations[name]!;
   if (value === null || value === "") return undefined;
-  const read = type.readJson?.(value) ?? { value };
+  const given = type.merge === undefined ? value : nullsAsEmpty(value);
+  const read = type.readJson?.(given) ?? { value: given };
   return "problem" in read ? read.problem : addValue(type, source, name, read.value);
+}
+
+/** Go reads `null` in a list or map of strings as "". Templates write it for a variable that is not set. */
+export function nullsAsEmpty(json: unknown): unknown {
+  if (Array.isArray(json)) return json.map((entry) => entry ?? "");
+  if (typeof json !== "object" || json === null) return json;
+  return Object.fromEntries(Object.entries(json).map(([key, entry]) => [key, entry ?? ""]));
 }
 
 function addValue(type: OptionType<unknown>, source: OptionSource, name: string, value: unknown): string | undefined {
@@ -197,10 +205,10 @@ export function integer(min: number, max: number): OptionType<number> {
 }
 
 /** Milliseconds, as a number. Flags, JSON and environment variables use the text form ("1m30s"). */
-export function durationMs(minMs: number, maxMs: number): OptionType<number> {
+export function durationMs(minMs: number, maxMs: number = durationMsMax): OptionType<number> {
   return {
     name: "duration",
-    range: `${formatDuration(minMs)} to ${formatDuration(maxMs)}`,
+    range: `${formatDuration(minMs)} ${maxMs === durationMsMax ? "or more" : `to ${formatDuration(maxMs)}`}`,
     readText: parseDuration,
     readJson: (value) =>
       typeof value === "string" ? parseDuration(value) : { problem: 'must be a duration like "30s", in quotes' },

@@ -37,7 +37,7 @@ export const serfOptions = {
     "Version of the Serf protocol to use. Lower it only if the cluster has members with an old version.",
   ),
   broadcastTimeoutMs: option(
-    durationMs(0, 10 * minuteMs),
+    durationMs(0),
     5 * secondMs,
     "How long leave, force-leave and tag changes wait until their messages are gossiped. Raise it in a large or lossy cluster.",
   ),
@@ -77,17 +77,13 @@ export const serfOptions = {
     "How often to look for members to remove from the list: failed and left ones, and those known only from an intent.",
   ),
   reconnectIntervalMs: option(
-    durationMs(1, dayMs),
+    durationMs(1),
     30 * secondMs,
     "Time between two attempts to reach a failed member again. All nodes together try each failed member about once per interval.",
   ),
-  reconnectTimeoutMs: option(
-    durationMs(0, 365 * dayMs),
-    dayMs,
-    "How long to keep a failed member in the list and try to reach it.",
-  ),
+  reconnectTimeoutMs: option(durationMs(0), dayMs, "How long to keep a failed member in the list and try to reach it."),
   tombstoneTimeoutMs: option(
-    durationMs(0, 365 * dayMs),
+    durationMs(0),
     dayMs,
     "How long to keep a member that left in the list, so that nodes that were cut off in the meantime can still learn that it left.",
   ),

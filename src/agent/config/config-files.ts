@@ -72,7 +72,7 @@ function readConfigFile(path: string, isListed: boolean): ConfigFile {
     const text = readText(path);
     const json = parseJson(text);
     if ("problem" in json) throw problemIn(path, json.problem);
-    addEntries(source, objectOf(json.value, path), [], path);
+    addEntries(source, objectOf(json.value ?? {}, path), [], path);
     return { path, isListed, source, notices: describeRepeated(text, path) };
   } catch (error) {
     if (error instanceof SerfError) return { path, isListed, source: {}, notices: [], error };

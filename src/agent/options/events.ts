@@ -2,6 +2,7 @@
 
 import { type OptionDeclarations, type OptionType, texts } from "../../base/options.ts";
 import { serfOptions } from "../../serf/options.ts";
+import { clamped } from "./hashicorp-values.ts";
 
 export const eventOptions = {
   eventHandlers: {
@@ -42,14 +43,17 @@ export const eventOptions = {
   },
   queryBytesMax: {
     ...serfOptions.queryBytesMax,
+    type: clamped(serfOptions.queryBytesMax.type, 65_535),
     key: "query_size_limit",
   },
   queryResponseBytesMax: {
     ...serfOptions.queryResponseBytesMax,
+    type: clamped(serfOptions.queryResponseBytesMax.type, 65_535),
     key: "query_response_size_limit",
   },
   broadcastTimeoutMs: {
     ...serfOptions.broadcastTimeoutMs,
+    type: clamped(serfOptions.broadcastTimeoutMs.type),
     doc: `${serfOptions.broadcastTimeoutMs.doc} Less than 1s counts as 1s.`,
     flag: "broadcast-timeout",
     key: "broadcast_timeout",

@@ -3,6 +3,7 @@
 import { boolean, durationMs, integer, type OptionDeclarations, text, texts } from "../../base/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
 import { serfOptions } from "../../serf/options.ts";
+import { clamped, zeroAsDefault } from "./hashicorp-values.ts";
 
 const secondMs = 1000;
 const minuteMs = 60 * secondMs;
@@ -31,7 +32,7 @@ export const joiningOptions = {
     reloads: true,
   },
   retryIntervalMs: {
-    type: durationMs(0, retryIntervalMsMax),
+    type: clamped(durationMs(0, retryIntervalMsMax), retryIntervalMsMax),
     default: 30 * secondMs,
     doc: "Time between two attempts of -retry-join. Less than 1s counts as 1s.",
     flag: "retry-interval",
@@ -39,7 +40,7 @@ export const joiningOptions = {
     reloads: true,
   },
   retryMax: {
-    type: integer(0, 2 ** 31 - 1),
+    type: clamped(integer(0, 2 ** 31 - 1), 2 ** 31 - 1),
     default: 0,
     doc: "Number of retries of -retry-join before the agent exits with code 1. 0 means no limit. An agent that has reached a member, or only itself, does not exit.",
     flag: "retry-max",
@@ -123,15 +124,18 @@ export const joiningOptions = {
   },
   reconnectIntervalMs: {
     ...serfOptions.reconnectIntervalMs,
+    type: zeroAsDefault(serfOptions.reconnectIntervalMs),
     key: "reconnect_interval",
   },
   reconnectTimeoutMs: {
     ...serfOptions.reconnectTimeoutMs,
+    type: clamped(serfOptions.reconnectTimeoutMs.type),
     doc: `${serfOptions.reconnectTimeoutMs.doc} A partition that lasts longer heals only with -retry-join.`,
     key: "reconnect_timeout",
   },
   tombstoneTimeoutMs: {
     ...serfOptions.tombstoneTimeoutMs,
+    type: clamped(serfOptions.tombstoneTimeoutMs.type),
     key: "tombstone_timeout",
   },
 } as const satisfies OptionDeclarations;

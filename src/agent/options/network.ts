@@ -5,6 +5,7 @@ import { choice, type OptionDeclarations, type OptionType, text } from "../../ba
 import { memberlistOptions } from "../../memberlist/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { isKeyLength } from "../../wire/cipher.ts";
+import { zeroAsDefault } from "./hashicorp-values.ts";
 
 export const networkOptions = {
   bind: {
@@ -79,6 +80,7 @@ export const networkOptions = {
   },
   protocolVersion: {
     ...serfOptions.protocolVersion,
+    type: zeroAsDefault(serfOptions.protocolVersion),
     flag: "protocol",
     key: "protocol",
   },

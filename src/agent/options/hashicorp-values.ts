@@ -1,0 +1,17 @@
+/** Numbers outside the range of an option that HashiCorp Serf accepts. Its users' files have them. */
+
+import type { Option, OptionType } from "../../base/options.ts";
+
+/** 0 and less mean the default. */
+export function zeroAsDefault({ type, default: usual }: Option<number>): OptionType<number> {
+  return translated(type, (value) => (value > 0 ? value : usual));
+}
+
+/** Negative numbers mean 0, and those above `max` mean `max`. */
+export function clamped(type: OptionType<number>, max = Number.POSITIVE_INFINITY): OptionType<number> {
+  return translated(type, (value) => Math.min(Math.max(value, 0), max));
+}
+
+function translated(type: OptionType<number>, translate: (value: number) => number): OptionType<number> {
+  return { ...type, check: (value) => type.check(Number.isFinite(value) ? translate(value as number) : value) };
+}

@@ -3,7 +3,7 @@ import "./process/signals.ts";
 import type { Terminal } from "./command.ts";
 import { runCommandLine } from "./command-line.ts";
 import { keepCompiledCode } from "./process/compiled-code.ts";
-import { nameProcess } from "./process/process-name.ts";
+import { nameProcess, readInvocation } from "./process/process-name.ts";
 import { rawEnvironment, rawWords } from "./process/raw-input.ts";
 import { isTerminal, ProcessScreen, printable } from "./process/screen.ts";
 import { Output } from "./process/standard-output.ts";
@@ -44,10 +44,13 @@ function failOutput(error: NodeJS.ErrnoException): void {
 }
 
 async function main(): Promise<number> {
+  const invocation = readInvocation();
+  // SIGHUP would end an agent that is still loading. It has not read its files yet, so there is nothing to reload.
+  if (invocation.words[0] === "agent") process.on("SIGHUP", () => undefined);
   if (!isStandalone) keepCompiledCode();
   // Before the process gets its name, which overwrites the arguments that the system keeps.
-  const words = rawWords(process.argv.slice(2));
-  if (!isStandalone) nameProcess(process.argv.slice(2));
+  const words = rawWords(invocation.words);
+  if (!isStandalone) nameProcess(invocation.path, invocation.words);
   if (words !== undefined) return runCommandLine(words, terminal);
   terminal.printError("An argument is not UTF-8. Other encodings work only on Linux.");
   return 1;

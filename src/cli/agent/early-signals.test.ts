@@ -55,3 +55,15 @@ describe("signals that come while an agent starts", () => {
     expect(target.endedBy).toEqual(["SIGTERM", "SIGINT"]);
   });
 });
+
+test("SIGHUP before or during the first join reloads the agent afterwards", async () => {
+  const target = new FakeProcess();
+  const signals = new EarlySignals(target);
+  target.kill(7, "SIGHUP");
+  signals.release();
+  target.kill(7, "SIGHUP");
+  const received: AgentSignal[] = [];
+  signals.forwardTo((signal) => void received.push(signal));
+  await nextTurn();
+  expect([received, target.endedBy]).toEqual([["SIGHUP", "SIGHUP"], []]);
+});

@@ -14,7 +14,7 @@ export interface SignalTarget extends Pick<EventEmitter, "on" | "off"> {
 export class EarlySignals {
   private readonly target: SignalTarget;
   private readonly held: AgentSignal[] = [];
-  private readonly unsubscribe: () => void;
+  private unsubscribe: () => void;
 
   constructor(target: SignalTarget = process) {
     this.target = target;
@@ -31,15 +31,23 @@ export class EarlySignals {
     return stop;
   }
 
-  /** Restores the default effect of signals, and sends the held ones again. */
+  /** Restores the default effect of SIGINT and SIGTERM, and sends the held ones again. SIGHUP stays held. */
   release(): void {
-    this.unsubscribe();
-    for (const signal of this.held.splice(0)) this.target.kill(this.target.pid, signal);
+    const stop = this.unsubscribe;
+    this.unsubscribe = subscribeSignals(this.target, (signal) => void this.held.push(signal), ["SIGHUP"]);
+    stop();
+    for (const signal of this.held.splice(0)) {
+      if (signal === "SIGHUP") this.held.push(signal);
+      else this.target.kill(this.target.pid, signal);
+    }
   }
 }
 
-function subscribeSignals(target: SignalTarget, receive: (signal: AgentSignal) => void): () => void {
-  const signals: readonly AgentSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
+function subscribeSignals(
+  target: SignalTarget,
+  receive: (signal: AgentSignal) => void,
+  signals: readonly AgentSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"],
+): () => void {
   for (const signal of signals) target.on(signal, receive);
   return () => {
     for (const signal of signals) target.off(signal, receive);

@@ -1,12 +1,24 @@
 import { writeFileSync } from "node:fs";
 
+/** The script `serf` of a clone passes its own path in this first argument. */
+const calledAs = "--called-as=";
+
+/** The path by which the command was started, and its arguments. */
+export function readInvocation(): { readonly path: string; readonly words: readonly string[] } {
+  const [, script = "", ...words] = process.argv;
+  const [first = "", ...others] = words;
+  if (first.startsWith(calledAs)) return { path: first.slice(calledAs.length), words: others };
+  return { path: script.endsWith(".cjs") ? "serf" : script, words };
+}
+
 /**
  * Names this process "serf" instead of "node" for `pidof`, `pgrep -x`, `pkill` and `start-stop-daemon --name`. `pidof`
- * only checks the process name if the first argument contains a space, as a title does.
+ * only checks the process name if the first argument contains a space, as a title does. The title begins with the
+ * path, for `pgrep -f`.
  */
-export function nameProcess(words: readonly string[]): void {
+export function nameProcess(path: string, words: readonly string[]): void {
   if (process.platform !== "linux") return;
-  process.title = ["serf", ...words].join(" ");
+  process.title = [path, ...words].join(" ");
   try {
     // Setting the title also sets the process name, to the first 15 bytes of the title.
     writeFileSync("/proc/self/comm", "serf");

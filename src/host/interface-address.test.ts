@@ -29,9 +29,15 @@ test.each([
   ["link0", "0.0.0.0", "Failed to find usable address for interface 'link0'"],
   ["eth1", "10.0.0.3", "Interface 'eth1' has no '10.0.0.3' address, it has fe80::2, 2001:db8::2"],
 ])("interface %s with bind address %s is refused", (name, bind, problem) => {
-  expect(() => chooseInterfaceAddress(name, bind, interfaces)).toThrow(new SerfError("INVALID_ADDRESS", problem));
+  expect(() => chooseInterfaceAddress(name, bind, interfaces, () => undefined)).toThrow(
+    new SerfError("INVALID_ADDRESS", problem),
+  );
 });
 
-test.runIf(process.platform === "linux")("an interface that is there but has no address is told apart", () => {
-  expect(() => chooseInterfaceAddress("lo", "0.0.0.0", {})).toThrow("Interface 'lo' has no addresses, or is down");
+test("an interface without an address is not reported as unknown", () => {
+  expect(() => chooseInterfaceAddress("eth0", "0.0.0.0", {}, () => [])).toThrow("'eth0' has no addresses, or is down");
+});
+
+test("an interface without a carrier gives its address", () => {
+  expect(chooseInterfaceAddress("eth0", "0.0.0.0", {}, () => ["fd00::1", "10.0.0.1"])).toBe("10.0.0.1");
 });

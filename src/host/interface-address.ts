@@ -1,7 +1,7 @@
-import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { SerfError } from "../base/errors.ts";
 import { type Interfaces, isAnyAddress, isLinkLocal } from "./advertised-address.ts";
+import { system } from "./system.ts";
 
 /**
  * Returns the address to listen on if an interface is given by name. It returns `bindAddress` if the interface has that
@@ -12,8 +12,9 @@ export function chooseInterfaceAddress(
   name: string,
   bindAddress: string,
   interfaces: Interfaces = networkInterfaces(),
+  readIdle = system.addressesOfIdleInterface,
 ): string {
-  const addresses = addressesOf(name, interfaces);
+  const addresses = addressesOf(name, interfaces, readIdle);
   if (!isAnyAddress(bindAddress)) {
     if (addresses.some(({ address }) => address === bindAddress)) return bindAddress;
     const has = addresses.map(({ address }) => address).join(", ");
@@ -27,12 +28,17 @@ export function chooseInterfaceAddress(
   return chosen.address;
 }
 
-function addressesOf(name: string, interfaces: Interfaces): NonNullable<Interfaces[string]> {
+function addressesOf(
+  name: string,
+  interfaces: Interfaces,
+  readIdle: typeof system.addressesOfIdleInterface,
+): NonNullable<Interfaces[string]> {
   const addresses = Object.hasOwn(interfaces, name) ? interfaces[name] : undefined;
   if (addresses !== undefined) return addresses;
-  // Node lists only interfaces that are up and have an address.
-  if (/^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`))
-    throw new SerfError("INVALID_ADDRESS", `Interface '${name}' has no addresses, or is down`);
+  const idle = readIdle(name);
+  if (idle?.length === 0) throw new SerfError("INVALID_ADDRESS", `Interface '${name}' has no addresses, or is down`);
+  if (idle !== undefined)
+    return idle.map((address) => ({ address, family: address.includes(":") ? "IPv6" : "IPv4", internal: false }));
   const known = Object.keys(interfaces).join(", ");
   throw new SerfError("INVALID_ADDRESS", `Invalid network interface: there is no '${name}', there are ${known}`);
 }

@@ -1,8 +1,9 @@
 /** Installs plugins from the package registry with the npm command that comes with Node. */
 
 import { mkdirSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, isAbsolute, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
+import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
 import { Programs } from "../plugins/runtime/programs.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";
@@ -27,7 +28,7 @@ export function readPackage(text: string): string | undefined {
 }
 
 function isTarball(text: string): boolean {
-  return /^\/.*\.(tgz|tar\.gz)$/.test(text);
+  return isAbsolute(text) && /\.(tgz|tar\.gz)$/.test(text);
 }
 
 /**
@@ -62,7 +63,7 @@ async function npm(args: readonly string[], timeoutMs: number): Promise<ProcessR
   let result: ProcessResult;
   try {
     const quiet = ["--no-audit", "--no-fund", "--loglevel=error"];
-    result = await programs.run(["npm", ...quiet, ...args], { timeoutMs });
+    result = await programs.run([...system.npm, ...quiet, ...args], { timeoutMs });
   } catch (error) {
     const problem = "Cannot find the command npm. Install npm, or install the plugin from a folder";
     throw new SerfError("PLUGIN_FAILED", problem, { cause: error });

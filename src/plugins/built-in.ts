@@ -3,6 +3,8 @@ import type { Plugin } from "./plugin.ts";
 interface BuiltInPlugin {
   /** Repeats the description of the declaration, so that listing plugins does not load them. */
   readonly description: string;
+  /** It controls programs by signals. */
+  readonly needsUnix?: true;
   load(): Promise<{ readonly plugin: Plugin }>;
 }
 
@@ -34,10 +36,12 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   },
   haproxy: {
     description: "Balances connections between members with HAProxy",
+    needsUnix: true,
     load: () => import("./haproxy/index.ts"),
   },
   process: {
     description: "Runs, checks and restarts programs next to the agent",
+    needsUnix: true,
     load: () => import("./process/index.ts"),
   },
   check: {
@@ -46,6 +50,7 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   },
   nginx: {
     description: "Balances requests between members with nginx",
+    needsUnix: true,
     load: () => import("./nginx/index.ts"),
   },
 };

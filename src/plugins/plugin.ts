@@ -337,7 +337,7 @@ export interface PluginProcesses {
    */
   run(command: readonly [string, ...string[]], options?: RunOptions): Promise<ProcessResult>;
   /**
-   * Runs a line by `/bin/sh`, for commands that operators write in options. Never insert data of members or events into
+   * Runs a line by `/bin/sh` or `cmd.exe`, for commands in options. Never insert data of members or events into
    * the line: pass it in `env`.
    */
   shell(line: string, options?: RunOptions): Promise<ProcessResult>;

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { openStdio } from "../../host/openable-stdio.ts";
 import { hasPipes } from "../../host/process-limits.ts";
+import { system } from "../../host/system.ts";
 
 export interface ShellOptions {
   readonly env: NodeJS.ProcessEnv;
@@ -26,8 +27,10 @@ export interface ShellProcess {
  */
 export function startShell(command: string, input: Uint8Array | string, options: ShellOptions): ShellProcess {
   const { env, detached, memoryFolder } = options;
-  if (process.platform === "win32")
-    return feed(spawn("cmd", ["/C", command], { env, windowsHide: true, windowsVerbatimArguments: true }), input);
+  if (!system.isUnix) {
+    const [file, ...args] = system.shell(command);
+    return feed(spawn(file, args, { env, ...system.spawnOptions([file, ...args], detached) }), input);
+  }
   const stdio = openStdio(input, memoryFolder);
   // The redirection is on the first line of the command, so that line numbers in error messages are correct.
   if (stdio === undefined) return feed(spawn("/bin/sh", ["-c", `exec 2>&1; ${command}`], { env, detached }), input);

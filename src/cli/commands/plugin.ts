@@ -182,7 +182,7 @@ function notKnown(name: string): string {
 
 /** Resolves a relative path here, because the agent has another working directory. */
 function asPath(what: string): string {
-  return /^\.{0,2}\//.test(what) || what === "." || what === ".." ? resolve(what) : what;
+  return /^\.{0,2}[/\\]/.test(what) || what === "." || what === ".." ? resolve(what) : what;
 }
 
 function readTexts(words: readonly string[]): [key: string, text: string][] {

@@ -1,3 +1,4 @@
+import { isAbsolute } from "node:path";
 import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options.ts";
 import { keyOf } from "../runtime/keyed-options.ts";
 import { healthTag } from "../shared/member-choice.ts";
@@ -16,7 +17,7 @@ export const checkFields = {
     doc: "URL to request by GET without a proxy: `http://127.0.0.1:8080/health`. Each check has exactly one of http, tcp, command and tls.",
   },
   tcp: { type: text(256), default: "", doc: "Port, or host:port, that must accept a connection." },
-  command: { type: text(), default: "", doc: "Line for /bin/sh. Exit code 0 passes." },
+  command: { type: text(), default: "", doc: "Line for the shell. Exit code 0 passes." },
   tls: { type: text(256), default: "", doc: "Port, or host:port, whose TLS certificate must not expire soon." },
   host: {
     type: text(253),
@@ -125,7 +126,7 @@ function findHttpProblem({ http, host, headers, status, ca }: CheckOptions): str
   if (url.username !== "" || url.password !== "") return "http must not contain a password. Use headers: Authorization";
   if (!/^\d{3}(-\d{3})?(,\d{3}(-\d{3})?)*$/.test(status))
     return `status must be codes and ranges such as "200,300-399", is ${JSON.stringify(status)}`;
-  if (ca !== "" && !ca.startsWith("/")) return `ca must be an absolute path, is ${JSON.stringify(ca)}`;
+  if (ca !== "" && !isAbsolute(ca)) return `ca must be an absolute path, is ${JSON.stringify(ca)}`;
   try {
     new Headers({ ...headers, ...(host !== "" && { Host: host }) });
     return undefined;

@@ -1,9 +1,11 @@
 /** Finds the name servers that this host uses. */
 
+import { Resolver } from "node:dns";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { canonicalIp, type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address.ts";
+import { system } from "../shared/system.ts";
 
 export const dnsPort = 53;
 const resolverFile = "/etc/resolv.conf";
@@ -41,7 +43,7 @@ export class Resolvers {
   constructor(
     named: readonly Endpoint[],
     own: readonly Endpoint[],
-    readText: () => Promise<string> = () => readFile(resolverFile, "utf8"),
+    readText: () => Promise<string> = readResolverFile,
   ) {
     this.named = named;
     this.own = own;
@@ -61,6 +63,15 @@ export class Resolvers {
     const servers = this.named.length > 0 ? this.named : parseResolverFile(await this.readText().catch(() => ""));
     return servers.filter((server) => !this.own.some((own) => isSame(own, server)));
   }
+}
+
+/** Windows has no such file. Node knows its name servers. */
+async function readResolverFile(): Promise<string> {
+  if (system.isUnix) return readFile(resolverFile, "utf8");
+  return new Resolver()
+    .getServers()
+    .map((address) => `nameserver ${address}\n`)
+    .join("");
 }
 
 function isSame(own: Endpoint, server: Endpoint): boolean {

@@ -8,11 +8,12 @@ import { paceOptions } from "../shared/file-options.ts";
 import { previewAction } from "../shared/file-preview.ts";
 import { memberTest, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
+import { system } from "../shared/system.ts";
 import { outsideBlock, withBlock } from "./block.ts";
 import { hostLines } from "./names.ts";
 
 const options = {
-  file: option(text(4096), "/etc/hosts", "The file: an absolute path."),
+  file: option(text(4096), system.hostsFile, "The file: an absolute path."),
   domain: option(
     text(200),
     "",

@@ -126,7 +126,9 @@ function checkOptions(given: Options): string | undefined {
   const files = [given.prometheusFile, given.nagiosFile].filter((path) => path !== "");
   if (files.length === 0) return "set prometheus_file, nagios_file or both: there is nothing to write otherwise";
   if (files[0] === files[1]) return "prometheus_file and nagios_file are the same file";
-  const problem = files.map((destination) => fileProblem({ destination })).find((found) => found !== undefined);
+  const problem = files
+    .map((destination) => fileProblem({ destination, owner: given.owner, mode: given.mode }))
+    .find((found) => found !== undefined);
   if (problem !== undefined) return problem;
   if (given.prometheusFile !== "" && !given.prometheusFile.endsWith(".json"))
     return `prometheus_file must end in .json, or Prometheus does not read it: ${given.prometheusFile}`;

@@ -1,4 +1,5 @@
 import type { PluginProcesses, ProcessResult, RunOptions, StartedProcess } from "../plugin.ts";
+import { system } from "../shared/system.ts";
 import type { PluginLink } from "./link.ts";
 
 type Ending = Awaited<StartedProcess["ended"]>;
@@ -27,7 +28,7 @@ export class ChildProcesses implements PluginProcesses {
   }
 
   shell(line: string, options: RunOptions = {}): Promise<ProcessResult> {
-    return this.run(["/bin/sh", "-c", line], options);
+    return this.run(system.shell(line), options);
   }
 
   async start(

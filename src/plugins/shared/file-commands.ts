@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { constants } from "node:os";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginProcesses, ProcessResult } from "../plugin.ts";
+import { system } from "./system.ts";
 
 const commandTimeoutMs = 25_000;
 /** The number of characters of a command's output to show. The reason of a failure is usually at the end. */
@@ -24,7 +25,7 @@ export async function runOn(
  * Replaces `{{file}}`, with or without quotes, by "$FILE". The path is not part of the command, so it needs no quoting.
  */
 function withFile(line: string): string {
-  return line.replace(/(["']?)\{\{\s*file\s*\}\}\1/g, '"$FILE"');
+  return line.replace(/(["']?)\{\{\s*file\s*\}\}\1/g, system.shellVariable("FILE"));
 }
 
 /** Describes a failed command. Returns undefined for exit code 0. */

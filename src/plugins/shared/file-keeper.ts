@@ -4,12 +4,14 @@
  */
 
 import { stat } from "node:fs/promises";
+import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
 import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
+import { system } from "./system.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
 export interface KeptFile {
@@ -252,8 +254,12 @@ export function fileProblem({
   destination,
   signal,
   pidFile,
-}: Pick<KeptFile, "destination" | "signal" | "pidFile">): string | undefined {
-  if (!destination.startsWith("/")) return `destination must be an absolute path, is ${JSON.stringify(destination)}`;
+  owner,
+  mode,
+}: Pick<KeptFile, "destination" | "signal" | "pidFile" | "owner" | "mode">): string | undefined {
+  if (!isAbsolute(destination)) return `destination must be an absolute path, is ${JSON.stringify(destination)}`;
+  if (!system.isUnix && (signal || owner || mode))
+    return `${destination}: Windows has no signal, owner or mode. Remove these options`;
   if ((signal ?? "") === "" && (pidFile ?? "") === "") return undefined;
   if ((signal ?? "") === "" || (pidFile ?? "") === "") return `${destination}: signal and pid_file go together`;
   return signalNumber(signal ?? "") === undefined ? `${destination}: there is no signal "${signal}"` : undefined;

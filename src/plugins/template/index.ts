@@ -1,5 +1,6 @@
 /** Keeps text files up to date from templates about the members. Other plugins can use it, see api.ts. */
 
+import { isAbsolute } from "node:path";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
@@ -126,7 +127,7 @@ class Templates {
     const chosen = path === "" ? files : files.filter((file) => file.destination === path || file.source === path);
     if (chosen.length > 0) return this.keeper.preview(chosen.map(({ destination }) => destination));
     if (path === "") return "There are no templates; a file can be tried by: serf plugin template render FILE";
-    if (!path.startsWith("/"))
+    if (!isAbsolute(path))
       throw new SerfError("INVALID_OPTION", `${path} is no absolute path: the agent may be in another directory`);
     return this.render({ source: path });
   }
@@ -153,7 +154,7 @@ function templateProblem({ source, text: given, ...file }: ResolvedOptions<typeo
   const problem = fileProblem(file);
   if (problem !== undefined) return problem;
   if ((source === "") === (given === "")) return `${file.destination}: give either source or text`;
-  if (source !== "" && !source.startsWith("/"))
+  if (source !== "" && !isAbsolute(source))
     return `${file.destination}: source must be an absolute path, is ${JSON.stringify(source)}`;
   try {
     // Only check `text`. A source file may be corrected later, so its errors are reported when it is used.

@@ -4,6 +4,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { builtInPlugins } from "../built-in.ts";
 import type { Plugin } from "../plugin.ts";
 import { checkDeclaration } from "../runtime/declaration.ts";
+import { system } from "../shared/system.ts";
 import type { PluginSource } from "./messages.ts";
 import { offerPluginModule } from "./offer-module.ts";
 
@@ -12,6 +13,11 @@ export async function loadPlugin(source: PluginSource): Promise<Plugin> {
   if (source.kind === "file") return checkDeclaration(await importPlugin(source.path));
   const builtIn = Object.hasOwn(builtInPlugins, source.name) ? builtInPlugins[source.name] : undefined;
   if (builtIn === undefined) throw new SerfError("PLUGIN_UNKNOWN", `there is no plugin "${source.name}"`);
+  if (builtIn.needsUnix && !system.isUnix)
+    throw new SerfError(
+      "PLUGIN_INVALID",
+      `${source.name} needs signals, which Windows lacks. Run it in WSL or a container`,
+    );
   return checkDeclaration((await builtIn.load()).plugin);
 }
 

@@ -1,0 +1,121 @@
+/** What differs between Linux, macOS and Windows. Other Unix systems are treated like macOS. */
+
+import { type ChildProcess, type SpawnOptions, spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import type { ListenOptions } from "node:net";
+import { win32 } from "node:path";
+
+type Command = readonly [file: string, ...args: string[]];
+
+/** The ways of one operating system. */
+export interface System {
+  /** Whether files have an owner and a mode, and processes can handle signals. */
+  readonly isUnix: boolean;
+  readonly hostsFile: string;
+  readonly npm: Command;
+  /** The command that runs a line in the system's shell. */
+  shell(line: string): Command;
+  /** The value of an environment variable, as one word of such a line. */
+  shellVariable(name: string): string;
+  /** The options of `spawn` for a command. With `asGroup`, `signalGroup` reaches the processes that it starts. */
+  spawnOptions(command: readonly string[], asGroup: boolean): SpawnOptions;
+  /**
+   * Signals a process and those that it started. Windows ends them at once, whatever the signal. Returns false if there
+   * are none. Throws a TypeError for an unknown signal.
+   */
+  signalGroup(child: ChildProcess, signal: NodeJS.Signals): boolean;
+  /** An address on which only one process of this machine can listen. The system frees it when the process ends. */
+  lockAddress(hostName: string): ListenOptions;
+  /** The interface of the default route, if that is known. */
+  defaultInterface(): string | undefined;
+  /**
+   * The addresses of an interface that Node does not list, because it has no carrier or is down. Undefined if no such
+   * interface is known.
+   */
+  addressesOfIdleInterface(name: string): readonly string[] | undefined;
+}
+
+/** Below the ports that systems give to outgoing connections. */
+const lockPort = 27_946;
+
+const macos: System = {
+  isUnix: true,
+  hostsFile: "/etc/hosts",
+  npm: ["npm"],
+  shell: (line) => ["/bin/sh", "-c", line],
+  shellVariable: (name) => `"$${name}"`,
+  spawnOptions: (_command, asGroup) => ({ detached: asGroup }),
+  signalGroup({ pid }, signal) {
+    try {
+      return pid !== undefined && process.kill(-pid, signal);
+    } catch (error) {
+      if (error instanceof TypeError) throw error;
+      return false;
+    }
+  },
+  // The file of a Unix socket would outlive a crash.
+  lockAddress: () => ({ host: "127.0.0.1", port: lockPort }),
+  defaultInterface: () => undefined,
+  addressesOfIdleInterface: () => undefined,
+};
+
+const linux: System = {
+  ...macos,
+  // A path that starts with a zero byte is not a file.
+  lockAddress: (hostName) => ({ path: `\0serf-ts/${hostName}` }),
+  defaultInterface: () =>
+    readTable("/proc/net/route").find(([, destination]) => destination === "00000000")?.[0] ??
+    readTable("/proc/net/ipv6_route").find((route) => route[1] === "00" && route[9] !== "lo")?.[9],
+  addressesOfIdleInterface(name) {
+    const env = { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin` };
+    const { status, stdout } = spawnSync("ip", ["-o", "addr", "show", "dev", name], { env, encoding: "utf8" });
+    if (status === 0) return Array.from(stdout.matchAll(/ inet6? ([\da-f.:]+)/g), ([, address = ""]) => address);
+    return /^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`) ? [] : undefined;
+  },
+};
+
+const system32 = win32.join(process.env["SystemRoot"] ?? "C:\\Windows", "System32");
+/** With /s, cmd.exe removes the outer quotes of the line and no others. */
+const cmd = [win32.join(system32, "cmd.exe"), "/d", "/s", "/c"] as const;
+
+const windows: System = {
+  isUnix: false,
+  hostsFile: win32.join(system32, "drivers/etc/hosts"),
+  // npm.cmd would need a shell, which interprets the arguments.
+  npm: [process.execPath, win32.join(process.execPath, "../node_modules/npm/bin/npm-cli.js")],
+  shell: (line) => [...cmd, `"${line}"`],
+  shellVariable: (name) => `"%${name}%"`,
+  // cmd.exe does not understand Node's quoting. A detached process would open a console, and write its output there.
+  spawnOptions: (command) => ({
+    windowsHide: true,
+    windowsVerbatimArguments: cmd.every((word, index) => command[index] === word),
+  }),
+  signalGroup(child) {
+    // The id of a process that has ended may already belong to another one.
+    if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return false;
+    const tree = ["/pid", String(child.pid), "/t", "/f"];
+    const { status } = spawnSync(win32.join(system32, "taskkill.exe"), tree, { stdio: "ignore", windowsHide: true });
+    return status === 0 || child.kill();
+  },
+  lockAddress: (hostName) => ({ path: `\\\\.\\pipe\\serf-ts-${hostName}` }),
+  defaultInterface: () => undefined,
+  addressesOfIdleInterface: () => undefined,
+};
+
+export function systemOf(platform: NodeJS.Platform): System {
+  if (platform === "win32") return windows;
+  return platform === "linux" ? linux : macos;
+}
+
+/** The system of this machine. */
+export const system = systemOf(process.platform);
+
+function readTable(path: string): readonly (readonly string[])[] {
+  try {
+    return readFileSync(path, "utf8")
+      .split("\n")
+      .map((line) => line.split(/\s+/));
+  } catch {
+    return [];
+  }
+}

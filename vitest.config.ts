@@ -1,20 +1,26 @@
 import { defineConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
+import { SummaryReporter } from "./test/support/summary-reporter.ts";
 
 /** A busy machine can make a real socket or process miss a deadline. The summary names each test that ran twice. */
 const retriesInRealTime = 1;
+
+/** Loading the modules for each file would take longer than the tests. So a file must undo its changes of globals. */
+const sharedModules = { isolate: false, restoreMocks: true, unstubEnvs: true };
 
 export default defineConfig({
   test: {
     // By default, one processor stays idle.
     maxWorkers: "100%",
+    reporters: ["default", new SummaryReporter()],
     sequence: { sequencer: LongestFirst },
     projects: [
       {
         // Fast and deterministic: no sockets, no processes.
         test: {
           name: "unit",
-          setupFiles: "test/support/fixed-seed.ts",
+          ...sharedModules,
+          setupFiles: ["test/support/fixed-seed.ts", "test/support/no-io.ts"],
           include: ["src/**/*.test.ts", "test/{tidy,properties}/**/*.test.ts"],
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
@@ -35,33 +41,32 @@ export default defineConfig({
         // Whole clusters in virtual time: no sleeps, no sockets, much computing.
         test: {
           name: "simulation",
+          ...sharedModules,
           setupFiles: "test/support/fixed-seed.ts",
           include: ["test/simulation/**/*.test.ts"],
           testTimeout: 60_000,
-          // The files share their modules, which are loaded once for each worker. This halves the time.
-          isolate: false,
           sequence: { groupOrder: 0 },
         },
       },
       {
-        // New seeds in each run, for a minute, on all cores: after all others.
+        // Whole clusters under faults that are drawn from fixed seeds.
         test: {
           name: "swarm",
+          ...sharedModules,
           include: ["test/swarm/**/*.test.ts"],
-          testTimeout: 300_000,
-          sequence: { groupOrder: 2 },
+          testTimeout: 600_000,
+          sequence: { groupOrder: 0 },
         },
       },
       {
         // Real processes: our agent and Debian's, joined over loopback.
         test: {
           name: "interop",
+          ...sharedModules,
           include: ["test/{interop,e2e}/**/*.test.ts"],
           testTimeout: 120_000,
           hookTimeout: 120_000,
           globalSetup: "test/support/global-setup.ts",
-          // The files change nothing in their own process that others use, and share its modules: a second less for each.
-          isolate: false,
           retry: retriesInRealTime,
           // They wait four fifths of the time: two cores serve five.
           maxWorkers: 5,

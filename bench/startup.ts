@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { requirePeer } from "../test/support/peers.ts";
 import type { Sandbox } from "../test/support/sandbox.ts";
 import { atMost, type Row } from "./table.ts";
 
@@ -19,7 +20,7 @@ export async function benchStartup(sandbox: Sandbox): Promise<Row[]> {
     [process.execPath, ["-e", "0"]],
     [process.execPath, [`${root}/dist/serf.cjs`, ...members]],
     [`${root}/serf`, members],
-    ["/usr/bin/serf", members],
+    [requirePeer("serf")!, members],
     ...(existsSync(standalone) ? [[standalone, members] as const] : []),
   ];
   const times: number[][] = commands.map(() => []);

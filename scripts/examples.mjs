@@ -1,22 +1,21 @@
-// `npm run examples`: runs the `check` of every example and prints a table. It first builds outdated files, and
-// installs the programs that the examples need, if permitted. Arguments select examples by name. `--all` also runs the
+// `npm run examples`: runs the `check` of every example and prints a table. It first builds outdated files.
+// Arguments select examples by name. `--all` also runs the
 // slow parts of the checks. Four examples run at once, because they mostly wait. A check that exits with 77 was skipped,
 // because this machine cannot run it. Its output gives the reason.
 
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
+import { prepareClone, root } from "./clone.mjs";
+import { contain } from "./contained-run.mjs";
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const slowParts = process.argv.includes("--all") ? ["--all"] : [];
 const timeoutMs = slowParts.length > 0 ? 900_000 : 600_000;
 const skippedStatus = 77;
 const sideBySide = 4;
 const outputBytesMax = 16 * 1024 * 1024;
 
-const prepared = spawnSync(process.execPath, [join(root, "scripts/prepare.mjs")], { stdio: "inherit" });
-if (prepared.status !== 0) process.exit(1);
+prepareClone();
 
 const all = readdirSync(join(root, "examples")).filter((name) => existsSync(join(root, "examples", name, "check")));
 const wanted = process.argv.slice(2).filter((word) => !slowParts.includes(word));
@@ -30,16 +29,18 @@ let failed = 0;
 /** The longest begin first, so that none runs alone in the end. */
 const longest = ["deploy-pipeline", "elastic-web", "web-load-balancer"];
 const waiting = (wanted.length > 0 ? wanted : all).toSorted((a, b) => longest.indexOf(b) - longest.indexOf(a));
-await Promise.all(Array.from({ length: sideBySide }, checkNext));
-process.exit(failed === 0 ? 0 : 1);
+process.exitCode = await contain(async (env, signal) => {
+  await Promise.all(Array.from({ length: sideBySide }, () => checkNext({ env, signal })));
+  return failed === 0 ? 0 : 1;
+});
 
-async function checkNext() {
-  for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) await check(name);
+async function checkNext(options) {
+  while (waiting.length > 0 && !options.signal.aborted) await check(waiting.shift(), options);
 }
 
-async function check(name) {
+async function check(name, options) {
   const startedMs = performance.now();
-  const { ended, stdout, stderr } = await run(join(root, "examples", name, "check"));
+  const { ended, stdout, stderr } = await run(join(root, "examples", name, "check"), options);
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
   const isSkipped = ended === skippedStatus;
   const verdict = isSkipped ? "skipped" : ended === 0 ? "ok" : "FAILED";
@@ -52,10 +53,13 @@ async function check(name) {
 }
 
 /** Resolves with the exit status, the signal, or the reason why the program could not start. */
-function run(program) {
+function run(program, options) {
   return new Promise((resolve) => {
-    execFile(program, slowParts, { timeout: timeoutMs, maxBuffer: outputBytesMax }, (error, stdout, stderr) =>
-      resolve({ ended: error === null ? 0 : (error.signal ?? error.code), stdout, stderr }),
+    execFile(
+      program,
+      slowParts,
+      { ...options, timeout: timeoutMs, maxBuffer: outputBytesMax },
+      (error, stdout, stderr) => resolve({ ended: error === null ? 0 : (error.signal ?? error.code), stdout, stderr }),
     );
   });
 }

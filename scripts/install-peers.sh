@@ -1,19 +1,20 @@
 #!/bin/sh
-# Installs the programs that tests run against, if this is possible: as root on Debian or a derivative. Otherwise it
-# prints what is missing and how to install it, and succeeds. The tests that need it are then skipped, or fail with
-# SERF_TS_REQUIRE_PEERS=1. test/support/peers.ts has the same list, and a test keeps them equal.
+# Installs the programs that tests run against, as root on Debian or a derivative. It removes no package, and neither
+# starts nor enables their servers. Arguments go to `apt-get install`. test/support/peers.ts has the same list.
 set -e
+PATH=$PATH:/usr/sbin:/sbin
 
 missing=
 # need PROGRAM PACKAGE...
 need() {
-  PATH="$PATH:/usr/sbin:/sbin" command -v "$1" >/dev/null 2>&1 && return
+  command -v "$1" >/dev/null 2>&1 && return
   shift
   missing="$missing $*"
 }
 
 need serf serf
-need go golang-go golang-github-hashicorp-serf-dev
+need go golang-go
+[ -d /usr/share/gocode/src/github.com/hashicorp/serf ] || missing="$missing golang-github-hashicorp-serf-dev"
 need haproxy haproxy
 need nginx nginx-light
 need dig bind9-dnsutils
@@ -31,26 +32,32 @@ need s6-svscan s6
 need promtool prometheus
 need chromium chromium
 need podman podman runc netavark aardvark-dns iptables
-# nagios4-core depends on a mail sender. This one does not start a server.
-need nagios4 nagios4-core msmtp-mta
+need nagios4 nagios4-core
+# nagios4-core depends on a mail sender. If the machine has none, choose one without a server.
+case $missing in *nagios4*) need sendmail msmtp-mta ;; esac
 
 [ -n "$missing" ] || exit 0
 
-if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
-  echo "serf-ts: installing the peers that tests run against:$missing"
-  export DEBIAN_FRONTEND=noninteractive
-  log=$(mktemp)
-  # Do not start the services of these packages: the tests start what they need.
-  policy=/usr/sbin/policy-rc.d
-  if [ ! -e "$policy" ]; then
-    printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod 755 "$policy"
-    trap 'rm -f "$policy"' EXIT
-  fi
-  if (apt-get update -q && apt-get install -y -q --no-install-recommends $missing) >"$log" 2>&1; then
-    rm -f "$log"
-    exit 0
-  fi
-  tail -n 5 "$log"
-  rm -f "$log"
+if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+  echo "serf-ts: installing needs root and apt-get. These Debian packages are missing:$missing" >&2
+  exit 1
 fi
-echo "serf-ts: not here and not installable by this user:$missing. Their tests are skipped; on Debian: apt-get install$missing"
+
+echo "serf-ts: installing$missing"
+policy=/usr/sbin/policy-rc.d
+if [ ! -e "$policy" ]; then
+  trap 'rm -f "$policy"' EXIT
+  trap 'exit 130' HUP INT TERM
+  printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod 755 "$policy"
+fi
+status=0
+apt-get update -q
+DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-remove --no-install-recommends "$@" $missing || status=$?
+
+# Debian enables new servers for the next boot. Its serf would then run as root and without a key.
+for server in serf haproxy nginx prometheus nagios4; do
+  case $missing in *" $server"*)
+    systemctl disable "$server" || echo "serf-ts: $server may start at the next boot. Disable it yourself" >&2 ;;
+  esac
+done
+exit "$status"

@@ -3,7 +3,8 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { root, runNode } from "./run-node.mjs";
+import { fetchSerf, prepareClone, root } from "./clone.mjs";
+import { runContained } from "./contained-run.mjs";
 
 const [folder, ...parameters] = process.argv.slice(2);
 const name = /^\w/.test(parameters[0] ?? "") ? parameters.shift() : "main";
@@ -20,8 +21,16 @@ if (name === "main" && parameters.includes("--help")) console.log(choice);
 
 // Simulations of 10,000 nodes need the large heap. The observer of many agents must rarely pause to collect garbage.
 const memory = name === "cluster" ? "--max-semi-space-size=64" : "--max-old-space-size=12288";
-runNode("scripts/prepare.mjs");
-runNode("--expose-gc", memory, "--import", "tsx", join(folder, `${name}.ts`), ...parameters);
+prepareClone();
+if (folder === "bench") fetchSerf();
+process.exitCode = await runContained(
+  "--expose-gc",
+  memory,
+  "--import",
+  "tsx",
+  join(folder, `${name}.ts`),
+  ...parameters,
+);
 
 /** Workers and modules with exports are parts of other programs, and measure nothing by themselves. */
 function isProgram(file) {

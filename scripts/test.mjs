@@ -1,7 +1,9 @@
 // `npm test`: runs all tests, from any state of the clone. `npm test -- NAME` runs a project of vitest.config.ts, or one
 // of the long checks below. Other arguments go to the test runner: `npm test -- test/e2e/secrets.test.ts`.
 
-import { runNode } from "./run-node.mjs";
+import { spawnSync } from "node:child_process";
+import { fetchSerf, prepareClone, root } from "./clone.mjs";
+import { runContained } from "./contained-run.mjs";
 
 const projects = ["unit", "simulation", "contracts", "interop", "swarm"];
 const checks = new Map([
@@ -9,18 +11,22 @@ const checks = new Map([
   ["deb", "scripts/test-package-deb.mjs"],
   ["differential", "test/interop/differential/main.ts"],
   ["faults", "test/faults/main.ts"],
-  ["package", "scripts/check-package.mjs"],
 ]);
-const vitest = [
-  "node_modules/vitest/vitest.mjs",
-  "run",
-  "--reporter=default",
-  "--reporter=./scripts/summary-reporter.mjs",
-];
+const vitest = ["node_modules/vitest/vitest.mjs", "run"];
 
 const parameters = process.argv.slice(2);
 const [name, ...rest] = parameters;
 
-runNode("scripts/prepare.mjs");
-if (checks.has(name)) runNode("--import", "tsx", checks.get(name), ...rest);
-else runNode(...vitest, ...(projects.includes(name) ? ["--project"] : []), ...parameters);
+prepareClone();
+if (!["unit", "simulation", "contracts", "swarm", "campaign", "package"].includes(name)) fetchSerf();
+process.exitCode = await run();
+
+function run() {
+  // This check downloads packages, so it needs the user's whole environment.
+  if (name === "package")
+    return (
+      spawnSync(process.execPath, ["scripts/check-package.mjs", ...rest], { cwd: root, stdio: "inherit" }).status ?? 1
+    );
+  if (checks.has(name)) return runContained("--import", "tsx", checks.get(name), ...rest);
+  return runContained(...vitest, ...(projects.includes(name) ? ["--project"] : []), ...parameters);
+}

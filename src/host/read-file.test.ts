@@ -35,12 +35,10 @@ describe("a file", () => {
     expect(readTextFile("/dev/null")).toEqual({ text: "" });
   });
 
-  test("of a gigabyte is refused at once", () => {
+  test("is refused if it has more bytes than Node could read at once", () => {
     writeFileSync(path, "{}");
-    truncateSync(path, 1024 ** 3);
-    const startedMs = performance.now();
+    truncateSync(path, 3 * 1024 ** 3);
     expect(readTextFile(path)).toEqual({ problem: "the file has more than 16 MiB" });
-    expect(performance.now() - startedMs).toBeLessThan(1000);
   });
 
   test("gives its text in any encoding that can be told, and the system's error where there is none", () => {

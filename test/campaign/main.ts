@@ -1,8 +1,9 @@
-// `npm test -- campaign --seeds 4096 --ticks 5000 [--first N] [--workers N] [--minutes M] [--resume FILE] [--failures FOLDER] [--nice 10]`: swarms
-// drawn from one seed after the other, each checked. With `--resume` what is done is kept in that file, and a campaign that was broken off (Ctrl-C, or
-// a time limit) goes on there. `--log` runs nothing, and prints the record of that file.
+// `npm test -- campaign --seeds 4096 --ticks 5000 [--first N] [--workers N] [--minutes M] [--resume FILE] [--failures FOLDER] [--nice 10]`: checks
+// the scenarios of consecutive seeds. The first seed is random by default. `--resume` saves the progress in a file, and
+// continues from it after Ctrl-C or a time limit. `--log` only prints the record of that file.
 
 import { execFileSync } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, setPriority } from "node:os";
 import { join } from "node:path";
@@ -18,23 +19,24 @@ const { values } = parseArgs({
   options: {
     seeds: { type: "string", default: "4096" },
     ticks: { type: "string", default: "5000" },
-    first: { type: "string", default: "1" },
+    first: { type: "string", default: String(randomInt(1_000_000, 2 ** 31)) },
     workers: { type: "string", default: String(availableParallelism()) },
     minutes: { type: "string" },
     nice: { type: "string", default: "10" },
     resume: { type: "string" },
-    failures: { type: "string" },
+    failures: { type: "string", default: "out/failed-seeds" },
     log: { type: "boolean", default: false },
   },
 });
 const ticks = toNumber(values.ticks);
-const firstSeed = toNumber(values.first);
+const record = new CampaignRecord(values.resume, ticks, toNumber(values.first));
+const firstSeed = record.runs[0]?.firstSeed ?? record.nextSeed;
 const lastSeed = firstSeed + toNumber(values.seeds) - 1;
-const record = new CampaignRecord(values.resume, ticks, firstSeed);
 if (values.log) console.log(renderLog(record));
 else await run();
 
 async function run(): Promise<void> {
+  console.log(`seeds ${firstSeed} to ${lastSeed}; scenarios that fail are saved in ${values.failures}`);
   setPriority(Number(values.nice));
   record.begin(version(), new Date().toISOString().slice(0, 10));
   const stop = new AbortController();
@@ -51,7 +53,7 @@ async function run(): Promise<void> {
     done: (result) => {
       if (result.verdict === "failed") {
         console.log(describeFailure(result, ticks));
-        if (values.failures !== undefined) keep(values.failures, result.seed, result.smallest);
+        keep(values.failures, result.seed, result.smallest);
       }
       if (performance.now() - savedAtMs < saveEveryMs && result.verdict === "passed") return;
       savedAtMs = performance.now();

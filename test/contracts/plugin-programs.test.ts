@@ -1,7 +1,7 @@
 /** Programs that plugins run, with real processes: none is left behind. */
 
 import { existsSync, readFileSync } from "node:fs";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { createPluginBench, definePlugin, type PluginContext } from "../../src/plugins/index.ts";
 import { Programs } from "../../src/plugins/runtime/programs.ts";
 
@@ -23,6 +23,13 @@ describe("a program that is run to its end", () => {
       env: { WHO: "me" },
     });
     expect(result).toEqual({ exitCode: 3, signal: null, stdout: "in", stderr: "me\n", timedOut: false });
+  });
+
+  test("is also searched in the folders of servers, after those of the user", async ({ onTestFinished }) => {
+    vi.stubEnv("PATH", "/usr/bin:/bin");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const { stdout } = await open().run(["printenv", "PATH"], {});
+    expect(stdout).toBe("/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin\n");
   });
 
   test("keeps the first 64 KiB of what it prints", async () => {

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
 import { startScript } from "../../src/agent/scripts/script-run.ts";
 import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
@@ -215,8 +215,10 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     rmSync(folder, { recursive: true });
   });
 
-  // On a busy machine, the output can come too late to count.
-  test("has the output that comes shortly after its end", async () => {
+  test("keeps output that arrives shortly after the script has exited", async ({ onTestFinished }) => {
+    // The time for late output stands still, however slow the machine is.
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
     const harness = new Harness(["*=(sleep 0.02; echo late) & echo early"]);
     expect(await harness.outputs(userEvent("a"))).toEqual(["early\nlate\n"]);
   });

@@ -218,10 +218,11 @@ describeBalancer("nginx", ({ version, program }) => {
     expect(await ask(port)).toBe("web1");
   });
 
-  test.skipIf(process.getuid?.() !== 0)("checks the file of a service without the rights for its port", async () => {
+  test("checks the file of a service without the rights for its port", async () => {
     const folder = await sandbox.folder();
     const config = join(folder, "serf.conf");
-    const options = { program: await wrap(`exec setpriv --bounding-set -net_bind_service ${program} "$@"`), config };
+    const withoutRight = process.getuid?.() === 0 ? "setpriv --bounding-set -net_bind_service" : "";
+    const options = { program: await wrap(`exec ${withoutRight} ${program} "$@"`), config };
     await startBench(nginx, { ...options, run: "service", reload: "true", bind: ["127.0.0.1:99"] });
     expect(await readFile(config, "utf8")).toContain("listen 127.0.0.1:99;");
     const wrong = { ...options, run: "service", reload: "true", bind: ["127.0.0.1:99 fast"] };

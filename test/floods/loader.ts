@@ -3,12 +3,11 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { hexEncode } from "../../src/base/bytes.ts";
-import { requirePeer } from "../support/peers.ts";
+import { cacheFolder, requirePeer } from "../support/peers.ts";
 
 /** Floods come from so many addresses of loopback. */
 const firstSource = "127.0.7.1";
@@ -18,7 +17,7 @@ const sources = 8;
 export async function buildFlood(folder: string): Promise<string> {
   const program = join(folder, "flood");
   const source = fileURLToPath(new URL("flood.go", import.meta.url));
-  const cache = process.env["GOCACHE"] ?? join(tmpdir(), "serf-ts-go-cache");
+  const cache = join(cacheFolder, "go");
   const env = { ...process.env, GO111MODULE: "off", GOFLAGS: "-buildvcs=false", GOCACHE: cache };
   await promisify(execFile)(requirePeer("go") ?? "go", ["build", "-o", program, source], { env });
   return program;

@@ -11,7 +11,7 @@ import { join, resolve } from "node:path";
 import { test } from "vitest";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { ShellSession } from "../support/shell-session.ts";
+import { canOpenShellSession, ShellSession } from "../support/shell-session.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 interface Step {
@@ -32,10 +32,13 @@ const pages = [
 ];
 
 // One page after another, because each starts several agents.
-test.skipIf(requirePeer("serf") === undefined).for(pages)(
+test.skipIf(!canOpenShellSession()).for(pages)(
   "$page works word by word",
-  async ({ page, stepsMin }, { expect, onTestFinished }) => {
-    const steps = readSteps(readFileSync(page, "utf8"));
+  async ({ page, stepsMin }, { expect, onTestFinished, skip }) => {
+    const text = readFileSync(page, "utf8");
+    const hashicorp = requirePeer("serf");
+    skip(hashicorp === undefined && text.includes("/usr/bin/serf"), "HashiCorp Serf is missing");
+    const steps = readSteps(text.replaceAll("/usr/bin/serf", `'${hashicorp}'`));
     expect(steps.length).toBeGreaterThanOrEqual(stepsMin);
     const clone = await sandbox.folder();
     await writeFile(join(clone, "serf"), `#!/bin/sh\nexec '${process.execPath}' '${resolve("dist/serf.cjs")}' "$@"\n`);
@@ -63,7 +66,7 @@ async function openTerminal({ command }: Step, shell: ShellSession, path: string
 
 /** Repeats commands that only read until the output matches, because a reader is slower than this test. */
 async function follow({ command, shown }: Step, shell: ShellSession): Promise<void> {
-  const reads = /^(\S+serf (members|query|keys .*-list)\b|cat [^>]|grep )/.test(command);
+  const reads = /^((?:\S+serf|'[^']+') (members|query|keys .*-list)\b|cat [^>]|grep )/.test(command);
   const wanted = toPattern(comparable(shown).join("\n"));
   const look = async () => {
     const output = await shell.run(command);

@@ -1,9 +1,10 @@
 #!/bin/sh
-# newest-balancers.sh FOLDER: extracts the newest HAProxy and nginx that Debian offers, with their libraries, into FOLDER, which must not exist.
+# newest-balancers.sh FOLDER: extracts the newest HAProxy and nginx that Debian offers, with their libraries, into FOLDER, unless it exists.
 # FOLDER/haproxy and FOLDER/nginx run them. Nothing is installed. Fails without apt-get or network.
 set -e
 
-folder=$1
+folder=$(realpath -m "$1")
+[ ! -e "$folder" ] || exit 0
 mkdir -p "$(dirname "$folder")"
 work=$(mktemp -d "$folder.XXXXXX")
 trap 'rm -rf "$work"' EXIT
@@ -38,9 +39,10 @@ loader=$(find root/usr/lib -name 'ld-linux*' -type f | head -n 1)
 libraries=$(dirname "$loader")
 for program in haproxy nginx; do
   # The system's own loader is too old for them. HAProxy starts itself again by its name when it reloads.
-  printf '#!/bin/sh\nexec %s --argv0 "$0" --library-path %s %s "$@"\n' \
-    "$folder/$loader" "$folder/$libraries" "$folder/root/usr/sbin/$program" >"$program"
+  printf '#!/bin/sh\nhere=${0%%/*}\nexec "$here/%s" --argv0 "$0" --library-path "$here/%s" "$here/%s" "$@"\n' \
+    "$loader" "$libraries" "root/usr/sbin/$program" >"$program"
   chmod 755 "$program"
 done
 rm -rf apt debs
+chmod 755 .
 mv "$work" "$folder"

@@ -1,11 +1,9 @@
-import { execFileSync } from "node:child_process";
-import { accessSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe } from "vitest";
 import { requirePeer } from "./peers.ts";
 
 const folder = fileURLToPath(new URL("../../out/newest-balancers", import.meta.url));
-const script = fileURLToPath(new URL("newest-balancers.sh", import.meta.url));
 
 /** Declares tests for the load balancer that is installed, and for the newest that Debian offers. Those of a missing one are skipped. */
 export function describeBalancer(
@@ -19,18 +17,7 @@ export function describeBalancer(
   }
 }
 
-/** Downloads it once. Undefined, with a line that says so, if that is impossible. */
+/** Undefined unless `newest-balancers.sh` has extracted it, as in CI. */
 function findNewest(name: string): string | undefined {
-  const program = `${folder}/${name}`;
-  try {
-    accessSync(program);
-    return program;
-  } catch {}
-  try {
-    execFileSync("sh", [script, folder], { stdio: "pipe", timeout: 90_000 });
-    return program;
-  } catch {
-    process.stderr.write(`SKIPPED: the newest ${name} of Debian cannot be downloaded; its tests do not run\n`);
-    return undefined;
-  }
+  return existsSync(`${folder}/${name}`) ? `${folder}/${name}` : undefined;
 }

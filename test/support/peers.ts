@@ -1,12 +1,13 @@
-/** The real programs that tests run against. Where one is missing its tests are skipped, with one line that says so; CI forbids that. */
+/** The real programs that tests run against. If one is missing, its tests are skipped. CI forbids that. */
 
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
 
 /** The Debian packages of each peer: the first holds its program. The same as in `scripts/install-peers.sh`. */
 export const peerPackages = {
   serf: "serf",
-  go: "golang-go golang-github-hashicorp-serf-dev",
+  go: "golang-go",
   haproxy: "haproxy",
   nginx: "nginx-light",
   dig: "bind9-dnsutils",
@@ -24,13 +25,24 @@ export const peerPackages = {
   promtool: "prometheus",
   chromium: "chromium",
   podman: "podman runc netavark aardvark-dns iptables",
-  nagios4: "nagios4-core msmtp-mta",
+  nagios4: "nagios4-core",
 } as const satisfies Readonly<Record<string, string>>;
 
 export type PeerName = keyof typeof peerPackages;
 
-/** Where Debian puts them; looked at before the path, where another of the same name might be our own. */
-const packagedFolders = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
+/** What tests download or compile is kept here for the next run. */
+export const cacheFolder = fileURLToPath(new URL("../../out/cache", import.meta.url));
+
+/** Debian's folders, the folder of `scripts/fetch-serf.sh`, and the user's path. */
+const folders = [
+  "/usr/bin",
+  "/usr/sbin",
+  "/bin",
+  "/sbin",
+  join(cacheFolder, "peers"),
+  ...(process.env["PATH"] ?? "").split(delimiter),
+];
+const found = new Map<PeerName, string | undefined>();
 
 /**
  * The path of a peer's program, or undefined where it is missing: skip the tests that need it then. With SERF_TS_REQUIRE_PEERS=1 a
@@ -38,30 +50,30 @@ const packagedFolders = ["/usr/bin", "/usr/sbin", "/bin", "/sbin"];
  */
 export function requirePeer(name: PeerName): string | undefined {
   const path = findProgram(name);
-  if (path === undefined && process.env["SERF_TS_REQUIRE_PEERS"] === "1") throw new Error(missing(name));
+  if (path === undefined && process.env["SERF_TS_REQUIRE_PEERS"] === "1")
+    throw new Error(`${name} is missing. To install it on Debian: sudo scripts/install-peers.sh`);
   return path;
 }
 
-/** One line for each peer whose tests will be skipped. */
-export function announceMissingPeers(): void {
-  for (const name of Object.keys(peerPackages) as PeerName[]) {
-    if (requirePeer(name) === undefined) process.stderr.write(`SKIPPED: ${missing(name)}; its tests do not run\n`);
-  }
+export function missingPeers(): PeerName[] {
+  return (Object.keys(peerPackages) as PeerName[]).filter((name) => findProgram(name) === undefined);
 }
 
-function missing(name: PeerName): string {
-  return `the peer "${name}" is not installed (apt-get install ${peerPackages[name]}, or sh scripts/install-peers.sh)`;
+function findProgram(name: PeerName): string | undefined {
+  if (!found.has(name))
+    found.set(
+      name,
+      folders.map((folder) => join(folder, name)).find((path) => isPeer(name, path)),
+    );
+  return found.get(name);
 }
 
-function findProgram(name: string): string | undefined {
-  const folders = [...packagedFolders, ...(process.env["PATH"] ?? "").split(delimiter)];
-  return folders.map((folder) => join(folder, name)).find(isExecutable);
-}
-
-function isExecutable(path: string): boolean {
+function isPeer(name: PeerName, path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
-    return true;
+    if (name === "go") accessSync("/usr/share/gocode/src/github.com/hashicorp/serf");
+    // An installed serf-ts is also called serf. Only HashiCorp Serf has this function.
+    return name !== "serf" || readFileSync(path).includes("hashicorp/serf/serf.Create");
   } catch {
     return false;
   }

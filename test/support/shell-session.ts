@@ -1,25 +1,38 @@
-/** One shell that runs line after line, as somebody at a terminal would, in a network and a process tree of its own where this user may make them. */
+/**
+ * A shell that runs one command after another, as a user at a terminal would. It has its own network, so the default
+ * ports are not those of the machine. All that it starts ends with it.
+ */
 
-import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { requirePeer } from "./peers.ts";
 import { waitFor } from "./wait-for.ts";
 
 const isRoot = process.getuid?.() === 0;
-/** Whatever the shell starts ends with it. */
-const inNamespaces = ["unshare", "--net", "--pid", "--fork", "--kill-child"];
+const ip = requirePeer("ip");
+/** An ordinary user has the right to set up the network only until the shell starts. */
+const isolation = [
+  ...(isRoot ? [] : ["--map-current-user", "--keep-caps"]),
+  ...["--net", "--pid", "--fork", "--kill-child"],
+  ...["sh", "-c", `${ip} link set lo up && exec setpriv --inh-caps=-all "$@"`, "sh"],
+];
 const mark = "\u0001";
+
+/** False if this user may not create namespaces. Skip the tests that need a session then. */
+export function canOpenShellSession(): boolean {
+  return ip !== undefined && spawnSync("unshare", [...isolation, "true"]).status === 0;
+}
 
 export class ShellSession {
   private readonly shell: ChildProcessWithoutNullStreams;
   private output = "";
 
   constructor(cwd: string) {
-    const command = [...(isRoot ? inNamespaces : []), "bash", "--norc"];
-    this.shell = spawn(command[0]!, command.slice(1), { cwd, env: { ...process.env, LC_ALL: "C" } });
+    this.shell = spawn("unshare", [...isolation, "bash", "--norc"], { cwd, env: { ...process.env, LC_ALL: "C" } });
     this.shell.stdout.setEncoding("utf8").on("data", (text: string) => {
       this.output += text;
     });
-    this.shell.stdin.write(`exec 2>&1\n${isRoot ? "ip link set lo up\n" : ""}`);
+    this.shell.stdin.write("exec 2>&1\n");
   }
 
   /** Runs one command, which may span lines, and resolves with what it printed. */

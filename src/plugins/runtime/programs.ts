@@ -122,7 +122,7 @@ export class Programs {
     try {
       child = spawn(file, args, {
         ...(options.cwd !== undefined && { cwd: options.cwd }),
-        env: { ...process.env, ...options.env },
+        env: { ...withSystemPath(process.env), ...options.env },
         stdio: [hasInput ? "pipe" : "ignore", "pipe", "pipe"],
         detached: true,
         windowsHide: true,
@@ -152,6 +152,13 @@ export class Programs {
     if (this.closed) signalGroup(child.pid, "SIGKILL");
     else this.orphaned.add(child.pid);
   }
+}
+
+/** Servers such as HAProxy and nginx are in folders that the PATH of an ordinary user lacks. They are searched last. */
+function withSystemPath(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  if (process.platform === "win32") return env;
+  const folders = (env["PATH"] || "/usr/local/bin:/usr/bin:/bin").split(":");
+  return { ...env, PATH: [...new Set([...folders, "/usr/local/sbin", "/usr/sbin", "/sbin"])].join(":") };
 }
 
 /** Returns whether the process group still exists. */

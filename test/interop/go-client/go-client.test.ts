@@ -2,12 +2,11 @@
 
 import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { requirePeer } from "../../support/peers.ts";
+import { cacheFolder, requirePeer } from "../../support/peers.ts";
 import { type Sandbox, useSandbox } from "../../support/sandbox.ts";
 import type { Kind } from "../../support/serf-command.ts";
 import { documentedDifferences } from "../differential/deviations.ts";
@@ -44,7 +43,7 @@ async function build(folder: string): Promise<string> {
     GO111MODULE: "off",
     GOPATH: "/usr/share/gocode",
     GOFLAGS: "-buildvcs=false",
-    GOCACHE: process.env["GOCACHE"] ?? join(tmpdir(), "serf-ts-go-cache"),
+    GOCACHE: join(cacheFolder, "go"),
   };
   await run(go ?? "go", ["build", "-o", program, "main.go"], { cwd: here, env: environment });
   return program;

@@ -30,6 +30,7 @@ import { shareOpenFiles } from "./resources/open-files.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
 import { createRpcServer, type RpcServer } from "./rpc/rpc-server.ts";
 import type { AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
+import { type AgentRuns, serveRuns } from "./runs/agent-runs.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { createSerfOptions } from "./serf-options.ts";
 import { checkTagsSource, type RestoredState, writeTagsFile } from "./state-files.ts";
@@ -48,6 +49,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly ended: NodeEnded;
   /** Set after the start if the agent runs plugins. */
   plugins: AgentPlugins | undefined;
+  /** @internal */
+  readonly runs: AgentRuns;
 
   private config: AgentConfig;
   private tags: Tags;
@@ -85,6 +88,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       logger: logs,
       metrics: host.metrics,
     });
+    this.runs = serveRuns(this.serf, host, () => this.config);
     this.watch = new ResourceWatch({
       logger: logs,
       readings: processReadings(),
@@ -345,6 +349,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private async close(reason: NodeEnd["reason"]): Promise<void> {
     this.isClosing = true;
     this.watch.stop();
+    this.runs.stop();
     this.log("INFO", "requesting serf shutdown");
     // Reports the events that coalescing held back. Their scripts start, but the agent does not wait for them.
     this.serf.shutdown();

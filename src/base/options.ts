@@ -36,6 +36,8 @@ export interface Option<T> {
    * booleans. With `true`, the help shows `doc`.
    */
   readonly flagNegates?: string | true;
+  /** An empty flag, as from an unset shell variable, is an error, because the default would be dangerous. */
+  readonly refusesEmpty?: true;
 }
 
 /** The values that a shell suggests: names of files, folders or members, or a list of words. */
@@ -121,8 +123,8 @@ export type OptionSource = Record<string, unknown>;
  * an empty string, because scripts pass flags whose variables are empty.
  */
 export function addText(declarations: OptionDeclarations, source: OptionSource, name: string, text: string) {
-  const { type, flagNegates } = declarations[name]!;
-  if (text === "") return undefined;
+  const { type, flagNegates, refusesEmpty } = declarations[name]!;
+  if (text === "") return refusesEmpty ? "must not be empty" : undefined;
   const read = type.readText?.(text) ?? { problem: "cannot be set as a string" };
   if ("problem" in read) return read.problem;
   return addValue(type, source, name, flagNegates ? !read.value : read.value);

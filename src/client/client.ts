@@ -10,7 +10,6 @@ import { orList } from "../base/or-list.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";
 import type { RecordOf, RequestOf } from "../rpc/commands.ts";
-import { uint64 } from "../rpc/framing.ts";
 import type { PluginActionInput, PluginActionName, PluginActionOutput } from "../rpc/plugin-actions.ts";
 import {
   type AgentMember,
@@ -34,9 +33,11 @@ import {
   reconnectLimits,
   type StreamOptions,
   streamBounds,
-  timerMaxMs,
 } from "./options.ts";
+import { toQueryRequest } from "./query-request.ts";
 import { ReconnectingLink, type Reconnector } from "./reconnecting.ts";
+import { type Connect, Runs } from "./runs/runs.ts";
+import type { RunOptions, RunReport, RunTargets } from "./runs/types.ts";
 import { subscribe } from "./subscribe.ts";
 
 export type { QueryAnswer } from "../async/answers.ts";
@@ -45,7 +46,6 @@ export type { MemberFilter } from "./options.ts";
 
 /** The number of unread answers that are kept. Answers arrive in a burst, before their reader can run. */
 const queryAnswersMax = 65_536;
-const nanosecondsPerMs = 1_000_000;
 
 const processDeps: Pick<Reconnector, "timers" | "random"> = {
   timers: {
@@ -82,7 +82,7 @@ export async function connectBy(
   const connection = await connect(signal);
   const link =
     limits === undefined ? connection : new ReconnectingLink(connection, { address, limits, timers, random, connect });
-  return new SerfClient(link);
+  return new SerfClient(link, connect);
 }
 
 /**
@@ -94,8 +94,10 @@ export class SerfClient {
   readonly ended: Promise<ConnectionEnd>;
   private readonly link: AgentLink;
   private readonly eventReader: EventReader;
+  private readonly runs: Runs;
 
-  constructor(link: AgentLink) {
+  constructor(link: AgentLink, connect: Connect) {
+    this.runs = new Runs(connect);
     this.link = link;
     this.ended = link.ended;
     this.eventReader = new EventReader(link, (id, payload) => this.respond(id, payload));
@@ -314,6 +316,21 @@ export class SerfClient {
   }
 
   /**
+   * Runs the handler `run:NAME` on members, as `serf run` does. It also resolves if scripts fail: check `ok`. The
+   * payload has at most 16 MiB. A string gets a final line feed, and bytes stay unchanged.
+   *
+   * Rejects only if nothing has run: with INVALID_OPTION, NOT_SUPPORTED, AGENT_ERROR, or as `connectSerf` does.
+   */
+  run(name: string, payload?: Uint8Array | string, options: RunOptions = {}): Promise<RunReport> {
+    return this.runs.run(name, payload, options);
+  }
+
+  /** Asks members for their results of an earlier run, with the last 64 KiB of output. Rejects as `run` does. */
+  runResult(id: string, targets: RunTargets = {}): Promise<RunReport> {
+    return this.runs.result(id, targets);
+  }
+
+  /**
    * Answers a query that was received as an event, by its `id`. Rejects if the query has ended or was already answered.
    */
   async respond(id: number, payload: Uint8Array | string): Promise<void> {
@@ -348,6 +365,7 @@ export class SerfClient {
 
   /** Closes the connection and stops reconnecting. Subscriptions end, and pending calls reject. */
   close(): void {
+    this.runs.close();
     this.link.close();
   }
 
@@ -364,26 +382,4 @@ export class SerfClient {
       signal,
     });
   }
-}
-
-/** Throws INVALID_OPTION. */
-function toQueryRequest(
-  name: string,
-  payload: Uint8Array | string | undefined,
-  { filterNodes = [], filterTags = {}, requestAck = false, relayFactor = 0, timeoutMs = 0 }: QueryParams,
-): RequestOf<"query"> {
-  expectText("name", name);
-  expectList("filterNodes", filterNodes);
-  expectTexts("filterTags", filterTags);
-  expectNumber("relayFactor", relayFactor, 0, 255);
-  expectNumber("timeoutMs", timeoutMs, 0, timerMaxMs);
-  return {
-    FilterNodes: [...filterNodes],
-    FilterTags: { ...filterTags },
-    Name: name,
-    Payload: payloadBytes(payload),
-    RelayFactor: relayFactor,
-    RequestAck: requestAck,
-    Timeout: uint64(Math.round(timeoutMs * nanosecondsPerMs)),
-  };
 }

@@ -27,6 +27,8 @@ export interface ByteStream {
   /** Calls `done` when everything written has been sent. */
   end(done: () => void): unknown;
   destroy(): unknown;
+  pause?(): unknown;
+  resume?(): unknown;
 }
 
 /** Why a client has no connection. Only "closed" was requested by the program. */
@@ -52,7 +54,7 @@ export interface StreamReceiver<C extends CommandName> {
 }
 
 /** Commands that stream records. */
-export type StreamingCommand = "monitor" | "plugin-logs" | "query" | "stream";
+export type StreamingCommand = "monitor" | "plugin-logs" | "query" | "run" | "stream";
 
 /** A response body with the error that came with it, or an empty string. */
 export interface Reported<C extends CommandName> {
@@ -159,6 +161,15 @@ export class RpcConnection implements AgentLink {
     return async () => {
       if (this.end === undefined) await this.call("stop", { Stop: sequence });
     };
+  }
+
+  /** Reads nothing more from the agent until `resume`. */
+  pause(): void {
+    this.connection.pause?.();
+  }
+
+  resume(): void {
+    this.connection.resume?.();
   }
 
   close(): void {

@@ -86,6 +86,8 @@ const unsigned = v.nullish(
 );
 const signed = v.nullish(v.union([v.pipe(v.number(), v.safeInteger()), v.bigint()]), 0);
 const byte = integer(0, 255);
+const natural = integer(0, 2 ** 31 - 1);
+const label = v.pipe(v.string(), v.nonEmpty(), v.maxLength(256));
 
 function integer(min: number, max: number) {
   return v.nullish(v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max)), 0);
@@ -233,6 +235,34 @@ export const commands = {
   },
   respond: { request: body(v.object({ ID: unsigned, Payload: bytes })) },
   "remove-key": keyChange,
+  /** Only serf-ts has this command and the next. `rpc/runs` has their vocabulary. */
+  run: {
+    request: body(
+      v.object({
+        Action: v.picklist(["run", "dry-run", "result"]),
+        HealthTimeoutMs: natural,
+        ID: label,
+        Name: text,
+        Node: text,
+        Targets: natural,
+        TimeoutMs: natural,
+        User: text,
+      }),
+    ),
+    record: body(
+      v.object({
+        Cut: flag,
+        DurationMs: number,
+        ExitCode: number,
+        Output: bytes,
+        Reason: text,
+        Status: text,
+        Targets: natural,
+        Type: text,
+      }),
+    ),
+  },
+  "run-payload": { request: body(v.object({ Append: flag, Payload: bytes })) },
   stats: { response: body(v.record(v.string(), textMap)) },
   stop: { request: body(v.object({ Stop: unsigned })) },
   /** Only serf-ts knows `Missed`: the client asks for the number of records it loses. */

@@ -173,6 +173,15 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     ]);
   });
 
+  test.each([
+    [20_000, [20_000]],
+    [100_000, []],
+  ])("answers a query with all of its %i bytes, or not at all", async (bytes, lengths) => {
+    const asked = query("list", "", 65_535);
+    await new Harness([`query=head -c ${bytes} /dev/zero`]).outputs(asked);
+    expect(asked.answers.map(({ length }) => length)).toEqual(lengths);
+  });
+
   test("need not read its input", async () => {
     const harness = new Harness(["*=exec 0<&-; echo done"]);
     expect(await harness.outputs(userEvent("a", "x".repeat(1_000_000)))).toEqual(["done\n"]);

@@ -1,7 +1,7 @@
 /** Options for addresses, timing and encryption. */
 
 import { base64Decode } from "../../base/bytes.ts";
-import { choice, type OptionDeclarations, type OptionType, text } from "../../base/options.ts";
+import { boolean, choice, type OptionDeclarations, type OptionType, text } from "../../base/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { isKeyLength } from "../../wire/cipher.ts";
@@ -31,6 +31,14 @@ export const networkOptions = {
     flag: "advertise",
     valueName: "address",
     key: "advertise",
+  },
+  allowUnencryptedRuns: {
+    type: boolean(),
+    default: false,
+    doc: "Accept `serf run` without an encryption key. Anyone who reaches the gossip port can then start the handlers `run:NAME`.",
+    flag: "allow-unencrypted-runs",
+    key: "allow_unencrypted_runs",
+    reloads: true,
   },
   label: {
     ...memberlistOptions.label,

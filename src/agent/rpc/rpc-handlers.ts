@@ -8,12 +8,14 @@ import type { Logger } from "../../base/host.ts";
 import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
+import { runPayloadTooLarge } from "../../rpc/runs.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
 import { parseEventFilters } from "../scripts/event-filter.ts";
 import { compileMemberFilter } from "../scripts/member-filter.ts";
 import type { PendingQueries } from "./pending-queries.ts";
 import { createQueryStream } from "./query-stream.ts";
 import { coordinateBody, keyReportBody, type MemberListEncoder, membersBody, metricsBody } from "./rpc-records.ts";
+import { type RunPayload, streamRun } from "./run-stream.ts";
 import type { ServedAgent } from "./served-agent.ts";
 import { type ClientStream, type RecordSink, streamEvents, streamLogs } from "./streams.ts";
 
@@ -43,6 +45,7 @@ export interface RpcClient {
   readonly streams: Map<Sequence, ClientStream>;
   /** The queries that the client received and can answer. */
   readonly queries: PendingQueries;
+  readonly runPayload: RunPayload;
   monitor: { readonly sequence: Sequence; readonly stream: ClientStream } | undefined;
   sinkFor(sequence: Sequence): RecordSink;
 }
@@ -178,6 +181,25 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
 
   "remove-key"({ agent }, { Key }) {
     return requestKeys(agent, "remove", Key);
+  },
+
+  run(client, request, sequence) {
+    const { agent, runPayload, streams } = client;
+    const { runs } = agent;
+    if (runs === undefined) return { error: rpcErrors.unsupportedCommand };
+    if (streams.has(sequence)) return { error: rpcErrors.streamExists };
+    if (runPayload.isTooLarge) return { error: runPayloadTooLarge };
+    const start = () => {
+      const ended = () => streams.delete(sequence);
+      const stream = streamRun(runs, request, runPayload.bytes(), client.sinkFor(sequence), ended);
+      if (stream !== undefined) streams.set(sequence, stream);
+    };
+    return { error: "", afterwards: start };
+  },
+
+  "run-payload"({ runPayload }, { Append, Payload }) {
+    runPayload.write(Payload, Append);
+    return runPayload.isTooLarge ? { error: runPayloadTooLarge } : success;
   },
 
   stats({ agent }) {

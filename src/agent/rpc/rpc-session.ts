@@ -16,6 +16,7 @@ import { decodeFrame, encodeFrame, FrameReader, uint64 } from "../../rpc/framing
 import { PendingQueries } from "./pending-queries.ts";
 import { commandHandlers, type Handler, type RpcClient, type Sequence } from "./rpc-handlers.ts";
 import type { MemberListEncoder } from "./rpc-records.ts";
+import { RunPayload } from "./run-stream.ts";
 import type { ServedAgent } from "./served-agent.ts";
 import type { ClientStream, RecordSink } from "./streams.ts";
 
@@ -57,6 +58,7 @@ export class RpcSession implements RpcClient {
   readonly memberList: MemberListEncoder;
   readonly streams = new Map<Sequence, ClientStream>();
   readonly queries = new PendingQueries();
+  readonly runPayload = new RunPayload();
   monitor: RpcClient["monitor"];
 
   private readonly options: SessionOptions;

@@ -10,6 +10,7 @@ import type { SerfMember, Tags } from "../../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../../serf/queries/open-queries.ts";
 import type { QueryListener } from "../../serf/queries/open-query.ts";
 import type { LogBuffer } from "../log/log-buffer.ts";
+import type { AgentRuns } from "../runs/agent-runs.ts";
 
 /** The plugins of an agent, as RPC clients use them. `rpc/plugin-actions` defines the actions. */
 export interface AgentPlugins {
@@ -28,6 +29,8 @@ export interface ServedAgent {
     readonly memberlist: { suspects(): readonly SuspectedMember[] };
   };
   readonly logs: LogBuffer;
+  /** @internal */
+  readonly runs?: AgentRuns;
   /** Also resolves if no address was reached. Then `joined` is 0. */
   join(addresses: readonly string[], replay: boolean): Promise<JoinResult>;
   /** Leaves the cluster. After it resolves, the agent closes the RPC server and exits with code 0. */

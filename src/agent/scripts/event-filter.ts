@@ -5,6 +5,7 @@
  *     member-join,member-leave    events of these kinds
  *     user, user:deploy           every user event, or those with one name
  *     query, query:load           every query, or those with one name
+ *     run:deploy                  only for scripts: `serf run deploy`. It is not an event, so `*` excludes it
  *
  * Spaces are significant: "user, query" contains the kind " query", which does not exist.
  */
@@ -36,9 +37,11 @@ export interface FilterableEvent {
 }
 
 /** Parses a comma-separated list of filters. An empty string selects every event. */
-export function parseEventFilters(text: string): readonly EventFilter[] | InvalidFilter {
+export function parseEventFilters(text: string, { runs = false } = {}): readonly EventFilter[] | InvalidFilter {
   const filters = (text === "" ? "*" : text).split(",").map(readFilter);
-  const invalid = filters.find((filter) => !filterKinds.includes(filter.event));
+  const invalid = filters.find(({ event, name }) =>
+    event === "run" ? !runs || name === "" : !filterKinds.includes(event),
+  );
   return invalid === undefined ? filters : { kind: "invalid-filter", filter: invalid };
 }
 
@@ -50,14 +53,15 @@ export function matchesEvent(filter: EventFilter, event: FilterableEvent): boole
 }
 
 function readFilter(text: string): EventFilter {
-  const [, event, name = ""] = /^(user|query):(.*)$/s.exec(text) ?? [];
+  const [, event, name = ""] = /^(user|query|run):(.*)$/s.exec(text) ?? [];
   return event === undefined ? { event: text, name: "" } : { event, name };
 }
 
 /** Returns the next step after an unknown kind of event. */
 export function adviseEvent({ event }: EventFilter): string {
+  if (event === "run") return "Use run:NAME, such as run:deploy.";
   const [kind = "", ...name] = event.split(":");
-  const nearest = nearestWord(kind, filterKinds.slice(1));
+  const nearest = nearestWord(kind, [...filterKinds.slice(1), "run"]);
   const advice =
     nearest === undefined ? `Use ${orList(filterKinds)}.` : `Did you mean "${[nearest, ...name].join(":")}"?`;
   return `Unknown event "${event}". ${advice}`;

@@ -23,8 +23,8 @@ export interface EventScript {
   /** Without limits, a script can run for any time, and it shares the queue of all scripts for events. */
   readonly limits?: ScriptLimits;
   /**
-   * Selects members. A member event must be about one of them. For user events and queries, this node must be one of
-   * them.
+   * Selects members. A member event must be about one of them. For user events, queries and runs, this node must be
+   * one of them.
    */
   readonly members?: {
     /** Whether the member is selected. */
@@ -73,7 +73,7 @@ function parseHandlerText(text: string): readonly EventScript[] | InvalidScript 
 
 /** Returns the script once for each filter. */
 function withFilters(events: string, run: Omit<EventScript, "filter">): readonly EventScript[] | InvalidScript {
-  const filters = parseEventFilters(events);
+  const filters = parseEventFilters(events, { runs: true });
   if (!("kind" in filters)) return filters.map((filter) => ({ filter, ...run }));
   return { problem: `Event '${filters.filter.event}' invoking '${run.script}'`, hint: adviseEvent(filters.filter) };
 }

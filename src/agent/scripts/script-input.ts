@@ -4,8 +4,19 @@ import { utf8Encode } from "../../base/bytes.ts";
 import type { MemberEvent, SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 
+/** Why a script starts: an event, or `serf run` on the member `from`. */
+export type ScriptTrigger =
+  | SerfEvent
+  | {
+      readonly kind: "run";
+      readonly name: string;
+      readonly id: string;
+      readonly from: string;
+      readonly payload: Uint8Array;
+    };
+
 /** Returns the variables for a script, in addition to those of the agent. */
-export function scriptEnvironment(event: SerfEvent, self: SerfMember): Record<string, string> {
+export function scriptEnvironment(event: ScriptTrigger, self: SerfMember): Record<string, string> {
   const tags = Object.entries(self.tags).map(([name, value]) => [
     `SERF_TAG_${name.toUpperCase().replace(/[^A-Z0-9_]/gu, "_")}`,
     value,
@@ -19,12 +30,14 @@ export function scriptEnvironment(event: SerfEvent, self: SerfMember): Record<st
   };
 }
 
-function namedEnvironment(event: SerfEvent): Record<string, string> {
+function namedEnvironment(event: ScriptTrigger): Record<string, string> {
   switch (event.kind) {
     case "user":
       return { SERF_USER_EVENT: event.name, SERF_USER_LTIME: String(event.lamportTime) };
     case "query":
       return { SERF_QUERY_NAME: event.name, SERF_QUERY_LTIME: String(event.lamportTime) };
+    case "run":
+      return { SERF_RUN_NAME: event.name, SERF_RUN_ID: event.id, SERF_RUN_FROM: event.from };
     default:
       return {};
   }
@@ -32,12 +45,12 @@ function namedEnvironment(event: SerfEvent): Record<string, string> {
 
 /**
  * Returns the script's standard input: one line for each member, or the payload. A line feed is added to the payload,
- * because `read` needs it.
+ * because `read` needs it. The payload of a run can be a file, and stays unchanged.
  */
-export function scriptInput(event: SerfEvent): Uint8Array {
+export function scriptInput(event: ScriptTrigger): Uint8Array {
   if (!("payload" in event)) return utf8Encode(memberLines(event));
   const { payload } = event;
-  if (payload.length === 0 || payload.at(-1) === 0x0a) return payload;
+  if (event.kind === "run" || payload.length === 0 || payload.at(-1) === 0x0a) return payload;
   return Buffer.concat([payload, Buffer.from("\n")]);
 }
 

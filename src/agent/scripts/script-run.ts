@@ -4,19 +4,21 @@ import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import { goSignalNames } from "../../base/go-signals.ts";
-import type { SerfEvent } from "../../serf/events/events.ts";
+import { OutputTail } from "../../base/output-tail.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
-import { scriptEnvironment, scriptInput } from "./script-input.ts";
+import { type ScriptTrigger, scriptEnvironment, scriptInput } from "./script-input.ts";
 import { type ShellProcess, startShell } from "./shell-process.ts";
 
 /** Only the last bytes of the output are kept, so that a script cannot fill the agent's memory. */
-const outputBytesMax = 8 * 1024;
+export const loggedOutputBytesMax = 8 * 1024;
 
 export interface ScriptRun {
   /** The last bytes of standard output and standard error, in the order in which they were written. */
   readonly output: Uint8Array;
   /** The size of the whole output. */
   readonly outputBytes: number;
+  /** Undefined if the script did not start, or a signal ended it. */
+  readonly exitCode: number | undefined;
   /** Why the run failed, such as "exit status 3" or "signal: killed". Undefined if it succeeded. */
   readonly problem: string | undefined;
 }
@@ -27,6 +29,8 @@ export interface StartedScript {
    * processes.
    */
   readonly ended: Promise<ScriptRun>;
+  /** Reads output again after `onOutput` has returned false. */
+  resume(): void;
   /** Allows this process to exit before the script, which then continues. */
   unref(): void;
   /**
@@ -46,6 +50,10 @@ export interface ScriptRunOptions {
   readonly stopGraceMs?: number;
   /** A directory in memory for the script's input and output. Linux only. */
   readonly memoryFolder?: string;
+  /** How much of the end of the output is kept. */
+  readonly outputBytesMax?: number;
+  /** Receives the output while the script runs. If it returns false, the script has to wait until `resume`. */
+  readonly onOutput?: (chunk: Uint8Array) => boolean;
 }
 
 /**
@@ -53,6 +61,8 @@ export interface ScriptRunOptions {
  * output open.
  */
 const outputGraceMs = 100;
+/** More than an ended script can have left in its pipe. This much is read even if `onOutput` has no room. */
+const unreadBytesMax = 2 * 1024 * 1024;
 /** The limit on ended scripts whose output is still open. Each uses a file descriptor. */
 const leftOpenMax = 64;
 const leftOpen = new Set<ShellProcess>();
@@ -60,12 +70,14 @@ const leftOpen = new Set<ShellProcess>();
 /** Starts the script in a shell. */
 export function startScript(
   script: string,
-  event: SerfEvent,
+  event: ScriptTrigger,
   self: SerfMember,
-  { detached = false, stopGraceMs = 5_000, memoryFolder }: ScriptRunOptions = {},
+  options: ScriptRunOptions = {},
 ): StartedScript {
+  const { detached = false, stopGraceMs = 5_000, memoryFolder, outputBytesMax = loggedOutputBytesMax } = options;
   const output = new OutputTail(outputBytesMax);
-  const result = (problem: string | undefined): ScriptRun => ({
+  const result = (problem: string | undefined, exitCode?: number): ScriptRun => ({
+    exitCode,
     output: output.bytes(),
     outputBytes: output.totalBytes,
     problem,
@@ -76,9 +88,10 @@ export function startScript(
     shell = startShell(script, scriptInput(event), { env, detached, memoryFolder });
   } catch (error) {
     // For example, a name with a zero byte cannot be an environment variable.
-    return { ended: Promise.resolve(result(messageOf(error))), unref: () => undefined, stop: () => undefined };
+    const nothing = () => undefined;
+    return { ended: Promise.resolve(result(messageOf(error))), resume: nothing, unref: nothing, stop: nothing };
   }
-  for (const stream of shell.outputs) stream.on("data", (chunk: Uint8Array) => output.append(chunk));
+  const resume = readOutput(shell, output, options);
   const ends = [once(shell.child, "exit"), ...shell.outputs.map((stream) => once(stream, "close"))];
   const closed = Promise.all(ends);
   let isStopped = false;
@@ -86,13 +99,14 @@ export function startScript(
     // If the shell could not be started, no other event follows.
     shell.child.once("error", (error) => resolve(result(messageOf(error))));
     shell.child.once("exit", (code, signal) => {
-      const end = (): void => resolve(result(describeExit(code, signal)));
+      const end = (): void => resolve(result(describeExit(code, signal), code ?? undefined));
       const letGo = (): void => {
         leaveOpen(shell, closed);
         end();
       };
       // After `stop`, all processes of the script end, so their output closes without a time limit.
-      const late = isStopped ? undefined : setTimeout(letGo, outputGraceMs).unref();
+      // If this process was paused, timers come before the waiting output. `setImmediate` comes after it.
+      const late = isStopped ? undefined : setTimeout(() => setImmediate(letGo), outputGraceMs).unref();
       void closed.then(() => {
         clearTimeout(late);
         end();
@@ -103,7 +117,26 @@ export function startScript(
     isStopped = true;
     stopGroup(shell, closed, stopGraceMs);
   };
-  return { ended, unref: () => unrefAll(shell), stop };
+  return { ended, resume, unref: () => unrefAll(shell), stop };
+}
+
+/** Returns the function that resumes reading. */
+function readOutput({ child, outputs }: ShellProcess, tail: OutputTail, { onOutput }: ScriptRunOptions): () => void {
+  let pausesAfterBytes = 0;
+  for (const stream of outputs) {
+    stream.on("data", (chunk: Uint8Array) => {
+      tail.append(chunk);
+      if (onOutput?.(chunk) === false && tail.totalBytes > pausesAfterBytes) stream.pause();
+    });
+  }
+  const resume = (): void => {
+    for (const stream of outputs) stream.resume();
+  };
+  child.once("exit", () => {
+    pausesAfterBytes = tail.totalBytes + unreadBytesMax;
+    resume();
+  });
+  return resume;
 }
 
 function once(emitter: EventEmitter, event: string): Promise<void> {
@@ -150,26 +183,4 @@ function unrefAll({ child, outputs }: ShellProcess): void {
 function describeExit(code: number | null, signal: NodeJS.Signals | null): string | undefined {
   if (signal !== null) return `signal: ${goSignalNames[signal] ?? signal}`;
   return code === 0 ? undefined : `exit status ${code}`;
-}
-
-/** Counts all bytes and keeps the last ones. */
-class OutputTail {
-  totalBytes = 0;
-  private readonly bytesMax: number;
-  private tail: Uint8Array = new Uint8Array(0);
-
-  constructor(bytesMax: number) {
-    this.bytesMax = bytesMax;
-  }
-
-  append(chunk: Uint8Array): void {
-    this.totalBytes += chunk.length;
-    // Copies the bytes, so that the tail does not retain the pipe's buffer of 64 KiB.
-    const kept = Buffer.concat([this.tail, chunk.subarray(-this.bytesMax)]);
-    this.tail = Uint8Array.from(kept.subarray(-this.bytesMax));
-  }
-
-  bytes(): Uint8Array {
-    return this.tail;
-  }
 }

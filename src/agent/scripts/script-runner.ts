@@ -11,7 +11,7 @@ import { matchesEvent } from "./event-filter.ts";
 import type { EventScript } from "./event-handler.ts";
 import { FirstAnswer } from "./first-answer.ts";
 import { ScriptQueue, type WaitingRun } from "./script-queue.ts";
-import { type ScriptRun, type StartedScript, startScript } from "./script-run.ts";
+import { loggedOutputBytesMax, type ScriptRun, type StartedScript, startScript } from "./script-run.ts";
 
 export interface ScriptRunnerOptions {
   readonly scripts: readonly EventScript[];
@@ -53,6 +53,8 @@ interface Lane {
   lastStarted: string;
 }
 
+/** Above the largest limit for a response. So output that was cut is refused, and never sent as the answer. */
+const answerBytesMax = 64 * 1024;
 const nothing = new Uint8Array(0);
 /** How often `stop` checks whether all waiting scripts have started. */
 const stopCheckMs = 20;
@@ -193,7 +195,8 @@ export class ScriptRunner {
     const { running } = lane;
     const timeoutMs = limits?.timeoutMs;
     const startedMs = performance.now();
-    const started = startScript(script, event, this.self(), { detached: timeoutMs !== undefined });
+    const outputBytesMax = event.kind === "query" ? answerBytesMax : loggedOutputBytesMax;
+    const started = startScript(script, event, this.self(), { detached: timeoutMs !== undefined, outputBytesMax });
     running.add(started);
     lane.lastStarted = script;
     const slow = setTimeout(() => {
@@ -216,7 +219,9 @@ export class ScriptRunner {
       const cut = `generated ${outputBytes} bytes of output, truncated to ${output.length}`;
       this.logger.log("WARN", `agent: Script '${script}' ${cut}`);
     }
-    this.logger.log("DEBUG", `agent: Event '${event.kind}' script output: ${Buffer.from(output).toString("utf8")}`);
+    const logged = Buffer.from(output.subarray(-loggedOutputBytesMax)).toString("utf8");
+    const mark = output.length > loggedOutputBytesMax ? "… " : "";
+    this.logger.log("DEBUG", `agent: Event '${event.kind}' script output: ${mark}${logged}`);
     this.failures.delete(script);
     if (problem === undefined) return output;
     this.failures.set(script, problem);

@@ -20,6 +20,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   query: async () => (await import("./query.ts")).queryCommand,
   reachability: async () => (await import("./reachability.ts")).reachabilityCommand,
   rtt: async () => (await import("./rtt.ts")).rttCommand,
+  run: async () => (await import("./run.ts")).runCommand,
   simulate: async () => (await import("./simulate.ts")).simulateCommand,
   tags: async () => (await import("./tags.ts")).tagsCommand,
   version: async () => (await import("./version.ts")).versionCommand,

@@ -1,0 +1,44 @@
+import { Buffer } from "node:buffer";
+import { type RunRequest, runPayloadBytesMax } from "../../rpc/runs.ts";
+import type { AgentRuns } from "../runs/agent-runs.ts";
+import type { ClientStream, RecordSink } from "./streams.ts";
+
+/** The payload for the runs of one client. It arrives in parts, and once for all targets. */
+export class RunPayload {
+  private parts: Uint8Array[] = [];
+  private length = 0;
+
+  get isTooLarge(): boolean {
+    return this.length > runPayloadBytesMax;
+  }
+
+  write(part: Uint8Array, append: boolean): void {
+    this.length = (append ? this.length : 0) + part.length;
+    if (!append || this.isTooLarge) this.parts = [];
+    if (part.length > 0) this.parts.push(Buffer.from(part));
+  }
+
+  bytes(): Uint8Array {
+    if (this.parts.length !== 1) this.parts = [Buffer.concat(this.parts)];
+    return this.parts[0]!;
+  }
+}
+
+/**
+ * Streams the records of a run. None is dropped: for a slow client, the member and then its script wait. Returns
+ * undefined if the result was sent at once.
+ */
+export function streamRun(
+  runs: AgentRuns,
+  request: RunRequest,
+  payload: Uint8Array,
+  sink: RecordSink,
+  ended: () => void,
+): ClientStream | undefined {
+  const call = runs.call(request, payload, (record) => {
+    sink.sendRecord(record);
+    if (record.Type === "result") ended();
+    else if (sink.blocked) call?.pause();
+  });
+  return call && { flush: () => call.resume(), stop: () => call.abort("the client has left") };
+}

@@ -1,0 +1,65 @@
+/** The caller's end of a run on one member. */
+
+import type { Channel, ChannelFailure } from "../../memberlist/calls/channel.ts";
+import { commands } from "../../rpc/commands.ts";
+import { encodeFrame } from "../../rpc/framing.ts";
+import { type RunRecord, type RunRequest, resultRecord } from "../../rpc/runs.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { decodeRunMessage, runMessageBytesMax, runService } from "./run-messages.ts";
+
+/** Controls the flow of records. After `abort`, the script continues. */
+export type RunCall = Pick<Channel, "pause" | "resume" | "abort">;
+
+/**
+ * Sends the request to its member, once. `receive` gets the records, and exactly one result as the last. If the member
+ * is not alive, the result comes at once and there is no call.
+ */
+export function callRun(
+  serf: Serf,
+  request: RunRequest,
+  payload: Uint8Array,
+  receive: (record: RunRecord) => void,
+): RunCall | undefined {
+  const member = serf.member(request.Node);
+  if (member?.status !== "alive") {
+    receive(resultRecord("unreachable", member === undefined ? "not a member" : `marked as ${member.status}`));
+    return undefined;
+  }
+  let phase: "asking" | "running" | "over" = "asking";
+  const finish = (result: RunRecord): void => {
+    if (phase === "over") return;
+    phase = "over";
+    channel.end();
+    receive(result);
+  };
+  const fail = (failure: ChannelFailure): void =>
+    finish(phase === "running" ? resultRecord("unknown", `contact was lost: ${failure.detail}`) : notStarted(failure));
+  const giveUp = (detail: string): void => {
+    if (phase === "over") return;
+    channel.abort(detail);
+    fail({ kind: "lost", detail });
+  };
+  const channel = serf.memberlist.channels.open(member, runService, {
+    messageBytesMax: runMessageBytesMax,
+    received: (message) => {
+      const record = decodeRunMessage(commands.run.record, message);
+      if (record === undefined) giveUp("invalid record");
+      else if (record.Type === "result") finish(record);
+      else if (phase === "running") receive(record);
+      else if (phase === "asking" && record.Type === "ready") {
+        phase = "running";
+        channel.send(payload);
+      }
+    },
+    ended: () => giveUp("no result"),
+    closed: (failure) => failure && fail(failure),
+  });
+  channel.send(encodeFrame(request));
+  return channel;
+}
+
+function notStarted({ kind, detail }: ChannelFailure): RunRecord {
+  if (kind === "unsupported" || kind === "no-service")
+    return resultRecord("refused", "not supported: the member is HashiCorp Serf, an older serf-ts, or not an agent");
+  return resultRecord(kind === "unreachable" || kind === "lost" ? "unreachable" : "refused", detail);
+}

@@ -1,0 +1,104 @@
+/** Shows a run while it lasts: the output of the members, and on a terminal a line of progress below it. */
+
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { RunProgress } from "../../client/runs/types.ts";
+import type { Terminal } from "../command.ts";
+import { printable } from "../process/screen.ts";
+
+/** A line without an end is printed in parts of about this length. */
+const lineLengthMax = 64 * 1024;
+const eraseLine = "\r\x1b[K";
+
+export class LiveView {
+  private readonly terminal: Terminal;
+  private readonly title: string;
+  /** The unfinished last line of each member. */
+  private readonly rests = new Map<string, string>();
+  private readonly active = new Map<string, string>();
+  private readonly startedMs = performance.now();
+  private width = 0;
+  private total = 0;
+  private done = 0;
+  private notOk = 0;
+  /** Set while the line of progress is shown. */
+  private ticker: NodeJS.Timeout | undefined;
+
+  constructor(name: string, terminal: Terminal) {
+    this.title = escapeUnprintable(name);
+    this.terminal = terminal;
+  }
+
+  show(progress: RunProgress): void {
+    if (progress.kind === "targets") this.begin(progress.id, progress.nodes);
+    else if (progress.kind === "output") this.addOutput(progress.node, progress.text);
+    else if (progress.kind === "result") {
+      const { node, status } = progress.result;
+      if (this.rests.get(node)) this.addOutput(node, "\n");
+      this.active.delete(node);
+      this.done += 1;
+      if (status !== "ok") this.notOk += 1;
+    } else this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
+    this.drawProgress();
+  }
+
+  /** Prints to standard error. */
+  note(line: string): void {
+    this.eraseProgress();
+    this.terminal.printError(line);
+  }
+
+  end(): void {
+    this.eraseProgress();
+    clearInterval(this.ticker);
+    this.ticker = undefined;
+  }
+
+  private begin(id: string, nodes: readonly string[]): void {
+    if (nodes.length === 0) return;
+    const { screen, environment } = this.terminal;
+    this.total = nodes.length;
+    this.width = nameWidth(nodes);
+    this.terminal.print(`Run ${id}: ${this.title} on ${nodes.length} ${nodes.length === 1 ? "member" : "members"}`);
+    if (screen !== undefined && environment["TERM"] !== "dumb")
+      this.ticker = setInterval(() => this.drawProgress(), 1000);
+  }
+
+  private addOutput(node: string, text: string): void {
+    const all = (this.rests.get(node) ?? "") + text;
+    // A final carriage return waits, because a line feed can follow it.
+    const lineEnd = Math.max(all.lastIndexOf("\n"), all.slice(0, -1).lastIndexOf("\r")) + 1;
+    const end = all.length - lineEnd > lineLengthMax ? all.length : lineEnd;
+    this.rests.set(node, all.slice(end));
+    if (end === 0) return;
+    this.eraseProgress();
+    this.terminal.print(labelLines(node, this.width, all.slice(0, end)));
+  }
+
+  private drawProgress(): void {
+    if (this.ticker === undefined) return;
+    const seconds = Math.round((performance.now() - this.startedMs) / 1000);
+    const names = [...this.active].slice(0, 3).map(([node, state]) => escapeUnprintable(node) + state);
+    if (this.active.size > 3) names.push(`${this.active.size - 3} more`);
+    const parts = [`[${seconds}s] ${this.done} of ${this.total} done`];
+    if (this.notOk > 0) parts.push(`${this.notOk} not ok`);
+    if (names.length > 0) parts.push(`running: ${names.join(", ")}`);
+    // Wrapping is off for this line, because only one row is erased.
+    this.terminal.screen?.write(`${eraseLine}\x1b[?7l${parts.join(", ")}\x1b[?7h`);
+  }
+
+  private eraseProgress(): void {
+    if (this.ticker !== undefined) this.terminal.screen?.write(eraseLine);
+  }
+}
+
+export function nameWidth(nodes: readonly string[]): number {
+  return nodes.reduce((width, node) => Math.max(width, escapeUnprintable(node).length), 0);
+}
+
+/** Puts the member's name before each line. Escapes also in a pipe, because that often ends at a terminal. */
+export function labelLines(node: string, width: number, text: string): string {
+  const label = `${escapeUnprintable(node).padEnd(width)} | `;
+  const lines = printable(text.replace(/\r\n?/g, "\n")).split("\n");
+  if (lines.at(-1) === "") lines.pop();
+  return label + lines.join(`\n${label}`);
+}

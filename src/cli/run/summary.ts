@@ -1,0 +1,51 @@
+/** The text at the end of a run. */
+
+import { formatDuration } from "../../base/duration.ts";
+import type { OptionDeclarations, OptionSource } from "../../base/options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { RunResult } from "../../client/runs/types.ts";
+import { runStatuses } from "../../rpc/runs.ts";
+
+/** Returns one line for each group of members with the same status and reason. */
+export function summaryLines(results: readonly RunResult[], dryRun: boolean): string[] {
+  return runStatuses.flatMap((status) => {
+    const groups = new Map<string, string[]>();
+    for (const { node, reason } of results.filter((result) => result.status === status)) {
+      if (!groups.has(reason)) groups.set(reason, []);
+      groups.get(reason)?.push(node);
+    }
+    return [...groups].map(([reason, nodes]) => {
+      const word = dryRun && reason.startsWith("dry run") ? "would run" : status;
+      return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);
+    });
+  });
+}
+
+/** Returns a command line of `serf run` for a shell. It leaves out the RPC key. */
+export function formatRunCommand(
+  declarations: OptionDeclarations,
+  given: OptionSource,
+  args: readonly string[],
+): string {
+  const flags = Object.entries(given).flatMap(([name, values]) => {
+    const { flag, type } = declarations[name]!;
+    if (values === undefined || name === "rpcAuthKey") return [];
+    if (values === true) return `-${flag}`;
+    const asText = (value: unknown) => (type.name === "duration" ? formatDuration(Number(value)) : String(value));
+    return [values].flat().map((value) => `-${flag}=${shellWord(asText(value))}`);
+  });
+  const terminator = args.some((word) => /^-./.test(word)) ? ["--"] : [];
+  return ["serf run", ...flags, ...terminator, ...args.map(shellWord)].join(" ");
+}
+
+/** Returns an RE2 expression that matches only this name. It has no character that could end a shell's quotes. */
+export function exactly(name: string): string {
+  return name.replace(/[^\p{L}\p{N}_/:@-]/gu, (found) =>
+    found === "." ? "\\." : `\\x{${found.codePointAt(0)!.toString(16)}}`,
+  );
+}
+
+function shellWord(word: string): string {
+  if (/^[\w%+,./:=@-]+$/.test(word)) return word;
+  return process.platform === "win32" ? `"${word.replaceAll('"', '""')}"` : `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,70 @@
+/** Checks the arguments of a run. All functions throw INVALID_OPTION. */
+
+import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../async/arguments.ts";
+import { SerfError } from "../../base/errors.ts";
+import { orList } from "../../base/or-list.ts";
+import { runPayloadBytesMax, runPayloadTooLarge, runWaitMsMax } from "../../rpc/runs.ts";
+import type { RunOptions } from "./types.ts";
+
+type Checks = { readonly [K in keyof RunOptions]-?: (name: string, value: NonNullable<RunOptions[K]>) => void };
+
+const time = (name: string, value: number) => expectNumber(name, value, 0, runWaitMsMax);
+const flag = (name: string, value: boolean) => expect(typeof value === "boolean", `${name} must be true or false`);
+const signal = (name: string, value: AbortSignal) =>
+  expect(typeof value?.aborted === "boolean", `${name} must be an AbortSignal`);
+
+const checks: Checks = {
+  nodes: (name, nodes) => {
+    expectList(name, nodes);
+    expect(!nodes.includes(""), "the name of a node is empty");
+  },
+  tags: (name, tags) => {
+    expect(
+      Object.prototype.toString.call(tags) === "[object Object]",
+      `${name} must be an object, such as { role: "web" }`,
+    );
+    expectList(name, Object.values(tags).flat());
+  },
+  batch: (name, batch) => {
+    const isShare = /^\d+(\.\d+)?%$/.test(String(batch));
+    const size = Number.parseFloat(String(batch));
+    const isValid = size > 0 && (isShare ? size <= 100 : Number.isInteger(batch));
+    expect(isValid, `${name} must be a number from 1 or a share such as 25%, is ${JSON.stringify(batch)}`);
+  },
+  pauseMs: time,
+  timeoutMs: time,
+  maxFailures: (name, value) => expectNumber(name, value, 0),
+  waitHealthy: flag,
+  healthTimeoutMs: (name, value) => expectNumber(name, value, 1, runWaitMsMax),
+  dryRun: flag,
+  user: expectLabel,
+  stopSignal: signal,
+  signal,
+  onProgress: expectFunction,
+};
+
+/** Also refuses unknown options: with a mistyped filter or batch, the script would run everywhere at once. */
+export function checkRunOptions(options: RunOptions): void {
+  for (const [name, value] of Object.entries(options)) {
+    expect(Object.hasOwn(checks, name), `unknown option "${name}". Use ${orList(Object.keys(checks))}`);
+    if (value !== undefined) checks[name as keyof Checks](name, value as never);
+  }
+}
+
+export function expectLabel(name: string, value: string): void {
+  expectText(name, value);
+  expect(value.length > 0 && value.length <= 256, `${name} must have 1 to 256 characters`);
+}
+
+/** Text gets a final line feed, which the shell's `read` needs. Bytes stay unchanged. */
+export function runPayload(payload: Uint8Array | string | undefined): Uint8Array {
+  const isOpenLine = typeof payload === "string" && payload !== "" && !payload.endsWith("\n");
+  const bytes = payloadBytes(isOpenLine ? `${payload}\n` : payload);
+  expect(bytes.length <= runPayloadBytesMax, runPayloadTooLarge);
+  // The caller can change its bytes while they are being sent.
+  return new Uint8Array(bytes);
+}
+
+function expect(condition: boolean, problem: string): void {
+  if (!condition) throw new SerfError("INVALID_OPTION", problem);
+}

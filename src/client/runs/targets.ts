@@ -1,0 +1,59 @@
+/** Finds the targets of a run. */
+
+import { SerfError } from "../../base/errors.ts";
+import type { MemberRecord } from "../../rpc/commands.ts";
+import type { AgentLink } from "../connection.ts";
+import type { RunTargets } from "./types.ts";
+
+export interface FoundTargets {
+  /** Sorted, with web-2 before web-10. Members that leave or have left are not targets. */
+  readonly nodes: readonly string[];
+  /** The targets that are marked as failed. */
+  readonly failed: ReadonlySet<string>;
+  /** Why there is no target. Otherwise empty. */
+  readonly problem: string;
+}
+
+/** Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know the members yet. */
+export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: RunTargets): Promise<FoundTargets> {
+  await expectCluster(link, nodes);
+  const match = async (Name: string, Tags = {}): Promise<MemberRecord[]> =>
+    (await link.call("members-filtered", { Name, Status: "(alive|failed)", Tags })).Members;
+  const named = await Promise.all((nodes.length > 0 ? nodes : [""]).map((name) => match(name)));
+  // A mistyped name among several must not pass as a complete run.
+  const absent = nodes.filter((_, index) => named[index]?.length === 0).map((name) => JSON.stringify(name));
+  let members = absent.length > 0 ? [] : named.flat();
+  for (const [tag, expressions] of Object.entries(tags)) {
+    for (const expression of [expressions].flat()) {
+      const tagged = namesOf(await match("", { [tag]: expression }));
+      members = members.filter(({ Name }) => tagged.has(Name));
+    }
+  }
+  const what = absent.length > 0 ? ` the name ${absent.join(" or ")}` : "";
+  return {
+    nodes: sortNaturally([...namesOf(members)]),
+    failed: namesOf(members.filter(({ Status }) => Status === "failed")),
+    problem: members.length > 0 ? "" : `No members match${what}. "serf members" lists them.`,
+  };
+}
+
+/** An agent that has not met its cluster lists only itself, and a run on that list would look complete. */
+async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<void> {
+  const { agent, join } = await link.call("stats", undefined);
+  const { state = "joined", last_failure: failure = "" } = join ?? {};
+  const name = agent?.["name"];
+  if (state === "joined" || state === "standalone" || (nodes.length === 1 && nodes[0] === name)) return;
+  const advice = `Try again when it has joined, or run on this node alone with -node=${name}`;
+  throw new SerfError("AGENT_ERROR", `the agent has not met its cluster yet${failure && ` (${failure})`}. ${advice}`);
+}
+
+function namesOf(members: readonly MemberRecord[]): Set<string> {
+  return new Set(members.map(({ Name }) => Name));
+}
+
+/** The order does not depend on the locale. */
+function sortNaturally(names: readonly string[]): string[] {
+  const keyOf = (name: string) => `${name.replace(/\d+/g, (digits) => digits.padStart(20, "0"))}\0${name}`;
+  const keyed = names.map((name) => ({ name, key: keyOf(name) }));
+  return keyed.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ name }) => name);
+}

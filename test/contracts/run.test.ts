@@ -1,0 +1,215 @@
+/** `serf run` and `client.run` with agents in this process, real sockets and real scripts. */
+
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
+import { connectSerf, type RunProgress, type RunReport } from "../../src/client/index.ts";
+import { commandHere } from "../support/command-here.ts";
+import { sleep, waitFor } from "../support/wait-for.ts";
+
+/** Ends when the test creates the file "go", or is over. */
+const gate = 'while [ -d "$PWD" ] && [ ! -e go ]; do sleep 0.05; done';
+const statuses = ({ results }: RunReport) => results.map(({ status }) => status).join(" ");
+
+/** Starts web-1, web-2 … with the script as their handler "job". It runs in a folder that they share. */
+async function start(script: string, members: readonly Partial<AgentOptions>[] = [{}, {}, {}], limits = {}) {
+  const folder = mkdtempSync(join(tmpdir(), "serf-ts-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  const handler = JSON.stringify({ events: "run:job", script: `cd ${folder} || exit; ${script}`, ...limits });
+  const agents: Agent[] = [];
+  const log: string[] = [];
+  for (const [index, options] of members.entries()) {
+    const startJoin = agents.slice(0, 1).map(({ bound }) => `127.0.0.1:${bound.port}`);
+    const common = { nodeName: `web-${index + 1}`, bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", startJoin };
+    const agent = await createAgent(
+      { ...common, eventHandlers: [handler], ...options },
+      { printLine: (line) => log.push(line) },
+    );
+    onTestFinished(() => agent.shutdown());
+    agents.push(agent);
+  }
+  await waitFor(() => agents[0]!.members().length === agents.length, { what: "all members" });
+  const address = agents[0]!.rpcAddress;
+  const client = await connectSerf({ address, reconnect: true });
+  onTestFinished(() => client.close());
+  const path = (name: string) => join(folder, name);
+  return {
+    agents,
+    client,
+    log,
+    path,
+    serf: (...args: string[]) => commandHere(["run", ...args], { SERF_RPC_ADDR: address }),
+    openGate: () => writeFileSync(path("go"), ""),
+    untilFile: (name: string) => waitFor(() => existsSync(path(name)), { what: `the file ${name}` }),
+  };
+}
+
+describe.skipIf(process.platform === "win32")("serf run", () => {
+  test("stops at the first failure, and prints a command that runs the rest", async () => {
+    const script =
+      'read -r v || exit; [ $SERF_SELF_NAME = web-2 -a ! -e go ] && echo "disk full" >&2 && exit 3; printf $v';
+    const { serf, log, openGate } = await start(script, [{}, {}, { nodeName: "web-10" }]);
+    const { code, stdout } = await serf("-batch=1", "job", "v2");
+    expect(stdout.split("\n")).toEqual([
+      expect.stringMatching(/^Run \w{12}: job on 3 members$/),
+      "web-1  | v2",
+      "web-2  | disk full",
+      "1 ok: web-1",
+      "1 failed: web-2 (exit status 3)",
+      "1 skipped: web-10 (stopped after 1 failure)",
+      "",
+      "To repeat the run for the rest:",
+      "  serf run -batch=1 -node=web-2 -node=web-10 job v2",
+      "",
+    ]);
+    expect(code).toBe(1);
+    expect(log.join("\n")).toMatch(/\[ERR\] agent: Run \w+ of 'job' by \S*web-1: failed after \S+: exit status 3/);
+    openGate();
+    const again = await serf("-batch=1", "-node=web-2", "-node=web-10", "job", "v2");
+    expect(again).toMatchObject({ code: 0, stdout: expect.stringContaining("2 ok: web-2, web-10") });
+  });
+
+  test("runs on all targets without -batch, and prints JSON that -result prints again", async () => {
+    const web = { tags: { role: "web" } };
+    const { serf } = await start("echo $SERF_EVENT $SERF_RUN_NAME $SERF_RUN_FROM; [ $SERF_SELF_NAME != web-1 ]", [
+      web,
+      { tags: { role: "webmail" } },
+      web,
+    ]);
+    const run = await serf("-format=json", "-tag=role=web", "job");
+    const { id, results } = JSON.parse(run.stdout);
+    expect(results).toMatchObject([
+      { node: "web-1", status: "failed", exit_code: 1, output: "run job web-1\n", duration_ms: expect.any(Number) },
+      { node: "web-3", status: "ok", exit_code: 0, output_cut: false },
+    ]);
+    expect(await serf("-format=json", `-result=${id}`)).toEqual(run);
+    expect((await serf("-result=other")).code).toBe(1);
+  });
+
+  test("starts only a handler run:NAME whose tags match, and no batch while a target lacks it", async () => {
+    const others = { eventHandlers: ["true", "*=true", "user:job,query:job,run:other=true"] };
+    const { serf, client, path } = await start("touch ran", [{ tags: { role: "web" } }, others, {}], {
+      tags: { role: "web" },
+    });
+    expect(await serf("-dry-run", "job")).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining("1 would run: web-1"),
+    });
+    expect((await serf("-dry-run", "-node=web-1", "job")).code).toBe(0);
+    expect(statuses(await client.run("job", "", { batch: 1 }))).toBe("skipped refused refused");
+    expect(existsSync(path("ran"))).toBe(false);
+    expect(statuses(await client.run("job"))).toBe("ok refused refused");
+  });
+
+  test("runs nothing and fails if a filter or an option is wrong", async () => {
+    const { serf, client, path } = await start("touch ran", [{}]);
+    for (const flags of [
+      "-tag=role=db",
+      "-node=web-1 -node=wbe-2",
+      "-node=",
+      "-node=(",
+      "-batch=0",
+      "-batch=",
+      "-format=xml",
+      "-result=",
+      "-wait-healthy",
+    ])
+      expect((await serf(...flags.split(" "), "job")).code, flags).toBe(1);
+    await expect(client.run("job", "", { filterNodes: ["x"] } as object)).rejects.toThrow(
+      'unknown option "filterNodes"',
+    );
+    expect(existsSync(path("ran"))).toBe(false);
+  });
+
+  test("stops a script at the shorter time limit, even if the script then exits with 0", async () => {
+    const { client } = await start(`trap 'exit 0' TERM; ${gate}`, [{}], { timeout: "300ms" });
+    for (const [timeoutMs, limit] of [
+      [100, "100ms"],
+      [60_000, "300ms"],
+    ] as const) {
+      const { results } = await client.run("job", "", { timeoutMs });
+      expect(results).toMatchObject([
+        { status: "timeout", exitCode: undefined, reason: `time limit of ${limit} exceeded` },
+      ]);
+    }
+  });
+
+  test("passes 16 MiB unchanged, and refuses one byte more", async () => {
+    const { client, path } = await start("cat > $SERF_SELF_NAME", [{}, {}]);
+    const payload = randomBytes(16 * 1024 * 1024);
+    expect((await client.run("job", payload)).ok).toBe(true);
+    for (const name of ["web-1", "web-2"]) expect(readFileSync(path(name)).equals(payload)).toBe(true);
+    await expect(client.run("job", new Uint8Array(payload.length + 1))).rejects.toThrow("larger than 16 MiB");
+  });
+
+  test("escapes control characters, and puts the name before every line", async () => {
+    const { serf } = await start("printf 'a\\033[2J\\rb\\r\\n\\303'; sleep 0.05; printf '\\244'", [{}]);
+    expect((await serf("job")).stdout).toContain("web-1 | a\\x1b[2J\nweb-1 | b\nweb-1 | ä\n1 ok");
+  });
+
+  test("makes a script wait for a slow reader, loses no output, and marks the cut in the result", async () => {
+    const { client, path } = await start("seq 5000000 | tee all; touch done", [{}, {}]);
+    const hash = createHash("sha1");
+    let stall: Promise<boolean> | undefined;
+    const onProgress = (progress: RunProgress) => {
+      if (progress.kind !== "output") return;
+      hash.update(progress.text);
+      stall ??= client
+        .members()
+        .then(() => sleep(1500))
+        .then(() => existsSync(path("done")));
+      return stall;
+    };
+    const [result] = (await client.run("job", "", { nodes: ["web-2"], onProgress })).results;
+    expect(await stall).toBe(false);
+    const all = readFileSync(path("all"));
+    expect(hash.digest("hex")).toBe(createHash("sha1").update(all).digest("hex"));
+    expect([result?.outputCut, result?.output === all.subarray(-1024 * 1024).toString()]).toEqual([true, true]);
+  });
+
+  test("lets a script finish without its caller, refuses a second run meanwhile, and remembers the result", async () => {
+    const { client, serf, openGate, untilFile } = await start(`touch began; ${gate}; seq 500000`, [{}, {}]);
+    const leave = new AbortController();
+    const running = client.run("job", "", { batch: 1, signal: leave.signal });
+    await untilFile("began");
+    leave.abort();
+    const report = await running;
+    expect(statuses(report)).toBe("unknown skipped");
+    expect((await serf("-node=web-1", "job")).stdout).toContain(`refused: web-1 (busy with run ${report.id})`);
+    expect((await client.runResult(report.id)).results[0]).toMatchObject({
+      status: "unknown",
+      reason: "still running",
+    });
+    openGate();
+    await waitFor(async () => statuses(await client.runResult(report.id)) === "ok unknown", { what: "the result" });
+    const { code, stdout } = await serf(`-result=${report.id}`);
+    expect(stdout).toMatch(/^web-1 \| \[earlier output was cut\].*500000.*The run had 2 targets/s);
+    expect(code).toBe(1);
+  });
+
+  test("reports unknown and skipped if the local agent stops", async () => {
+    const { agents, client, untilFile } = await start(`touch began; ${gate}`);
+    const running = client.run("job", "", { nodes: ["web-[23]"], batch: 1, maxFailures: 5, pauseMs: 600_000 });
+    await untilFile("began");
+    await agents[0]!.shutdown();
+    expect(statuses(await running)).toBe("unknown skipped");
+  });
+
+  test("continues while the key is replaced", async () => {
+    const [encryptKey, next] = [randomBytes(32).toString("base64"), randomBytes(32)];
+    const { client, openGate, untilFile } = await start(`echo a; touch began; ${gate}; echo b`, [
+      { encryptKey },
+      { encryptKey },
+    ]);
+    const running = client.run("job", "", { nodes: ["web-2"] });
+    await untilFile("began");
+    await client.installKey(next);
+    await client.useKey(next);
+    await client.removeKey(encryptKey);
+    openGate();
+    expect((await running).results).toMatchObject([{ status: "ok", output: "a\nb\n" }]);
+  });
+});

@@ -32,6 +32,7 @@ need s6-svscan s6
 need promtool prometheus
 need chromium chromium
 need podman podman runc netavark aardvark-dns iptables
+need catatonit catatonit
 need nagios4 nagios4-core
 # nagios4-core depends on a mail sender. If the machine has none, choose one without a server.
 case $missing in *nagios4*) need sendmail msmtp-mta ;; esac

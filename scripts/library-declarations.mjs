@@ -35,7 +35,7 @@ function describeOptions(text, type, declarations, options) {
   const types = new Map(
     [
       ...declared.matchAll(
-        /^ {4}(?:readonly )?(\w+): (?:\{\s+readonly type: )?import\("[^"]+"\)\.Option(?:Type)?<(.*)>;$/gm,
+        /^ {4}(?:readonly )?(\w+): (?:\{\n(?: {8}.*\n)*? {8}readonly type: )?import\("[^"]+"\)\.Option(?:Type)?<(.*)>;$/gm,
       ),
     ].map(([, name, valueType]) => [name, valueType]),
   );

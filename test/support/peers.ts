@@ -25,6 +25,7 @@ export const peerPackages = {
   promtool: "prometheus",
   chromium: "chromium",
   podman: "podman runc netavark aardvark-dns iptables",
+  catatonit: "catatonit",
   nagios4: "nagios4-core",
 } as const satisfies Readonly<Record<string, string>>;
 

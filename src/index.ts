@@ -28,6 +28,7 @@ export type { MissedEvents, Subscription } from "./async/subscription.ts";
 export type { Endpoint } from "./base/address.ts";
 export { type ErrorCode, errorCodes, SerfError } from "./base/errors.ts";
 export type { Host, Logger, LogLevel, Metrics } from "./base/host.ts";
+export type { JoinState, JoinStatus } from "./base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "./base/key-report.ts";
 export { type Coordinate, distanceSeconds } from "./coordinate/coordinate.ts";
 export type { Answer, Answerer } from "./embed/answerers.ts";
@@ -116,6 +117,7 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
     close: async () => void (await Promise.all([host.close(), chosen?.release()])),
     ref: () => host.ref(),
     unref: () => host.unref(),
+    isRealTime: true,
   };
   try {
     const advertise = { address: chooseAdvertisedAddress(endpoint.address), port: host.transport.bound.port };

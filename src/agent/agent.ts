@@ -1,4 +1,3 @@
-import { untilAborted } from "../async/abort.ts";
 import { expectFunction, expectList, expectText, expectTexts, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import type { Endpoint } from "../base/address.ts";
@@ -8,23 +7,24 @@ import type { LogLevel } from "../base/host.ts";
 import type { KeyOperation, KeyReport } from "../base/key-report.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
 import { ClusterNode, type JoinOptions } from "../embed/cluster-node.ts";
-import { type NodeEnd, type NodeEnded, toNodeEvent } from "../embed/node-events.ts";
+import type { NodeEnd, NodeEnded } from "../embed/node-events.ts";
 import type { NodeHost } from "../host/node-host.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { AgentMetric, AgentStats } from "../rpc/views.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
+import type { Joining } from "../serf/join/joining.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import { encodedTagsBytesMax, encodeTags } from "../serf/members/tags.ts";
 import { internalQueryPrefix, isInternalQuery, pingQueryName } from "../serf/queries/internal-queries.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
-import { Seeds } from "../serf/snapshots/seeds.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import type { Discovery } from "./joining/mdns.ts";
+import { logJoined, logJoining } from "./joining/retry-join.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
-import { describeEvent, joinErrorText, keyInitiations } from "./messages.ts";
+import { describeEvent, keyInitiations } from "./messages.ts";
 import { prefixErrors } from "./prefix-errors.ts";
 import { shareOpenFiles } from "./resources/open-files.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
@@ -41,7 +41,7 @@ import type { Telemetry } from "./telemetry/telemetry.ts";
 export class Agent extends ClusterNode implements ServedAgent {
   readonly serf: Serf;
   /** The addresses that the agent tries to join again while it runs. */
-  readonly seeds: Seeds;
+  readonly seeds: Pick<Joining, "join" | "keep">;
   readonly logs: LogBuffer;
   /** The address that other members get. */
   readonly advertised: Endpoint;
@@ -79,7 +79,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.logs = logs.buffer;
     const options = createSerfOptions(config, restored, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
-    this.seeds = new Seeds(this.serf, host);
+    this.seeds = this.serf.joining;
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
@@ -138,14 +138,11 @@ export class Agent extends ClusterNode implements ServedAgent {
    * Rejects with INVALID_OPTION, NOT_RUNNING or the reason of the signal.
    */
   async join(addresses: readonly string[], options: boolean | JoinOptions = {}): Promise<JoinResult> {
-    const { replay = false, signal } = typeof options === "boolean" ? { replay: options } : options;
+    const given = typeof options === "boolean" ? { replay: options } : options;
     expectList("addresses", addresses);
-    this.log("INFO", `joining: [${addresses.join(" ")}] replay: ${replay}`);
-    const join = () => new Promise<JoinResult>((resolve) => this.seeds.join(addresses, replay, resolve));
-    const outcome = await untilAborted(signal, join);
-    if (outcome.joined > 0) this.log("INFO", `joined: ${outcome.joined} nodes`);
-    const problem = joinErrorText(outcome);
-    if (problem !== "") this.logger.log("WARN", `agent: error joining: ${problem}`);
+    logJoining(this.logger, addresses, given.replay ?? false);
+    const outcome = await this.tryJoin(addresses, given);
+    logJoined(this.logger, outcome);
     return outcome;
   }
 
@@ -165,21 +162,15 @@ export class Agent extends ClusterNode implements ServedAgent {
    */
   async forceLeave(name: string, options: boolean | { readonly prune?: boolean } = {}): Promise<void> {
     const { prune = false } = typeof options === "boolean" ? { prune: options } : options;
-    expectText("name", name);
     const how = prune ? " (prune)" : "";
     this.log("INFO", `Force leaving node${how}: ${name}`);
-    try {
-      await completed((done) => this.serf.forceLeave(name, prune, done));
-    } catch (error) {
-      this.log("WARN", `failed to remove node${how}: ${messageOf(error)}`);
-      throw error;
-    }
+    await this.warnOfFailure(`failed to remove node${how}`, this.removeMember(name, prune));
   }
 
   /**
    * Sends a user event to every member, including this one. In a burst, it resolves when the cluster can take the
    * event. With `coalesce` (the default, or a boolean for the options), members may report only the last of several
-   * events with this name. Rejects with INVALID_OPTION, USER_EVENT_TOO_LARGE, TOO_MANY_LARGE_MESSAGES,
+   * events with this name. Rejects with INVALID_OPTION, USER_EVENT_TOO_LARGE, NOT_JOINED,
    * TOO_MANY_USER_EVENTS or NOT_RUNNING.
    */
   async userEvent(
@@ -188,16 +179,10 @@ export class Agent extends ClusterNode implements ServedAgent {
     options: boolean | { readonly coalesce?: boolean } = {},
   ): Promise<void> {
     const { coalesce = true } = typeof options === "boolean" ? { coalesce: options } : options;
-    expectText("name", name);
     const bytes = payloadBytes(payload);
     const request = `${name}. Coalesced: ${coalesce}. Payload: ${goQuote(bytes)}`;
     this.log("DEBUG", `Requesting user event send: ${request}`);
-    try {
-      await completed((done) => this.serf.userEvent(name, bytes, coalesce, done));
-    } catch (error) {
-      this.log("WARN", `failed to send user event: ${messageOf(error)}`);
-      throw error;
-    }
+    await this.warnOfFailure("failed to send user event", this.sendEvent(name, bytes, coalesce));
   }
 
   /**
@@ -215,15 +200,13 @@ export class Agent extends ClusterNode implements ServedAgent {
    */
   async requestKeys(operation: KeyOperation, key: string): Promise<KeyReport> {
     this.log("INFO", `Initiating ${keyInitiations[operation]}`);
-    return new Promise((resolve) => this.serf.requestKeys(operation, key, resolve));
+    return super.changeKeys(operation, key);
   }
 
   /** Removes tags, then sets others. Rejects with TAGS_TOO_LARGE, TIMEOUT, NOT_RUNNING or STATE_FILE_FAILED. */
   async updateTags(set: Tags, remove: readonly string[] = []): Promise<void> {
     expectTexts("set", set);
-    expectList("remove", remove);
-    const kept = Object.entries(this.tags).filter(([name]) => !remove.includes(name));
-    const tags = { ...Object.fromEntries(kept), ...set };
+    const tags = this.editTags(this.tags, set, remove);
     this.keepTags(tags);
     await completed((done) => {
       this.serf.setTags(tags, done);
@@ -267,6 +250,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     return collectAgentStats({
       self: this.serf.localMember,
       serfStats: this.serf.stats(),
+      join: this.joinStatus,
       scripts: this.config.eventScripts,
       plugins: this.plugins?.summary() ?? {},
     });
@@ -300,21 +284,22 @@ export class Agent extends ClusterNode implements ServedAgent {
     return this.shutdownUnderWay;
   }
 
-  protected isOver(): boolean {
-    return this.serf.state === "shutdown";
-  }
-
-  protected changeKeys(operation: KeyOperation, key: string): Promise<KeyReport> {
+  protected override changeKeys(operation: KeyOperation, key: string): Promise<KeyReport> {
     return this.requestKeys(operation, key);
   }
 
-  protected sendQuery(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery {
+  protected override sendQuery(
+    name: string,
+    payload: Uint8Array,
+    params: QueryParams,
+    listener: QueryListener,
+  ): SentQuery {
     // Users cannot send Serf's internal queries, except the one that `serf reachability` uses.
     if (isInternalQuery(name) && (name !== pingQueryName || payload.length > 0))
       throw new SerfError("INVALID_OPTION", `Queries cannot contain the '${internalQueryPrefix}' prefix`);
     this.log("DEBUG", `Requesting query send: ${name}. Payload: ${goQuote(payload)}`);
     try {
-      return this.serf.query(name, payload, params, listener);
+      return super.sendQuery(name, payload, params, listener);
     } catch (error) {
       this.log("WARN", `failed to start user query: ${messageOf(error)}`);
       throw error;
@@ -352,7 +337,8 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.runs.stop();
     this.log("INFO", "requesting serf shutdown");
     // Reports the events that coalescing held back. Their scripts start, but the agent does not wait for them.
-    this.serf.shutdown();
+    this.serf.drain(() => this.serf.shutdown());
+    if (!this.isOver()) await completed((done) => this.serf.drain(done));
     this.endStreams();
     await Promise.all([this.scripts.stop(), this.rpc?.close(), this.discovery?.stop(), this.host.close()]);
     await this.telemetry.close();
@@ -372,7 +358,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.log("INFO", `Received event: ${describeEvent(event)}`);
     this.scripts.handle(event);
     for (const receive of [...this.receivers]) receive(event);
-    if (this.hasReceivers(event.kind)) this.publish(toNodeEvent(event, this.logger));
+    this.deliver(event);
   }
 
   /**
@@ -388,6 +374,11 @@ export class Agent extends ClusterNode implements ServedAgent {
       this.log("ERR", messageOf(error));
       throw error;
     }
+  }
+
+  private warnOfFailure(what: string, work: Promise<void>): Promise<void> {
+    work.catch((error: unknown) => this.log("WARN", `${what}: ${messageOf(error)}`));
+    return work;
   }
 
   /** Logs one line, even if names in the message contain line feeds. */

@@ -1,13 +1,11 @@
 import { hostname } from "node:os";
 import { SerfError } from "../base/errors.ts";
-import type { Logger } from "../base/host.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
-import type { JoinResult } from "../memberlist/sync/joiner.ts";
-import { describeFailures } from "../serf/members/join-failures.ts";
+import { describeFailures } from "../serf/join/join-failures.ts";
 import { resolveNetwork } from "./addresses.ts";
 import type { Agent } from "./agent.ts";
 import { type AgentConfig, loadConfig } from "./config/config.ts";
-import { PersistentJoin } from "./joining/persistent-join.ts";
+import { retryJoinPlan } from "./joining/retry-join.ts";
 import { openAgentLog } from "./log/agent-log.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
 import { startAgent } from "./start-agent.ts";
@@ -40,7 +38,7 @@ export async function createAgent(
     const agent = await startAgent(config, network, log);
     void agent.ended.then(() => log.close());
     await joinAtStart(agent, config);
-    keepJoining(agent, config, log);
+    agent.seeds.keep(retryJoinPlan(config, log, () => void agent.shutdown()));
     return agent;
   } catch (error) {
     await log.close();
@@ -54,16 +52,4 @@ async function joinAtStart(agent: Agent, { startJoin, replay }: AgentConfig): Pr
   if (result.joined > 0 || result.reachedSelf) return;
   await agent.shutdown();
   throw new SerfError("JOIN_FAILED", describeFailures(result));
-}
-
-function keepJoining(agent: Agent, config: AgentConfig, logger: Logger): void {
-  const join = async (addresses: readonly string[], replay: boolean): Promise<JoinResult> => {
-    // An agent that leaves must not join again.
-    if (agent.serf.state !== "alive") return { joined: 0, reachedSelf: true, failures: [] };
-    return agent.join(addresses, replay);
-  };
-  const joining = new PersistentJoin(join, logger, agent.seeds);
-  joining.follow(config);
-  void joining.gaveUp.then(() => agent.shutdown());
-  void agent.ended.then(() => joining.stop());
 }

@@ -12,6 +12,7 @@ export type { QueryAnswer, ReceivedAnswer } from "../async/answers.ts";
 export type { Payload } from "../async/payload.ts";
 export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
+export type { JoinState, JoinStatus } from "../base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
 export type { JoinOptions } from "../embed/cluster-node.ts";
 export type { NodeEnd, NodeEvent, ReceivedQuery, ReceivedUserEvent, RespondResult } from "../embed/node-events.ts";

@@ -1,4 +1,5 @@
 import { availableParallelism, cpus } from "node:os";
+import type { JoinStatus } from "../base/join-state.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { SerfMember } from "../serf/members/member.ts";
 import type { EventScript } from "./scripts/event-handler.ts";
@@ -6,21 +7,28 @@ import type { EventScript } from "./scripts/event-handler.ts";
 export interface AgentStatsSource {
   readonly self: SerfMember;
   readonly serfStats: Readonly<Record<string, string>>;
+  readonly join: JoinStatus;
   readonly scripts: readonly EventScript[];
   /** One line for each plugin instance. Empty without plugins. */
   readonly plugins: Readonly<Record<string, string>>;
 }
 
 /** Returns the statistics for `serf info`, with the sections and keys of HashiCorp Serf. */
-export function collectAgentStats({ self, serfStats, scripts, plugins }: AgentStatsSource): AgentStats {
+export function collectAgentStats({ self, serfStats, join, scripts, plugins }: AgentStatsSource): AgentStats {
   return {
     agent: { name: self.name },
+    join: joinStats(join),
     runtime: runtimeStats(),
     serf: serfStats,
     tags: self.tags,
     event_handlers: Object.fromEntries(scripts.map(({ filter, script }) => [`${filter.event}:${filter.name}`, script])),
     ...(Object.keys(plugins).length > 0 && { plugins }),
   };
+}
+
+function joinStats({ state, sinceMs, seeds, attempts, lastFailure }: JoinStatus): Readonly<Record<string, string>> {
+  const since = new Date(sinceMs).toISOString();
+  return { state, since, seeds: seeds.join(" "), attempts: String(attempts), last_failure: lastFailure };
 }
 
 /** Go's names for platforms and architectures, because scripts compare them. */

@@ -16,6 +16,8 @@ export const errorCodes = {
     "The system does not allow this process to bind to the port. Ports below 1024 usually need privileges.",
   LISTEN_FAILED: "The system refused a socket for another reason. The message contains the reason.",
   JOIN_FAILED: "No member at the given addresses could be joined. The message lists each address with its reason.",
+  NOT_JOINED:
+    "Nothing was sent, because no address of the cluster has answered yet. The message contains the last reason. Await `node.joined`, or run `serf wait -joined`, and try again.",
   NOT_RUNNING: "The node has left the cluster or was shut down. Create a new one.",
   USER_EVENT_TOO_LARGE:
     "The name and payload of a user event exceed the limit. Send a reference to the data instead, or raise userEventBytesMax (9216 at most).",

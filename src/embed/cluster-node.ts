@@ -1,12 +1,20 @@
-import { expectText, expectWaitingMax, keyText, payloadBytes } from "../async/arguments.ts";
+import { untilAborted } from "../async/abort.ts";
+import { expectList, expectText, expectWaitingMax, keyText, payloadBytes } from "../async/arguments.ts";
+import { completed } from "../async/completed.ts";
 import { type MissedEvents, Subscription } from "../async/subscription.ts";
 import type { Logger } from "../base/host.ts";
+import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
+import type { JoinResult } from "../memberlist/sync/joiner.ts";
+import type { SerfEvent } from "../serf/events/events.ts";
+import type { Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
+import type { Serf } from "../serf/serf.ts";
+import { type Answerer, Answerers } from "./answerers.ts";
 import { expectQueryParams } from "./arguments.ts";
 import { NodeEmitter } from "./node-emitter.ts";
-import type { NodeEvent } from "./node-events.ts";
+import { type NodeEvent, toNodeEvent } from "./node-events.ts";
 import { type QueryOptions, QueryResults } from "./query-results.ts";
 
 /** The default number of events that can wait for a slow reader. */
@@ -19,14 +27,39 @@ export interface JoinOptions {
   readonly signal?: AbortSignal;
 }
 
-/** The common part of an embedded node and an agent in a program: events, queries and keys. */
+/** `Serf` with promises, for an embedded node and an agent. They differ in their logs and in how they report failure. */
 export abstract class ClusterNode extends NodeEmitter {
+  protected abstract readonly serf: Serf;
   protected readonly logger: Logger;
+  private readonly answerers: Answerers;
+  private settled: Promise<void> | undefined;
   private readonly streams = new Set<Subscription<NodeEvent | MissedEvents>>();
 
   constructor(logger: Logger) {
     super();
     this.logger = logger;
+    this.answerers = new Answerers(logger);
+  }
+
+  /**
+   * Resolves when the node has found its cluster through its seeds or the snapshot. It has then reached another member,
+   * or may be the only one: `joinStatus` tells which. Without seeds and snapshot, it resolves at once.
+   *
+   * While no seed answers, the promise stays pending and the node tries the addresses again. It also resolves when the
+   * node leaves or ends.
+   */
+  get joined(): Promise<void> {
+    const { joining } = this.serf;
+    this.settled ??= new Promise((resolve) => {
+      if (joining.isSettled) resolve();
+      else joining.watch(() => joining.isSettled && resolve());
+    });
+    return this.settled;
+  }
+
+  /** Whether the node is part of its cluster yet, since when, and why its last attempt failed. */
+  get joinStatus(): JoinStatus {
+    return this.serf.joining.status;
   }
 
   /**
@@ -73,6 +106,16 @@ export abstract class ClusterNode extends NodeEmitter {
   }
 
   /**
+   * Answers queries with this name with the result of `answerer`. If the result is undefined, the node does not answer.
+   * If `answerer` throws or rejects, a warning is logged.
+   *
+   * Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has one.
+   */
+  answer(name: string, answerer: Answerer): () => void {
+    return this.answerers.add(name, answerer);
+  }
+
+  /**
    * Installs a new key on every member, given as bytes or in base64. Members encrypt with the old key until `useKey`.
    * Rejects with a KeysError if a member failed, or with INVALID_KEY or NOT_RUNNING.
    */
@@ -103,20 +146,51 @@ export abstract class ClusterNode extends NodeEmitter {
   }
 
   /** Performs a key operation. Resolves even if a member failed: the report then has a `problem`. */
-  protected abstract changeKeys(operation: KeyOperation, key: string): Promise<KeyReport>;
-
-  /** Sends a query. The listener receives its acknowledgements, its answers and its end. */
-  protected abstract sendQuery(name: string, payload: Uint8Array, params: QueryParams, to: QueryListener): SentQuery;
-
-  /** Delivers an event to the listeners and to the readers of `events`. */
-  protected publish(event: NodeEvent): void {
-    for (const stream of this.streams) stream.offer(event);
-    this.notify(event.kind, event);
+  protected changeKeys(operation: KeyOperation, key: string): Promise<KeyReport> {
+    return new Promise((resolve) => this.serf.requestKeys(operation, key, resolve));
   }
 
-  /** Whether there is a listener or a reader for this kind of event. */
-  protected hasReceivers(kind: NodeEvent["kind"]): boolean {
-    return this.streams.size > 0 || this.listenerCount(kind) > 0;
+  /** Resolves even if no address was reached. */
+  protected async tryJoin(addresses: readonly string[], { replay = false, signal }: JoinOptions): Promise<JoinResult> {
+    expectList("addresses", addresses);
+    return untilAborted(signal, () => new Promise((resolve) => this.serf.join(addresses, replay, resolve)));
+  }
+
+  /** Resolves when the event is on its way. */
+  protected async sendEvent(name: string, payload: Uint8Array | string, coalesce: boolean): Promise<void> {
+    expectText("the name of a user event", name);
+    const bytes = payloadBytes(payload);
+    await completed((done) => this.serf.userEvent(name, bytes, coalesce, done));
+  }
+
+  /** Sends a query. The listener receives its acknowledgements, its answers and its end. */
+  protected sendQuery(name: string, payload: Uint8Array, params: QueryParams, to: QueryListener): SentQuery {
+    return this.serf.query(name, payload, params, to);
+  }
+
+  /** Marks a failed member as left. */
+  protected async removeMember(name: string, prune: boolean): Promise<void> {
+    expectText("the name of a member", name);
+    await completed((done) => this.serf.forceLeave(name, prune, done));
+  }
+
+  /** Returns `tags` without some of them, and with others. */
+  protected editTags(tags: Tags, set: Tags, remove: readonly string[]): Tags {
+    expectList("remove", remove);
+    return { ...Object.fromEntries(Object.entries(tags).filter(([name]) => !remove.includes(name))), ...set };
+  }
+
+  protected isOver(): boolean {
+    return this.serf.state === "shutdown";
+  }
+
+  /** Delivers an event to the listeners, the readers of `events` and the answerers. */
+  protected deliver(event: SerfEvent): void {
+    if (event.kind !== "query" && this.streams.size === 0 && this.listenerCount(event.kind) === 0) return;
+    const received = toNodeEvent(event, this.logger);
+    for (const stream of this.streams) stream.offer(received);
+    this.notify(received.kind, received);
+    if (received.kind === "query") void this.answerers.answer(received);
   }
 
   /** Ends all loops over `events`. */

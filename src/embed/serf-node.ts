@@ -1,5 +1,3 @@
-import { untilAborted } from "../async/abort.ts";
-import { expectList, expectText, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
@@ -7,20 +5,17 @@ import type { KeyOperation, KeyReport } from "../base/key-report.ts";
 import { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
-import type { SerfEvent } from "../serf/events/events.ts";
-import { describeFailures } from "../serf/members/join-failures.ts";
+import { describeFailures } from "../serf/join/join-failures.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { SerfOptions } from "../serf/options.ts";
-import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
-import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf, type SerfState } from "../serf/serf.ts";
-import { Seeds } from "../serf/snapshots/seeds.ts";
-import { type Answerer, Answerers } from "./answerers.ts";
 import { toTags } from "./arguments.ts";
 import { ClusterNode, type JoinOptions } from "./cluster-node.ts";
-import { InitialJoin } from "./initial-join.ts";
-import { type NodeEnd, type NodeEnded, toNodeEvent } from "./node-events.ts";
+import type { NodeEnd, NodeEnded } from "./node-events.ts";
 import type { QueryOptions, QueryResults } from "./query-results.ts";
+
+/** The longest time between two attempts to join the seeds. */
+const retryIntervalMs = 30_000;
 
 /** The node's connection to its process: its resources, and whether it keeps the process alive. */
 export interface Lifeline {
@@ -29,6 +24,8 @@ export interface Lifeline {
   /** The node keeps the process alive after `ref`, and not after `unref`. */
   ref(): void;
   unref(): void;
+  /** Time passes by itself, so a shutdown can wait for the network. In a test cluster it may stand still. */
+  readonly isRealTime?: boolean;
 }
 
 /**
@@ -37,19 +34,8 @@ export interface Lifeline {
  */
 export class SerfNode extends ClusterNode {
   readonly ended: NodeEnded;
-  /**
-   * Resolves when the node has found its cluster through the option `join` or the snapshot. It has then reached another
-   * member, or there is none. Without `join` and snapshot, it resolves at once.
-   *
-   * While no address of `join` answers, the promise stays pending and the node tries the addresses again. It also
-   * resolves when the node ends.
-   */
-  readonly joined: Promise<void>;
-  private readonly serf: Serf;
-  private readonly seeds: Seeds;
+  protected readonly serf: Serf;
   private readonly lifeline: Lifeline;
-  private readonly initialJoin: InitialJoin;
-  private readonly answerers: Answerers;
   private resolveEnded: (released: Promise<NodeEnd>) => void = () => undefined;
   /** The reason if the node ends by itself. `shutdown` replaces it. */
   private reason: NodeEnd["reason"] = "name-taken";
@@ -62,17 +48,15 @@ export class SerfNode extends ClusterNode {
   constructor(options: Partial<SerfOptions>, host: Host, lifeline: Lifeline, seeds: readonly string[] = []) {
     super(host.logger);
     this.lifeline = lifeline;
-    this.answerers = new Answerers(host.logger);
     this.ended = new Promise<NodeEnd>((resolve) => {
       this.resolveEnded = resolve;
     }) as NodeEnded;
     this.serf = new Serf(options, host, (event) => this.deliver(event));
-    this.seeds = new Seeds(this.serf, host);
-    this.initialJoin = new InitialJoin(this.serf, this.seeds, host, seeds);
-    this.joined = this.initialJoin.done;
     this.serf.onShutdown(() => this.release());
     this.serf.start();
-    this.initialJoin.start();
+    // With a snapshot, the node has a previous run whose missed events this join must not discard.
+    const replay = this.serf.options.snapshotPath !== "" && this.serf.options.replayOnRejoin;
+    this.serf.joining.keep({ addresses: seeds, replay, intervalMs: retryIntervalMs });
   }
 
   /** The state is "alive" until the node leaves or shuts down. */
@@ -159,16 +143,10 @@ export class SerfNode extends ClusterNode {
    * The first node of a cluster often finds only its own address. The promise then resolves with `joined` 0 and
    * `reachedSelf`, and the node tries the addresses again until there is another member.
    */
-  join(addresses: readonly string[], { replay = false, signal }: JoinOptions = {}): Promise<JoinResult> {
-    const join = (): Promise<JoinResult> =>
-      new Promise((resolve, reject) => {
-        expectList("addresses", addresses);
-        this.seeds.join(addresses, replay, (result) => {
-          if (result.joined > 0 || result.reachedSelf) resolve(result);
-          else reject(new SerfError("JOIN_FAILED", describeFailures(result)));
-        });
-      });
-    return this.keepingAlive(untilAborted(signal, join));
+  async join(addresses: readonly string[], options: JoinOptions = {}): Promise<JoinResult> {
+    const result = await this.keepingAlive(this.tryJoin(addresses, options));
+    if (result.joined > 0 || result.reachedSelf) return result;
+    throw new SerfError("JOIN_FAILED", describeFailures(result));
   }
 
   /**
@@ -184,12 +162,14 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
-   * Stops the node at once and frees the port. Without `leave`, the other members mark it as failed. Further calls
-   * return the same promise.
+   * Stops the node and frees the port. Awaited user events leave first. Without `leave`, the other members mark the
+   * node as failed. Further calls return the same promise.
    */
   shutdown(): Promise<void> {
     if (this.state !== "shutdown") this.reason = this.state === "left" ? "left" : "shutdown";
-    this.serf.shutdown();
+    if (this.lifeline.isRealTime) this.serf.drain(() => this.serf.shutdown());
+    else this.serf.shutdown();
+    if (this.state !== "shutdown") void this.keepingAlive(this.ended);
     return this.ended;
   }
 
@@ -220,8 +200,7 @@ export class SerfNode extends ClusterNode {
    * with TIMEOUT, INVALID_OPTION or NOT_RUNNING.
    */
   async forceLeave(name: string, { prune = false }: { readonly prune?: boolean } = {}): Promise<void> {
-    expectText("the name of a member", name);
-    return this.keepingAlive(completed((done) => this.serf.forceLeave(name, prune, done)));
+    return this.keepingAlive(this.removeMember(name, prune));
   }
 
   /**
@@ -248,9 +227,7 @@ export class SerfNode extends ClusterNode {
 
   /** Removes tags of this node, then sets others. Other tags stay. Rejects as `setTags` does. */
   async updateTags(set: Tags, remove: readonly string[] = []): Promise<void> {
-    expectList("remove", remove);
-    const kept = Object.entries(this.tags).filter(([name]) => !remove.includes(name));
-    return this.setTags({ ...Object.fromEntries(kept), ...toTags("tags", set) });
+    return this.setTags(this.editTags(this.tags, toTags("tags", set), remove));
   }
 
   /**
@@ -258,22 +235,18 @@ export class SerfNode extends ClusterNode {
    * last of several events with this name.
    *
    * Resolves when the event is sent. In a burst, it waits until the cluster can take the event. So a program that
-   * awaits each call loses no events.
+   * awaits each call loses no events. During the first join, it waits for that attempt.
    *
-   * Rejects with USER_EVENT_TOO_LARGE, TOO_MANY_LARGE_MESSAGES, TOO_MANY_USER_EVENTS, INVALID_OPTION or NOT_RUNNING. If
-   * the caller does not await it, the error is only a warning in the log, not an unhandled rejection.
+   * Rejects with NOT_JOINED while no address of `join` has answered, or with USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS,
+   * INVALID_OPTION or NOT_RUNNING. If the caller does not await it, the error is only a warning in the log, not an
+   * unhandled rejection.
    */
   userEvent(
     name: string,
     payload: Uint8Array | string = "",
     { coalesce = true }: { readonly coalesce?: boolean } = {},
   ): Promise<void> {
-    const send = async (): Promise<void> => {
-      expectText("the name of a user event", name);
-      const bytes = payloadBytes(payload);
-      await completed((done) => this.serf.userEvent(name, bytes, coalesce, done));
-    };
-    const sent = this.keepingAlive(send());
+    const sent = this.keepingAlive(this.sendEvent(name, payload, coalesce));
     sent.catch((error: unknown) => {
       this.logger.log("WARN", `serf: failed to send user event ${name}: ${messageOf(error)}`);
     });
@@ -293,16 +266,6 @@ export class SerfNode extends ClusterNode {
     const results = super.ask(name, payload, options);
     void this.keepingAlive(results.ended);
     return results;
-  }
-
-  /**
-   * Answers queries with this name with the result of `answerer`. If the result is undefined, the node does not answer.
-   * If `answerer` throws or rejects, a warning is logged.
-   *
-   * Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has one.
-   */
-  answer(name: string, answerer: Answerer): () => void {
-    return this.answerers.add(name, answerer);
   }
 
   /** Keeps the process alive until `work` is done. */
@@ -332,21 +295,12 @@ export class SerfNode extends ClusterNode {
   }
 
   private async leaveAndShutDown(): Promise<void> {
-    // A shutdown ends the wait for the leave message to spread.
-    await this.keepingAlive(Promise.race([completed((done) => this.serf.leave(done)), this.ended]));
+    await this.keepingAlive(completed((done) => this.serf.leave(done)));
     await this.shutdown();
   }
 
-  protected changeKeys(operation: KeyOperation, key: string): Promise<KeyReport> {
-    return this.keepingAlive(new Promise((resolve) => this.serf.requestKeys(operation, key, resolve)));
-  }
-
-  protected sendQuery(name: string, payload: Uint8Array, params: QueryParams, to: QueryListener): SentQuery {
-    return this.serf.query(name, payload, params, to);
-  }
-
-  protected isOver(): boolean {
-    return this.state === "shutdown";
+  protected override changeKeys(operation: KeyOperation, key: string): Promise<KeyReport> {
+    return this.keepingAlive(super.changeKeys(operation, key));
   }
 
   private release(): void {
@@ -355,16 +309,8 @@ export class SerfNode extends ClusterNode {
       const advice = "Give each node a unique nodeName";
       this.logger.log("ERR", `serf: shut down, because another node is called ${this.localMember.name}. ${advice}`);
     }
-    this.initialJoin.stop();
     this.endStreams();
     this.resolveEnded(this.lifeline.close().then(() => ({ reason })));
     void this.ended.then((end) => this.notify("ended", end));
-  }
-
-  /** Delivers an event to the listeners, the readers of `events` and the answerers. */
-  protected deliver(event: SerfEvent): void {
-    const received = toNodeEvent(event, this.logger);
-    this.publish(received);
-    if (received.kind === "query") void this.answerers.answer(received);
   }
 }

@@ -33,6 +33,7 @@ import { JoinSync } from "./sync/join-sync.ts";
 import { Joiner, type JoinResult } from "./sync/joiner.ts";
 import { PushPull } from "./sync/push-pull.ts";
 import { ReliableSender, type SendDone } from "./sync/reliable-sender.ts";
+import type { AnswerMerge } from "./sync/state-merger.ts";
 import { StreamServer } from "./sync/stream-server.ts";
 
 /** The interval of the metric `memberlist.queue.broadcasts`, as in HashiCorp's memberlist. */
@@ -153,12 +154,13 @@ export class Memberlist implements TransportReceiver {
    * Contacts each address of the list, `[name/]host[:port]`, one after the other. One that answers is enough to join
    * the cluster. `done` is called once, and synchronously only for an empty list.
    */
-  join(addresses: readonly string[], done: (result: JoinResult) => void): void {
+  join(addresses: readonly string[], done: (result: JoinResult) => void, mergeAnswer?: AnswerMerge): void {
     this.expectRunning();
-    this.joiner.join(addresses, (result) => {
+    const finish = (result: JoinResult): void => {
       if (result.joined > 0 && this.state === "running") this.joinSync.begin();
       done(result);
-    });
+    };
+    this.joiner.join(addresses, finish, mergeAnswer);
   }
 
   /**

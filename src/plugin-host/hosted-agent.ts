@@ -10,6 +10,7 @@ export interface HostedAgent {
   readonly serf: {
     readonly localMember: SerfMember;
     members(): readonly SerfMember[];
+    readonly joining: { readonly isLooking: boolean; watch(listener: () => void): () => void };
     readonly membership: {
       member(name: string): SerfMember | undefined;
       /** Reports every change at once. Events arrive later, because they are coalesced. */

@@ -73,6 +73,7 @@ function world() {
         return members.get("self")!;
       },
       members: () => [...members.values()],
+      joining: { isLooking: false, watch: () => () => undefined },
       membership: {
         member: (name: string) => members.get(name),
         onChange: (tell: (name: string) => void) => void changes.push(tell),

@@ -42,6 +42,7 @@ export class PluginHost {
     this.options = options;
     const { agent } = options;
     agent.serf.membership.onChange((name) => this.eachRun((run) => run.memberChanged(name)));
+    this.ends.push(this.followJoining());
     this.ends.push(agent.onEvent((event) => this.receiveEvent(event)));
   }
 
@@ -153,9 +154,22 @@ export class PluginHost {
     return new PluginRun(setup, deps, listener);
   }
 
+  /** Plugins see the end of the search for the cluster as a change of this node. */
+  private followJoining(): () => void {
+    const { serf } = this.options.agent;
+    let wasLooking = serf.joining.isLooking;
+    return serf.joining.watch(() => {
+      if (serf.joining.isLooking === wasLooking) return;
+      wasLooking = !wasLooking;
+      this.eachRun((run) => run.memberChanged(serf.localMember.name));
+    });
+  }
+
   private findMember(name: string): PluginMember | undefined {
-    const member = this.options.agent.serf.membership.member(name);
-    return member === undefined ? undefined : toPluginMember(member);
+    const { joining, localMember, membership } = this.options.agent.serf;
+    const found = membership.member(name);
+    const member = found && toPluginMember(found);
+    return member && joining.isLooking && name === localMember.name ? { ...member, isJoining: true } : member;
   }
 
   private use({ plugin, method, args }: RequestInput<"use">): Promise<unknown> {
@@ -206,7 +220,7 @@ export class PluginHost {
     }
     if (!plugins.every((plugin) => this.baseFor(plugin)?.state === "running")) return;
     const { serf } = this.options.agent;
-    const members = serf.members().flatMap((member) => toPluginMember(member) ?? []);
+    const members = serf.members().flatMap(({ name }) => this.findMember(name) ?? []);
     instance.proceed(serf.localMember.name, members);
   }
 

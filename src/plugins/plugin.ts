@@ -139,6 +139,8 @@ export interface PluginMember {
   readonly port: number;
   readonly status: "alive" | "leaving" | "left" | "failed";
   readonly tags: Readonly<Record<string, string>>;
+  /** Only for this node: true while it still looks for its cluster. The list then lacks members that may be alive. */
+  readonly isJoining?: boolean;
 }
 
 /** The member list. */

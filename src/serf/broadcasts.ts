@@ -78,6 +78,11 @@ export class Broadcasts {
     if (!this.large.isLarge(message.length)) queue.queue({ message, origin: "elsewhere" });
   }
 
+  /** As `LargeMessages.drain`. */
+  drain(done: () => void): void {
+    this.large.drain(done);
+  }
+
   stop(): void {
     this.large.stop();
   }

@@ -14,6 +14,8 @@ export interface SerfDeps {
   readonly coordinates: Coordinates | undefined;
   /** Called only after `start`. */
   memberlist(): Memberlist;
+  /** Whether the node is part of its cluster yet: see `Joining`. */
+  joining(): { readonly hasJoined: boolean; readonly isLooking: boolean };
   /** Reports an event to the listener. */
   report(event: SerfEvent): void;
 }

@@ -8,16 +8,22 @@ import { finish, WorkSlice } from "../base/work-slice.ts";
 import type { UserDataDelegate } from "../memberlist/delegates.ts";
 import type { BroadcastQueue, QueuedListener } from "../memberlist/gossip/broadcast-queue.ts";
 import type { SerfDeps } from "./deps.ts";
+import type { Joining } from "./join/joining.ts";
+import { decideHorizon, type OwnJoin } from "./join/past-events.ts";
 import { decodeSerfMessage, encodeSerfMessage, type LeaveIntent, type Relay, type SerfMessage } from "./messages.ts";
 import { encodePushPull, openPushPull, readPushPull } from "./push-pull-message.ts";
 import { type ExchangedState, localState, mergeRemoteState } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
+/** Gossip repeats an event for a few seconds, also to a node that has restarted since. */
+const gossipEchoMs = 5_000;
+/** Push/pulls bring the events beyond this number. */
+const earlyEventsMax = 512;
+
 export interface GossipDelegateDeps extends SerfDeps, ExchangedState {
+  joining(): Joining;
   /** The encoded tags of this node. */
   nodeMeta(): Uint8Array;
-  /** Returns false during a join without replay: user events from before it are not reported. */
-  replays(): boolean;
   receiveResponse(response: QueryResponse): void;
 }
 
@@ -26,10 +32,14 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly deps: GossipDelegateDeps;
   private readonly host: Host;
   private readonly rejectionLog: RateLimitedLog;
+  private readonly startedMs: number;
+  /** User events that may be from before the start. They wait for the first push/pull, which shows that. */
+  private readonly earlyEvents: Uint8Array[] = [];
 
   constructor(deps: GossipDelegateDeps, host: Host) {
     this.deps = deps;
     this.host = host;
+    this.startedMs = host.clock.monotonicMs();
     this.rejectionLog = RateLimitedLog.perMinute(host);
   }
 
@@ -42,6 +52,10 @@ export class GossipDelegate implements UserDataDelegate {
     const message = decodeSerfMessage(bytes);
     if (isRejected(message)) {
       this.note(message);
+      return;
+    }
+    if (message.kind === "user-event" && this.isEarly) {
+      if (this.earlyEvents.length < earlyEventsMax) this.earlyEvents.push(bytesToKeep(bytes));
       return;
     }
     const queue = this.receive(message);
@@ -63,16 +77,32 @@ export class GossipDelegate implements UserDataDelegate {
     return encodePushPull(localState(this.deps, join, askedDigest));
   }
 
-  mergeRemoteState(state: Uint8Array, join: boolean): void {
-    finish(this.mergeInSlices(state, join));
+  mergeRemoteState(state: Uint8Array): void {
+    finish(this.merge(state));
   }
 
-  *mergeInSlices(state: Uint8Array, join: boolean): Generator<void, void> {
-    const replay = !join || this.deps.replays();
+  mergeInSlices(state: Uint8Array): Generator<void, void> {
+    return this.merge(state);
+  }
+
+  /** `own`: the join of this node that the state answers. */
+  *merge(state: Uint8Array, own?: OwnJoin): Generator<void, void> {
     const slice = new WorkSlice();
     const remote = yield* readPushPull(state, slice);
-    if (isRejected(remote)) this.note(remote);
-    else yield* mergeRemoteState(remote, this.deps, replay, (intent) => this.passOn(intent), slice);
+    if (isRejected(remote)) return this.note(remote);
+    const joining = this.deps.joining();
+    const { hasJoined, replays } = joining;
+    const node = { name: this.deps.options.nodeName, startedMs: this.startedMs, hasJoined, replays };
+    const horizon = decideHorizon(node, remote, own);
+    yield* mergeRemoteState(remote, this.deps, horizon, (intent) => this.passOn(intent), slice);
+    joining.noteExchange();
+    if (this.earlyEvents.length > 0) yield;
+    for (const bytes of this.earlyEvents.splice(0)) this.receiveUserMessage(bytes);
+  }
+
+  private get isEarly(): boolean {
+    const joining = this.deps.joining();
+    return !joining.hasJoined && !joining.replays && this.host.clock.monotonicMs() - this.startedMs < gossipEchoMs;
   }
 
   private passOn(intent: LeaveIntent): void {

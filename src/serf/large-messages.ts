@@ -1,5 +1,5 @@
 import { SerfError } from "../base/errors.ts";
-import type { Host } from "../base/host.ts";
+import type { Host, Timer } from "../base/host.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import type { SerfMember } from "./members/member.ts";
 
@@ -43,6 +43,8 @@ export class LargeMessages {
   private readonly turns = new Set<Outbox>();
   private streams = 0;
   private isStopped = false;
+  private readonly draining: (() => void)[] = [];
+  private drainTimer: Timer | undefined;
 
   constructor(deps: LargeMessagesDeps, host: Host) {
     this.deps = deps;
@@ -91,11 +93,28 @@ export class LargeMessages {
     this.proceed();
   }
 
+  /** Calls `done` when all messages are delivered, or all members that lack one hang. Synchronously if none waits. */
+  drain(done: () => void): void {
+    this.draining.push(done);
+    this.reviewDrain();
+  }
+
   /** Opens no more streams. */
   stop(): void {
     this.isStopped = true;
     this.outboxes.clear();
     this.turns.clear();
+    this.reviewDrain();
+  }
+
+  private reviewDrain(): void {
+    if (this.draining.length === 0) return;
+    const end = () => {
+      for (const done of this.draining.splice(0)) done();
+    };
+    this.drainTimer?.cancel();
+    if (this.outboxes.size === 0) end();
+    else this.drainTimer = this.host.timers.after(hangsAfterMs, end);
   }
 
   /** Opens streams up to the limit, for one member after another. */
@@ -127,6 +146,7 @@ export class LargeMessages {
       if (outbox.waiting.length > 0) this.turns.add(outbox);
       else if (outbox.streams === 0) this.outboxes.delete(name);
       this.proceed();
+      this.reviewDrain();
     });
   }
 

@@ -165,7 +165,7 @@ describe("any bytes", () => {
 test("a push/pull survives encoding and decoding", () => {
   const time = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
   const name = fc.string({ unit: "grapheme" });
-  const item = fc.record({ name, payload: fc.uint8Array() });
+  const item = fc.record({ name, payload: fc.uint8Array(), ageMs: fc.option(time, { nil: undefined }) });
   const pushPull = fc.record({
     kind: fc.constant("push-pull" as const),
     lamportTime: time,

@@ -27,6 +27,8 @@ const unorderedTimesMax = 65_536;
 const recentEvent = struct({
   name: field("Name", looseText),
   payload: field("Payload", bytes),
+  /** How long ago the event was sent. Only serf-ts sends it, and only if it knows. */
+  ageMs: optionalField("AgeMs", nullable(u64)),
 });
 
 const statusTimes = map(u64);

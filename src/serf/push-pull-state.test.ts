@@ -58,7 +58,7 @@ function remoteState(overrides: Partial<PushPullMessage>): PushPullMessage {
 }
 
 function slot(time: number, ...names: string[]) {
-  return { time, items: names.map((name) => ({ name, payload: new Uint8Array(0) })) };
+  return { time, items: names.map((name) => ({ name, payload: new Uint8Array(0), ageMs: undefined })) };
 }
 
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
@@ -66,7 +66,15 @@ const range = (from: number, to: number) => Array.from({ length: to - from }, (_
 /** Returns of whom a leave was passed on. */
 function merge(remote: PushPullMessage, state: ExchangedState, replay = true): string[] {
   const passedOn: string[] = [];
-  finish(mergeRemoteState(remote, state, replay, ({ node }) => void passedOn.push(node), new WorkSlice()));
+  finish(
+    mergeRemoteState(
+      remote,
+      state,
+      replay ? {} : { lamportTime: remote.eventTime },
+      ({ node }) => void passedOn.push(node),
+      new WorkSlice(),
+    ),
+  );
   return passedOn;
 }
 
@@ -88,8 +96,8 @@ describe("the local state", () => {
       leftMembers: ["leaver"],
       eventTime: 601,
       events: [
-        { time: 500, items: [{ name: "a", payload: utf8Encode("1") }] },
-        { time: 600, items: [{ name: "b", payload: utf8Encode("2") }] },
+        { time: 500, items: [{ name: "a", payload: utf8Encode("1"), ageMs: 0 }] },
+        { time: 600, items: [{ name: "b", payload: utf8Encode("2"), ageMs: 0 }] },
       ],
       queryTime: 1,
       eventSums: events.digest(),
@@ -127,7 +135,7 @@ describe("the state that a push/pull begins with", () => {
 describe("a large remote state", () => {
   const count = 20_000;
   const names = Array.from({ length: count }, (_, index) => `n${index}`);
-  const oneSlot = [{ time: 3, items: names.map((name) => ({ name, payload: utf8Encode("1") })) }];
+  const oneSlot = [{ time: 3, items: names.map((name) => ({ name, payload: utf8Encode("1"), ageMs: 0 })) }];
 
   test.each([
     ["status times", { statusTimes: new Map(names.map((name) => [name, 5])) }, 4],
@@ -141,7 +149,7 @@ describe("a large remote state", () => {
       const slice = new WorkSlice();
       const remote = yield* readPushPull(encoded, slice);
       if (isRejected(remote)) throw new Error(remote.detail);
-      yield* mergeRemoteState(remote, state, true, () => undefined, slice);
+      yield* mergeRemoteState(remote, state, {}, () => undefined, slice);
     }
     expect([...readAndMerge()].length).toBeGreaterThanOrEqual(slicesMin);
   });

@@ -15,7 +15,8 @@ import { EventPipeline } from "./events/event-pipeline.ts";
 import type { SerfEvent } from "./events/events.ts";
 import { UserEvents } from "./events/user-events.ts";
 import { GossipDelegate } from "./gossip-delegate.ts";
-import { Joins } from "./members/joins.ts";
+import { HeldSends } from "./join/held-sends.ts";
+import { Joining } from "./join/joining.ts";
 import { LeaveIntents } from "./members/leave-intents.ts";
 import type { SerfMember, Tags } from "./members/member.ts";
 import { NameConflicts } from "./members/name-conflicts.ts";
@@ -29,14 +30,16 @@ import type { QueryParams, SentQuery } from "./queries/open-queries.ts";
 import type { QueryListener } from "./queries/open-query.ts";
 import { Queries } from "./queries/queries.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
-import { Recovery } from "./snapshots/recovery.ts";
+import { Snapshot } from "./snapshots/snapshot.ts";
 import { collectStats, type SerfInside } from "./stats.ts";
 import { Upkeep } from "./upkeep.ts";
 
 /** "left": the other members know that this node has left. It may still answer probes until `shutdown`. */
 export type SerfState = "alive" | "leaving" | "left" | "shutdown";
 
-const cannotJoin = "Serf can't Join after Leave or Shutdown";
+interface NodeDeps extends SerfDeps {
+  joining(): Joining;
+}
 
 /** Called once when an operation is over. */
 export type SerfDone = (error?: SerfError) => void;
@@ -52,8 +55,7 @@ export class Serf {
   readonly options: SerfOptions;
   readonly memberlist: Memberlist;
   readonly membership: SerfMembership;
-  /** Undefined without a snapshot. */
-  readonly recovery: Recovery | undefined;
+  readonly joining: Joining;
 
   private readonly host: Host;
   private readonly pipeline: EventPipeline;
@@ -61,7 +63,8 @@ export class Serf {
   private readonly broadcasts: Broadcasts;
   private readonly events: UserEvents;
   private readonly queries: Queries;
-  private readonly joins: Joins;
+  private readonly snapshot: Snapshot | undefined;
+  private readonly sends: HeldSends;
   private readonly leaveIntents: LeaveIntents;
   private readonly upkeep: Upkeep;
   private tags: Tags;
@@ -87,32 +90,33 @@ export class Serf {
     const deps = this.createDeps();
     this.events = new UserEvents(deps, host);
     this.queries = this.createQueries(deps);
-    this.memberlist = new Memberlist(memberlistOptions, host, this.createDelegates(deps), directory);
-    this.joins = new Joins((addresses, done) => this.joinMembers(addresses, done));
-    this.recovery = this.createRecovery();
+    const gossip = this.createGossip(deps);
+    this.memberlist = new Memberlist(memberlistOptions, host, this.createDelegates(gossip), directory);
+    this.snapshot = this.restoreSnapshot();
     this.leaveIntents = new LeaveIntents(deps, host);
-    this.upkeep = new Upkeep({ ...deps, recovery: this.recovery }, host);
+    const { events, leaveIntents, queries, snapshot } = this;
+    const announce = () => this.announceJoin();
+    this.joining = new Joining({ ...deps, snapshot, announce, merge: (state, own) => gossip.merge(state, own) }, host);
+    const isStaying = () => this.currentState === "alive";
+    this.sends = new HeldSends({ ...deps, events, queries, leaveIntents, isStaying }, host);
+    this.upkeep = new Upkeep(deps, host);
   }
 
   /** Joins the network. This node is the first member. Called once. */
   start(): void {
     this.memberlist.start();
     this.upkeep.start();
-    this.recovery?.start();
+    this.snapshot?.start();
+    this.joining.start();
   }
 
   /**
    * Contacts every address of the list, `[name/]host[:port]`. One that answers is enough to be in the cluster. Without
-   * `replay`, user events from before the join are not reported. `done` is called once, synchronously only for an empty
-   * list. Throws NOT_RUNNING.
+   * `replay`, user events from before the node first joined are not reported. If the addresses lead only to this node,
+   * it tries them until there is another member. `done` is called once, perhaps synchronously. Throws NOT_RUNNING.
    */
   join(addresses: readonly string[], replay: boolean, done: (result: JoinResult) => void): void {
-    if (this.currentState !== "alive") throw new SerfError("NOT_RUNNING", cannotJoin);
-    this.joins.join(addresses, replay, (result) => {
-      // If a leave has begun meanwhile, a newer join intent would cancel it at the other members.
-      if (result.joined > 0 && this.currentState === "alive") this.announceJoin();
-      done(result);
-    });
+    this.joining.join(addresses, replay, done);
   }
 
   /**
@@ -128,9 +132,9 @@ export class Serf {
     }
     this.currentState = "leaving";
     this.events.refuseWaiting(new SerfError("NOT_RUNNING", "the node leaves"));
-    this.recovery?.leave();
-    const isShutDown = () => this.currentState === "shutdown";
-    this.leaveIntents.leave(isShutDown, () => {
+    this.joining.stop();
+    this.snapshot?.leave();
+    this.leaveIntents.leave(() => {
       if (this.currentState === "leaving") this.currentState = "left";
       done();
     });
@@ -143,21 +147,18 @@ export class Serf {
    */
   forceLeave(name: string, prune: boolean, done: SerfDone): void {
     this.expectRunning();
-    this.leaveIntents.announce(name, prune, (isGossiped) => {
-      if (isGossiped) done();
-      else done(new SerfError("TIMEOUT", "timed out broadcasting node removal"));
-    });
+    this.sends.forceLeave(name, prune, done);
   }
 
   /**
    * Sends a user event to every member, this one included. With `coalesce`, receivers may report only the newest of
    * several events of this name. `done` is called once: without an error when the event is on its way, which is now
-   * unless it has to wait in a burst. Throws USER_EVENT_TOO_LARGE, TOO_MANY_LARGE_MESSAGES, TOO_MANY_USER_EVENTS or
-   * NOT_RUNNING.
+   * unless it has to wait in a burst or for the first join. It gets NOT_JOINED while no seed has answered. Throws
+   * USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS or NOT_RUNNING.
    */
   userEvent(name: string, payload: Uint8Array, coalesce: boolean, done: SerfDone = () => undefined): void {
     this.expectRunning();
-    this.events.send(name, payload, coalesce, done);
+    this.sends.userEvent(name, payload, coalesce, done);
   }
 
   /**
@@ -166,7 +167,7 @@ export class Serf {
    */
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery {
     this.expectRunning();
-    return this.queries.ask(name, payload, params, listener);
+    return this.sends.query(name, payload, params, listener);
   }
 
   /**
@@ -175,7 +176,7 @@ export class Serf {
    */
   requestKeys(operation: KeyOperation, key: string, done: (report: KeyReport) => void): void {
     this.expectRunning();
-    this.queries.keys.request(operation, key, done);
+    this.sends.requestKeys(operation, key, done);
   }
 
   /**
@@ -188,6 +189,11 @@ export class Serf {
     this.memberlist.updateMeta(this.options.broadcastTimeoutMs, done);
   }
 
+  /** Calls `done`, perhaps synchronously, when `shutdown` would cut no stream that carries an event of this node. */
+  drain(done: () => void): void {
+    this.broadcasts.drain(done);
+  }
+
   /**
    * Stops at once, and reports events that were held back. The other members mark this node as failed unless it left
    * before.
@@ -197,8 +203,10 @@ export class Serf {
     if (this.currentState !== "left") this.host.logger.log("WARN", "serf: Shutdown without a Leave");
     this.currentState = "shutdown";
     this.upkeep.stop();
-    this.recovery?.stop();
+    this.snapshot?.stop();
     this.queries.stop();
+    this.joining.stop();
+    this.leaveIntents.stop();
     this.events.stop();
     this.broadcasts.stop();
     this.membership.stop();
@@ -308,10 +316,18 @@ export class Serf {
     return new Broadcasts(deps, this.host);
   }
 
-  private createDeps(): SerfDeps {
+  private createDeps(): NodeDeps {
     const { options, membership, broadcasts, coordinates } = this;
     const report = (event: SerfEvent) => this.report(event);
-    return { options, membership, broadcasts, coordinates, memberlist: () => this.memberlist, report };
+    return {
+      options,
+      membership,
+      broadcasts,
+      coordinates,
+      memberlist: () => this.memberlist,
+      joining: () => this.joining,
+      report,
+    };
   }
 
   private createQueries(deps: SerfDeps): Queries {
@@ -319,19 +335,18 @@ export class Serf {
     return new Queries({ ...deps, tags, keyStore: () => this.keepKeys, shutdown: () => this.shutdown() }, this.host);
   }
 
+  private createGossip(deps: NodeDeps): GossipDelegate {
+    const nodeMeta = () => encodeTags(this.tags, this.options.protocolVersion);
+    const receiveResponse = (response: QueryResponse) => this.queries.receiveResponse(response);
+    return new GossipDelegate({ ...deps, ...this.exchangedState, nodeMeta, receiveResponse }, this.host);
+  }
+
   /** The parts of Serf that memberlist calls. */
-  private createDelegates(deps: SerfDeps): Delegates {
+  private createDelegates(userData: GossipDelegate): Delegates {
     const { options, membership, queries, coordinates, host } = this;
-    const gossip = {
-      ...deps,
-      ...this.exchangedState,
-      nodeMeta: () => encodeTags(this.tags, options.protocolVersion),
-      replays: () => this.joins.replays && (options.replayOnRejoin || !this.recovery?.isJoining),
-      receiveResponse: (response: QueryResponse) => queries.receiveResponse(response),
-    };
     const resolve = options.resolveNameConflicts && (() => queries.voteOnName());
     return {
-      userData: new GossipDelegate(gossip, host),
+      userData,
       members: membership,
       conflict: new NameConflicts(options.nodeName, host, resolve),
       ...(coordinates && { ping: coordinates }),
@@ -339,16 +354,21 @@ export class Serf {
     };
   }
 
-  private createRecovery(): Recovery | undefined {
-    const { options, host } = this;
-    if (options.snapshotPath === "") return undefined;
-    // No join intent follows, as after a reconnect: the other members never heard that this node left.
-    const join = (address: string, done: (result: JoinResult) => void) => this.memberlist.join([address], done);
-    return new Recovery({ ...this.exchangedState, options, join }, host);
+  /** Reads the snapshot, and sets the clocks to those of the former process. */
+  private restoreSnapshot(): Snapshot | undefined {
+    const { snapshotPath: path, rejoinAfterLeave } = this.options;
+    if (path === "") return undefined;
+    const { membership, events, queries } = this.exchangedState;
+    const clocks = { membership: membership.clock, queries: queries.clock };
+    const snapshot = Snapshot.open({ path, rejoinAfterLeave }, clocks, this.host);
+    membership.clock.witness(snapshot.former.clock);
+    events.resumeAfter(snapshot.former.eventClock);
+    queries.resumeAfter(snapshot.former.queryClock);
+    return snapshot;
   }
 
   private report(event: SerfEvent): void {
-    this.recovery?.record(event);
+    this.snapshot?.record(event);
     this.pipeline.report(event);
   }
 
@@ -357,12 +377,6 @@ export class Serf {
     const intent = { kind: "join", lamportTime: this.membership.clock.time, node: this.options.nodeName } as const;
     this.membership.receiveJoinIntent(intent);
     this.broadcasts.intents.queue({ message: encodeSerfMessage(intent) });
-  }
-
-  /** A join that had to wait for another may begin after the node has left. */
-  private joinMembers(addresses: readonly string[], done: (result: JoinResult) => void): void {
-    if (this.currentState === "alive") this.memberlist.join(addresses, done);
-    else done({ joined: 0, failures: addresses.map((address) => ({ address, reason: cannotJoin })) });
   }
 
   private expectRunning(): void {

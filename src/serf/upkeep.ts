@@ -2,12 +2,12 @@ import { formatEndpoint } from "../base/address.ts";
 import type { Host } from "../base/host.ts";
 import { Ticker } from "../base/ticker.ts";
 import type { SerfDeps } from "./deps.ts";
+import type { Joining } from "./join/joining.ts";
 import { decideReconnect } from "./members/reconnector.ts";
 import { encodeSerfMessage } from "./messages.ts";
-import type { Recovery } from "./snapshots/recovery.ts";
 
 export interface UpkeepDeps extends SerfDeps {
-  readonly recovery: Recovery | undefined;
+  joining(): Joining;
 }
 
 /**
@@ -54,8 +54,8 @@ export class Upkeep {
   }
 
   private handleReconnect(): void {
-    const { membership, memberlist, recovery } = this.deps;
-    recovery?.handleRetry();
+    const { membership, memberlist, joining } = this.deps;
+    joining().handleReconnect();
     const failed = membership.withStatus("failed");
     if (failed.length === 0) return;
     const goneCount = failed.length + membership.withStatus("left").length;

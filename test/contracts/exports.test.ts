@@ -15,7 +15,7 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const promised: Readonly<Record<string, string>> = {
   ".": `
     type Accuser, type Answer, type Answerer, type Coordinate, type CreateSerfOptions, type Endpoint, type ErrorCode, type EventOf, type Host, type JoinFailure,
-    type JoinResult, type KeyOperation, type KeyReport, KeysError, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
+    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
     type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
     type NodeHost, type NodeHostOptions, type Payload, type QueryAnswer, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
     type ReceivedAnswer, type ReceivedQuery, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
@@ -31,7 +31,7 @@ const promised: Readonly<Record<string, string>> = {
   `,
   "./agent": `
     type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CreateAgentSurroundings, type ErrorCode,
-    type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type KeyOperation, type KeyReport, KeysError, type LogBuffer,
+    type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type LogBuffer,
     type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
     type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedQuery, type ReceivedUserEvent, type RespondResult,
     SerfError, type SerfEvent, type SerfMember, type Subscription, type Tags, type UserEvent, createAgent,

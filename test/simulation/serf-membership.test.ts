@@ -115,7 +115,7 @@ describe("a cluster of Serf nodes", () => {
     join();
     join();
     expect(cluster.settle((done) => late.serf.leave(done))).toBeUndefined();
-    expect(results).toEqual([1, 0]);
+    expect(results).toEqual([1, 1]);
     late.serf.shutdown();
     cluster.network.run(60_000);
     for (const node of [a!, b!]) expect(statusOf(node, "late")).not.toBe("alive");

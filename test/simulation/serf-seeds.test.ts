@@ -1,11 +1,10 @@
 /** Nodes find the members behind the addresses they were given, for as long as they run. */
 
 import { describe, expect, test } from "vitest";
-import type { Resolver, Transport } from "../../src/base/host.ts";
+import type { Transport } from "../../src/base/host.ts";
 import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
 import { Serf } from "../../src/serf/serf.ts";
-import { Seeds } from "../../src/serf/snapshots/seeds.ts";
 import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
 
 const minuteMs = 60_000;
@@ -13,10 +12,8 @@ const hourMs = 60 * minuteMs;
 /** So that minutes do for days. */
 const forgetful: Partial<SerfOptions> = { reconnectTimeoutMs: 2 * minuteMs, tombstoneTimeoutMs: 2 * minuteMs };
 
-function keep(node: SimulatedNode, addresses: readonly string[]): Seeds {
-  const seeds = new Seeds(node.serf, node.host);
-  seeds.keep({ addresses, replay: false, intervalMs: 30_000 });
-  return seeds;
+function keep(node: SimulatedNode, addresses: readonly string[]): void {
+  node.serf.joining.keep({ addresses, replay: false, intervalMs: 30_000 });
 }
 
 function whole(nodes: readonly SimulatedNode[]): boolean {
@@ -111,7 +108,7 @@ test.each([1, 2, 3])("a node that was cut off for a minute is told of the events
   const cluster = new SerfCluster(seed);
   const nodes = cluster.startJoined(4);
   const lonely = nodes[3]!;
-  new Seeds(lonely.serf, lonely.host).keep({ addresses: ["10.0.0.1"], replay: false, intervalMs: 1_000 });
+  lonely.serf.joining.keep({ addresses: ["10.0.0.1"], replay: false, intervalMs: 1_000 });
   cluster.network.partition(
     nodes.slice(0, 3).map(({ host }) => host),
     [lonely.host],
@@ -138,14 +135,15 @@ test("a member behind another address than it advertises is joined every ten min
   const around = { clock, logger, metrics, random, resolver, storage, timers, transport };
   const serf = new Serf({ nodeName: "node", ...forgetful }, around, () => undefined);
   serf.start();
-  new Seeds(serf, around).keep({ addresses: ["10.9.9.9"], replay: false, intervalMs: 30_000 });
+  serf.joining.keep({ addresses: ["10.9.9.9"], replay: false, intervalMs: 30_000 });
   cluster.network.run(9 * minuteMs);
-  expect(joinedAtMs).toHaveLength(1);
-  cluster.network.run(11 * minuteMs);
+  // The join at the start, and the first look.
   expect(joinedAtMs).toHaveLength(2);
+  cluster.network.run(11 * minuteMs);
+  expect(joinedAtMs).toHaveLength(3);
   cluster.network.crash(seed.host);
   cluster.network.run(2 * minuteMs);
-  expect(joinedAtMs.length).toBeGreaterThan(3);
+  expect(joinedAtMs.length).toBeGreaterThan(4);
 });
 
 describe("names are looked up", () => {
@@ -153,20 +151,18 @@ describe("names are looked up", () => {
   function lookUps(size: number, seed: string): number {
     const cluster = new SerfCluster(5);
     const nodes = cluster.startJoined(size);
-    cluster.network.setName("seed.example", [seed]);
+    cluster.network.setName("seed.example", ["10.0.0.1"]);
     let count = 0;
     for (const { serf, host } of nodes) {
-      const { clock, logger, metrics, random, storage, timers, transport } = host;
-      const resolver: Resolver = {
-        resolve: (name, done) => {
-          count += 1;
-          host.resolver.resolve(name, done);
-        },
-        resolveService: host.resolver.resolveService,
+      serf.joining.keep({ addresses: ["seed.example"], replay: false, intervalMs: 30_000 });
+      const { resolve } = host.resolver;
+      host.resolver.resolve = (name, done) => {
+        count += 1;
+        resolve(name, done);
       };
-      const seeds = new Seeds(serf, { clock, logger, metrics, random, resolver, storage, timers, transport });
-      seeds.keep({ addresses: ["seed.example"], replay: false, intervalMs: 30_000 });
     }
+    cluster.network.run(1_000);
+    cluster.network.setName("seed.example", [seed]);
     cluster.network.run(hourMs / 2);
     return count;
   }
@@ -189,8 +185,7 @@ describe("a node that reached only itself", () => {
     const node = cluster.start("a");
     cluster.network.setName("seeds.example", ["10.0.0.1"]);
     cluster.network.setService("_serf._tcp.example", [{ address: "10.0.0.1", port: 7946 }]);
-    const seeds = new Seeds(node.serf, node.host);
-    const result = cluster.settle<JoinResult>((done) => seeds.join([address, "10.0.0.2"], false, done));
+    const result = cluster.settle<JoinResult>((done) => node.serf.join([address, "10.0.0.2"], false, done));
     expect(result).toMatchObject({ joined: 0, reachedSelf: true, failures: [{ address: "10.0.0.2" }] });
     cluster.network.run(10 * minuteMs);
     const other = cluster.start("b");

@@ -1,42 +1,44 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { formatDuration } from "../../base/duration.ts";
 import type { Logger } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import type { RetryListener, SeedPlan } from "../../serf/join/retry-loop.ts";
+import type { AgentConfig } from "../config/config.ts";
 import { joinErrorText } from "../messages.ts";
 
-export interface RetryJoinOptions {
-  readonly addresses: readonly string[];
-  readonly replay: boolean;
-  readonly intervalMs: number;
-  /** The number of attempts after the first one. 0 means no limit. */
-  readonly retriesMax: number;
-  readonly join: (addresses: readonly string[], replay: boolean) => Promise<JoinResult>;
-  readonly logger: Logger;
-  /** Stops the attempts, with the result "stopped". */
-  readonly stop: AbortSignal;
+type RetryOptions = Pick<AgentConfig, "retryJoin" | "retryIntervalMs" | "retryMax" | "replay">;
+
+/** The plan of -retry-join, with HashiCorp Serf's log lines. `gaveUp` is called when -retry-max is reached. */
+export function retryJoinPlan(options: RetryOptions, logger: Logger, gaveUp: () => void): SeedPlan {
+  const { retryJoin: addresses, retryIntervalMs: intervalMs, retryMax: retriesMax, replay } = options;
+  const listener: RetryListener = {
+    began: () => {
+      logger.log("INFO", `agent: Joining cluster...(replay: ${replay})`);
+      logJoining(logger, addresses, replay);
+    },
+    answered: (result) => {
+      logJoined(logger, result);
+      if (result.joined > 0) logger.log("INFO", `agent: Join completed. Synced with ${result.joined} initial agents`);
+    },
+    failed: (result, waitMs) => {
+      logJoined(logger, result);
+      logger.log("WARN", `agent: Join failed: ${joinErrorText(result)}, retrying in ${formatDuration(waitMs)}`);
+    },
+    gaveUp: (result) => {
+      logJoined(logger, result);
+      logger.log("ERR", "agent: maximum retry join attempts made, exiting");
+      gaveUp();
+    },
+  };
+  return { addresses, intervalMs, retriesMax, replay, listener };
 }
 
-/**
- * Tries all addresses until one answers. If this node itself answers, that is enough: `Seeds` continues to look for
- * other members. So `retriesMax` does not stop the first agent of a cluster.
- */
-export async function retryJoin(options: RetryJoinOptions): Promise<"joined" | "gave-up" | "stopped"> {
-  const { addresses, replay, intervalMs, retriesMax, join, logger, stop } = options;
-  const log = (level: "INFO" | "WARN" | "ERR", message: string) => logger.log(level, `agent: ${message}`);
-  for (let failures = 1; !stop.aborted; failures++) {
-    log("INFO", `Joining cluster...(replay: ${replay})`);
-    const outcome = await join(addresses, replay);
-    const problem = joinErrorText(outcome);
-    if (problem === "") {
-      if (outcome.joined > 0) log("INFO", `Join completed. Synced with ${outcome.joined} initial agents`);
-      return "joined";
-    }
-    if (retriesMax > 0 && failures > retriesMax) {
-      log("ERR", "maximum retry join attempts made, exiting");
-      return "gave-up";
-    }
-    log("WARN", `Join failed: ${problem}, retrying in ${formatDuration(intervalMs)}`);
-    await sleep(intervalMs, undefined, { signal: stop }).catch(() => undefined);
-  }
-  return "stopped";
+export function logJoining(logger: Logger, addresses: readonly string[], replay: boolean): void {
+  logger.log("INFO", `agent: joining: [${escapeUnprintable(addresses.join(" "))}] replay: ${replay}`);
+}
+
+export function logJoined(logger: Logger, result: JoinResult): void {
+  if (result.joined > 0) logger.log("INFO", `agent: joined: ${result.joined} nodes`);
+  const problem = joinErrorText(result);
+  if (problem !== "") logger.log("WARN", `agent: error joining: ${problem}`);
 }

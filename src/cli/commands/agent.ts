@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { resolveNetwork } from "../../agent/addresses.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { type AgentConfig, loadConfig, needsRestart } from "../../agent/config/config.ts";
-import { PersistentJoin } from "../../agent/joining/persistent-join.ts";
+import { retryJoinPlan } from "../../agent/joining/retry-join.ts";
 import { type AgentLog, openAgentLog } from "../../agent/log/agent-log.ts";
 import { joinErrorText } from "../../agent/messages.ts";
 import { agentOptions, agentOptionThemes } from "../../agent/options/agent-options.ts";
@@ -147,18 +147,21 @@ async function runUntilEnd(
   banner.detail("");
   banner.announce("Log data will now stream in as it occurs:\n");
   log.release();
-  const joining = new PersistentJoin((addresses, replay) => agent.join(addresses, replay), log, agent.seeds);
-  joining.follow(config);
+  let giveUp: () => void = () => undefined;
+  const gaveUp = new Promise<void>((resolve) => {
+    giveUp = resolve;
+  });
+  agent.seeds.keep(retryJoinPlan(config, log, giveUp));
   const plugins = startPlugins(agent, config, log);
   const exitCode = await superviseAgent({
     agent,
     onSignal: (receive) => signals.forwardTo(receive),
-    gaveUp: joining.gaveUp,
+    gaveUp,
     reload: async () => {
       const next = reloadConfig(config, given, banner);
       if (next === undefined) return;
       log.setLevel(next.logLevel);
-      joining.follow(next);
+      agent.seeds.keep(retryJoinPlan(next, log, giveUp));
       await agent.reload(next).catch((error: unknown) => {
         banner.announce(`Failed to update tags: ${explain(error)}`);
         printHint(error);
@@ -167,7 +170,6 @@ async function runUntilEnd(
     },
     say: (text) => banner.announce(text),
   });
-  joining.stop();
   await plugins.stop();
   return exitCode;
 }

@@ -1,5 +1,6 @@
 import { boolean } from "../../base/options.ts";
 import { defineCommand, misused } from "../command.ts";
+import { warnIfNotJoined } from "../not-joined.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
 
@@ -33,6 +34,7 @@ export const eventCommand = defineCommand({
     return withAgent(options, terminal, "Error sending event", async (client) => {
       await client.userEvent(name, payload, { coalesce });
       terminal.print(`Event '${name}' dispatched! Coalescing enabled: ${coalesce}`);
+      await warnIfNotJoined(client, terminal);
       return 0;
     });
   },

@@ -1,5 +1,6 @@
 import { boolean } from "../../base/options.ts";
 import { defineCommand, misused } from "../command.ts";
+import { warnIfNotJoined } from "../not-joined.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
 
@@ -33,6 +34,7 @@ export const forceLeaveCommand = defineCommand({
       await client.forceLeave(name, { prune: options.prune });
       if (members.every((member) => member.name !== name))
         terminal.printError(`No member named ${JSON.stringify(name)}.`);
+      await warnIfNotJoined(client, terminal);
       return 0;
     });
   },

@@ -5,6 +5,7 @@ import { boolean, text } from "../../base/options.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, type Terminal } from "../command.ts";
+import { warnIfNotJoined } from "../not-joined.ts";
 import { columnize } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -90,6 +91,7 @@ export const keysCommand = defineCommand({
       terminal.print(`==> ${begin}`);
       const code = await perform(client, operation, key, terminal);
       await printDownMembers(client, operation, terminal);
+      if (code === 0) await warnIfNotJoined(client, terminal);
       return code;
     });
   },

@@ -6,6 +6,7 @@ import { boolean, durationMs, integer, texts } from "../../base/options.ts";
 import type { QueryAnswer, SerfClient } from "../../client/client.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";
+import { warnIfNotJoined } from "../not-joined.ts";
 import { formatOption, printableJson } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { separateTags } from "../tags.ts";
@@ -92,6 +93,7 @@ export const queryCommand = defineCommand({
         collect(asking, printer, terminal),
         printAbsentNodes(client, filterNodes, terminal),
       ]);
+      if (exitCode === 0) await warnIfNotJoined(client, terminal);
       return exitCode;
     });
   },

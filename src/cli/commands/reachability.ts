@@ -1,6 +1,7 @@
 import { boolean } from "../../base/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, type Terminal } from "../command.ts";
+import { warnIfNotJoined } from "../not-joined.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { failed, withAgent } from "../with-agent.ts";
 
@@ -39,6 +40,7 @@ export const reachabilityCommand = defineCommand({
 });
 
 async function test(client: SerfClient, verbose: boolean, terminal: Terminal): Promise<number> {
+  if (await warnIfNotJoined(client, terminal)) return 1;
   const members = await client.members().catch(failed("Error getting members"));
   const live = new Set(members.filter(({ status }) => status === "alive").map(({ name }) => name));
   terminal.print(`Total members: ${members.length}, live members: ${live.size}`);

@@ -1,4 +1,5 @@
 import * as v from "valibot";
+import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
 
@@ -59,6 +60,8 @@ export const showReadiness = defineRoute({
     const { members, problem, selfName } = watch;
     if (problem !== undefined) throw new Problem(503, `The agent does not answer: ${problem}`);
     for (const { name, status } of members) if (status === "alive" && name !== selfName) return json({ status: "ok" });
+    const join = watch.stats["join"];
+    if (isLooking(join?.["state"])) throw new Problem(503, `The agent ${notJoinedText(join?.["last_failure"])}.`);
     throw new Problem(503, 'The agent sees no other living member. Join a cluster with "serf join ADDRESS".');
   },
 });

@@ -26,6 +26,8 @@ const rounds = [
 
 /** When this number of members has had a turn, all get one again. In a larger cluster, random choices rarely repeat. */
 const turnMax = 64;
+/** The limit on gossip rounds at a shutdown. */
+const lastRoundsMax = 256;
 
 /** The option `dissemination`, or "none": broadcasts travel only along with pings and acks. */
 export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
@@ -46,6 +48,8 @@ export class Dissemination {
   private kind: DisseminationKind = "none";
   /** This node's own broadcasts that wait to be sent directly, in order. */
   private begun: Uint8Array[] = [];
+  /** A message of the layer above began here, and leaves only from its queue. */
+  private hasQueuedOwn = false;
   private directTimer: Timer | undefined;
   private roundTimer: Timer | undefined;
   /** The names of the members that have had their turn to get a copy. */
@@ -72,7 +76,12 @@ export class Dissemination {
     this.use(this.deps.options.dissemination);
   }
 
+  /** Sends the broadcasts that began here and have not left. No other member could repair their loss. */
   stop(): void {
+    const { gossipNodes } = this.deps.options;
+    while (this.begun.length > 0) this.sendBegunPacket();
+    for (let round = 0; this.hasQueuedOwn && round < lastRoundsMax; round++)
+      this.hasQueuedOwn = this.sendToSome(Math.max(1, gossipNodes));
     this.use("none");
   }
 
@@ -99,6 +108,7 @@ export class Dissemination {
   private queued({ message, origin = "here" }: Broadcast, isUser: boolean): number {
     if (this.kind === "none") return 0;
     this.gossipTimer.start();
+    this.hasQueuedOwn ||= isUser && origin === "here" && !this.sendsDirectly;
     if (this.kind === "timer" || origin === "everywhere") return 0;
     // After the current call, so that all broadcasts of one call share packets.
     this.directTimer ??= this.deps.timers.after(0, () => this.sendBegun());
@@ -108,7 +118,7 @@ export class Dissemination {
   }
 
   private sendBegun(): void {
-    const { packets, peers, timers } = this.deps;
+    const { timers } = this.deps;
     this.directTimer = undefined;
     while (this.begun.length > 0) {
       const waitMs = this.directRate.waitMs();
@@ -116,12 +126,17 @@ export class Dissemination {
         this.directTimer = timers.after(waitMs, () => this.sendBegun());
         break;
       }
-      const members = peers.forGossip(directMax);
-      packets.sendToAll(members, this.begun.splice(0, packets.countFitting(this.begun)));
-      this.directRate.take(members.length);
+      this.sendBegunPacket();
     }
     this.roundTimer?.cancel();
     this.sendCopies(0);
+  }
+
+  private sendBegunPacket(): void {
+    const { packets, peers } = this.deps;
+    const members = peers.forGossip(directMax);
+    packets.sendToAll(members, this.begun.splice(0, packets.countFitting(this.begun)));
+    this.directRate.take(members.length);
   }
 
   private sendCopies(round: number): void {

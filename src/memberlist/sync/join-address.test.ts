@@ -40,7 +40,6 @@ describe("a join address", () => {
     ["10.0.0.1:-1", '"-1" is not a port. Use a number from 0 to 65535'],
     ["[::1", '"[::1" is neither a host name nor an IP address'],
     ["[::1]7946", '"[::1]7946" is neither a host name nor an IP address'],
-    ["a/b/c", '"b/c" is neither a host name nor an IP address'],
     ["two words", '"two words" is neither a host name nor an IP address'],
   ])("cannot be %j: %s", (text, problem) => {
     expect(parseJoinAddress(text, 7946)).toEqual({ problem });

@@ -22,9 +22,10 @@ export function parseJoinAddress(
   text: string,
   defaultPort: number,
 ): JoinAddress | JoinService | { readonly problem: string } {
+  // A node name can contain slashes, a host cannot.
+  const slash = text.lastIndexOf("/");
   // Where memberlist would take "srv" for a host and the rest for its port, and refuse it.
-  if (text.startsWith(servicePrefix)) return readService(text.slice(servicePrefix.length - 1));
-  const slash = text.indexOf("/");
+  if (slash < 0 && text.startsWith(servicePrefix)) return readService(text.slice(servicePrefix.length - 1));
   if (slash === 0) return { problem: "empty node name provided" };
   const nodeName = slash < 0 ? "" : text.slice(0, slash);
   const { host, port } = splitPort(text.slice(slash + 1));

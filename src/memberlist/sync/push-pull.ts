@@ -1,13 +1,14 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
-import { emptyBytes } from "../../base/bytes.ts";
+import { bytesEqual, emptyBytes } from "../../base/bytes.ts";
 import { Ticker } from "../../base/ticker.ts";
 import { nodeStates, type StateExchange, type StreamMessage } from "../../wire/messages.ts";
 import { encodeStateExchange } from "../../wire/state-exchange.ts";
 import { checkListedAddresses } from "../members/shared-address.ts";
 import { isGone } from "../members/transitions.ts";
+import { encodePing, streamSequence } from "../probe/pings.ts";
 import { pushPullIntervalMs } from "../scaling.ts";
-import { type MergerDeps, StateMerger } from "./state-merger.ts";
-import { StreamConversation } from "./stream-client.ts";
+import { type AnswerMerge, type MergerDeps, StateMerger } from "./state-merger.ts";
+import { refusedSilently, StreamConversation, type StreamOutcome } from "./stream-client.ts";
 
 const sameNameAndAddress =
   "it has the same name and advertises the same address as this node. Set a unique -node and -advertise on each machine";
@@ -26,6 +27,8 @@ export class PushPull {
   private readonly merger: StateMerger;
   /** The number of joins that arrived here and came from this node itself. */
   private ownJoins = 0;
+  /** The data of the layer above in the joins that are under way. */
+  private readonly sentInJoins = new Map<StreamConversation, Uint8Array>();
 
   constructor(deps: MergerDeps) {
     this.deps = deps;
@@ -50,37 +53,61 @@ export class PushPull {
   }
 
   /**
-   * Exchanges everything with the node at `to`. `done` is called once, never synchronously and not after `stop`.
-   * `reachedSelf` is true if a join came back to this node, by one of its own addresses or by a load balancer.
+   * Finds out whether the node at `to` has this name. A push/pull does not name its receiver, and the other side merges
+   * it in any case. A ping does, and only that node answers it. `done` is called as in `exchange`.
    */
-  exchange(to: Endpoint, name: string, join: boolean, done: ExchangeDone): void {
-    const { clock, logger, metrics, options } = this.deps;
-    const startedMs = clock.monotonicMs();
-    const { ownJoins } = this;
+  checkName(to: Endpoint, name: string, done: (problem: string | undefined) => void): void {
     const conversation = new StreamConversation(this.deps, {
       to,
-      compose: () => {
-        logger.log("DEBUG", `memberlist: Initiating push/pull sync with: ${name} ${formatEndpoint(to)}`);
-        return this.encodeLocalState(join);
-      },
+      compose: () => encodePing(this.deps, streamSequence, name),
       answered: true,
-      limitMs: options.streamTimeoutMs,
+      limitMs: this.deps.options.streamTimeoutMs,
       done: (outcome) => {
         this.running.delete(conversation);
-        metrics.sample("memberlist.pushPullNode", clock.monotonicMs() - startedMs);
-        if (outcome.kind !== "reply") done(failureText(outcome), false);
-        // Both signs are needed, because HashiCorp Serf lists members in any order.
-        else if (this.ownJoins > ownJoins && this.beginsWithSelf(outcome.message)) done(undefined, true);
-        else this.receiveReply(outcome.message, join, (problem) => done(problem, false));
+        done(nameProblem(outcome, name));
       },
     });
     this.running.add(conversation);
   }
 
-  /** This node's state as a message. `received` is the user state of the other side, if that one began. */
-  encodeLocalState(join: boolean, received?: Uint8Array): Uint8Array {
-    const { delegates, membership, metrics, table } = this.deps;
-    const userState = delegates.userData?.localState(join, received) ?? emptyBytes;
+  /**
+   * Exchanges everything with the node at `to`. `done` is called once, never synchronously and not after `stop`.
+   * `reachedSelf` is true if a join came back to this node, by one of its own addresses or by a load balancer.
+   */
+  exchange(to: Endpoint, name: string, join: boolean, done: ExchangeDone, mergeAnswer?: AnswerMerge): void {
+    const { clock, logger, metrics, options } = this.deps;
+    const startedMs = clock.monotonicMs();
+    const { ownJoins } = this;
+    const conversation: StreamConversation = new StreamConversation(this.deps, {
+      to,
+      compose: () => {
+        logger.log("DEBUG", `memberlist: Initiating push/pull sync with: ${name} ${formatEndpoint(to)}`);
+        const userState = this.deps.delegates.userData?.localState(join) ?? emptyBytes;
+        if (join) this.sentInJoins.set(conversation, userState);
+        return this.encode(join, userState);
+      },
+      answered: true,
+      limitMs: options.streamTimeoutMs,
+      done: (outcome) => {
+        this.running.delete(conversation);
+        this.sentInJoins.delete(conversation);
+        metrics.sample("memberlist.pushPullNode", clock.monotonicMs() - startedMs);
+        if (outcome.kind !== "reply") done(failureText(outcome), false);
+        // Both signs are needed, because HashiCorp Serf lists members in any order.
+        else if (this.ownJoins > ownJoins && this.beginsWithSelf(outcome.message)) done(undefined, true);
+        else this.receiveReply(outcome.message, { join, mergeAnswer }, (problem) => done(problem, false));
+      },
+    });
+    this.running.add(conversation);
+  }
+
+  /** This node's state as an answer. `received` is the user state of the other side. */
+  encodeLocalState(join: boolean, received: Uint8Array): Uint8Array {
+    return this.encode(join, this.deps.delegates.userData?.localState(join, received) ?? emptyBytes);
+  }
+
+  private encode(join: boolean, userState: Uint8Array): Uint8Array {
+    const { membership, metrics, table } = this.deps;
     const message = encodeStateExchange({ join, nodes: membership.listed(), userState });
     for (const state of nodeStates) metrics.gauge(`memberlist.node.instances.${state}`, table.countIn(state));
     metrics.gauge("memberlist.size.local", message.length);
@@ -91,9 +118,12 @@ export class PushPull {
    * Merges the state of another node. `done` gets the reason if all of it was refused, and is not called after `stop`.
    */
   merge(exchange: StateExchange, done: (problem: string | undefined) => void): void {
-    if (exchange.join && this.beginsWithSelf(exchange)) this.ownJoins += 1;
+    const isOwn = exchange.join && this.beginsWithSelf(exchange);
+    if (isOwn) this.ownJoins += 1;
     else checkListedAddresses(this.deps, exchange.nodes);
-    this.merger.merge({ ...exchange, done });
+    // The layer above must not take its own data for that of a cluster.
+    const isEcho = isOwn && [...this.sentInJoins.values()].some((sent) => bytesEqual(sent, exchange.userState));
+    this.merger.merge({ ...exchange, userState: isEcho ? emptyBytes : exchange.userState, done });
   }
 
   /**
@@ -120,7 +150,11 @@ export class PushPull {
     return isSameEndpoint({ address: first.address, port: knownPort(first.port) }, advertised());
   }
 
-  private receiveReply(reply: StreamMessage, join: boolean, done: (problem: string | undefined) => void): void {
+  private receiveReply(
+    reply: StreamMessage,
+    { join, mergeAnswer }: { readonly join: boolean; readonly mergeAnswer: AnswerMerge | undefined },
+    done: (problem: string | undefined) => void,
+  ): void {
     if (reply.kind === "push-pull") {
       // Otherwise the join would seem to have reached a cluster.
       if (join && !reply.nodes.some(({ state }) => !isGone(state)))
@@ -128,11 +162,21 @@ export class PushPull {
       else if (reply.nodes.length === 1 && this.beginsWithSelf(reply)) done(sameNameAndAddress);
       else {
         checkListedAddresses(this.deps, reply.nodes);
-        this.merger.merge({ ...reply, join, done });
+        this.merger.merge({ ...reply, join, mergeAnswer, done });
       }
     } else if (reply.kind === "error") done(`remote error: ${reply.error}`);
     else done(`received invalid message (${reply.kind}), expected push-pull`);
   }
+}
+
+function nameProblem(outcome: StreamOutcome, name: string): string | undefined {
+  if (outcome.kind !== "reply") {
+    const text = failureText(outcome);
+    return text === refusedSilently ? `the node at this address is not ${name}, or has another label` : text;
+  }
+  const { message } = outcome;
+  if (message.kind === "error") return `remote error: ${message.error}`;
+  return message.kind === "ack" ? undefined : `received invalid message (${message.kind}), expected ack`;
 }
 
 function failureText(

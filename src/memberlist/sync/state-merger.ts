@@ -20,10 +20,14 @@ export interface MergerDeps extends MemberDeps {
   readonly names: Pick<NameClaims, "receiveSuspect">;
 }
 
+/** Merges the data of the layer above in the answer to one join, in place of `UserDataDelegate.mergeInSlices`. */
+export type AnswerMerge = (state: Uint8Array) => Iterator<unknown>;
+
 interface RemoteState {
   readonly nodes: readonly NodeStateRecord[];
   readonly userState: Uint8Array;
   readonly join: boolean;
+  readonly mergeAnswer?: AnswerMerge | undefined;
   readonly done: (problem: string | undefined) => void;
 }
 
@@ -97,10 +101,10 @@ export class StateMerger {
   }
 
   /** True when the layer above has merged its part. */
-  private proceedAbove({ userState, join }: RemoteState): boolean {
+  private proceedAbove({ userState, join, mergeAnswer }: RemoteState): boolean {
     const { userData } = this.deps.delegates;
     if (userState.length === 0 || userData === undefined) return true;
-    this.userMerge ??= userData.mergeInSlices?.(userState, join);
+    this.userMerge ??= mergeAnswer?.(userState) ?? userData.mergeInSlices?.(userState, join);
     if (this.userMerge !== undefined) return this.userMerge.next().done === true;
     userData.mergeRemoteState(userState, join);
     return true;

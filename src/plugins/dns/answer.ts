@@ -13,6 +13,8 @@ export interface Asking {
   readonly udpBytesMax: number;
   /** Whether questions about other names are forwarded to resolvers. */
   readonly forwards: boolean;
+  /** The agent has not met its cluster. Clients must ask another server, and not cache that a name is missing. */
+  readonly isJoining?: boolean;
   /** Returns a number from 0 to 1, without 1. */
   readonly random: () => number;
 }
@@ -41,6 +43,7 @@ export function decideAnswer(zone: Zone, request: Request | Malformed, asking: A
     return mayForward ? { kind: "forward" } : error("REFUSED");
   }
   if (isTransfer) return error("REFUSED");
+  if (lookup.kind === "unknown" && asking.isJoining) return error("SERVFAIL");
   const writer = new ZoneAnswer(zone, request, asking);
   if (lookup.kind === "unknown") return { kind: "answer", bytes: writer.writeNothing("NXDOMAIN", lookup.apex) };
   const records = question.type === types.ANY ? [{ data: refusesAny }] : lookup.records;

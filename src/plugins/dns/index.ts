@@ -3,6 +3,7 @@
 import type { Endpoint } from "../../base/address.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { assert } from "../../base/errors.ts";
+import { notJoinedText } from "../../base/join-state.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { Forwarder } from "./forwarder.ts";
@@ -115,6 +116,7 @@ export const plugin = definePlugin({
     const forwarder = createForwarder(context, endpoints);
     const server = new NameServer({
       zone: () => zone.current,
+      isJoining: () => zone.isJoining,
       clients: clientsOf(context.options),
       limiter: new RateLimiter(context.options.rateMax),
       forwarder,
@@ -145,6 +147,8 @@ export const plugin = definePlugin({
 /** Keeps the zone up to date with the member list. */
 class LiveZone {
   current: Zone;
+  /** The zone was built before the agent had met its cluster. */
+  isJoining = false;
   private readonly context: PluginContext<Options>;
   private readonly zoneOptions: ZoneOptions;
   private readonly placing: Placing;
@@ -161,7 +165,10 @@ class LiveZone {
 
   follow(what: string): void {
     const { members, scheduler, setStatus } = this.context;
-    const showStatus = (): void => setStatus(`${what}, ${this.current.memberCount} members`);
+    const showStatus = (): void =>
+      setStatus(
+        `${what}, ${this.current.memberCount} members${this.isJoining ? `, the agent ${notJoinedText()}` : ""}`,
+      );
     const rebuild = scheduler.debounce(() => {
       this.current = this.build(this.current.serial);
       showStatus();
@@ -177,6 +184,7 @@ class LiveZone {
   private build(serialBefore: number): Zone {
     const { members } = this.context;
     const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
+    this.isJoining = members.self().isJoining === true;
     return new Zone(members.list(), members.self(), serial, this.zoneOptions, this.placing);
   }
 }

@@ -11,6 +11,7 @@ import type { Zone } from "./zone.ts";
 
 export interface NameServerOptions {
   readonly zone: () => Zone;
+  readonly isJoining?: () => boolean;
   /** Networks whose clients get answers. */
   readonly clients: BlockList;
   readonly limiter: RateLimiter;
@@ -35,7 +36,13 @@ export class NameServer {
       reply(undefined);
       return;
     }
-    const asking: Asking = { isUdp, udpBytesMax, forwards: forwarder !== undefined, random };
+    const asking: Asking = {
+      isUdp,
+      udpBytesMax,
+      forwards: forwarder !== undefined,
+      isJoining: this.options.isJoining?.() ?? false,
+      random,
+    };
     if (isUdp && !limiter.allows(address)) {
       // Truncate every second answer, so that real clients try TCP. Clients with forged addresses cannot do that.
       this.limitedCount += 1;

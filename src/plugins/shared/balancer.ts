@@ -11,6 +11,7 @@ import type { TemplateApi } from "../template/api.ts";
 import { writeFileChecked } from "./checked-file.ts";
 import type { Pace } from "./file-keeper.ts";
 import type { PoolsModel } from "./pools.ts";
+import { StartWait } from "./start-wait.ts";
 
 /** How often to check whether the leaving servers still have connections. */
 const sweepMs = 250;
@@ -90,7 +91,8 @@ export class Balancer {
   private isAccepted = false;
   /** Whether the file was written but the program has not loaded it yet. */
   private isPending = false;
-  private waitsForMembers: boolean;
+  private readonly startWait: StartWait;
+  private hasRendered = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
@@ -101,7 +103,7 @@ export class Balancer {
     this.context = context;
     const { quietMs, waitMaxMs, startWaitMs } = context.options;
     this.askUpdate = context.scheduler.debounce(() => this.update(), { quietMs, waitMaxMs });
-    this.waitsForMembers = startWaitMs > 0;
+    this.startWait = new StartWait(context, startWaitMs);
   }
 
   /**
@@ -109,17 +111,14 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
-    const { members, scheduler, signal, options } = this.context;
+    const { members, signal } = this.context;
     await this.inTurn(() => this.updateNow(true));
     signal.throwIfAborted();
     members.onChange(() => {
       void this.inTurn(() => this.removeAtOnce());
       this.askUpdate();
     });
-    scheduler.after(options.startWaitMs, () => {
-      this.waitsForMembers = false;
-      this.askUpdate();
-    });
+    this.startWait.begin(this.askUpdate);
     return {
       actions: { render: () => this.render(this.options.model(), true), template: () => this.options.template },
       stop: () => this.stop(),
@@ -169,6 +168,7 @@ export class Balancer {
       if (await this.keepsOldFile()) return;
       const now = model();
       await this.replace(now);
+      this.hasRendered = true;
       this.status = `${count(now.servers.size, "server")} in ${count(now.pools.length, "pool")}`;
       this.context.setProblem(now.problems.join("; ") || undefined);
     } catch (error) {
@@ -214,17 +214,16 @@ export class Balancer {
     this.isPending = false;
   }
 
-  /**
-   * Keeps an existing file while the agent knows no other member. After a start, the old servers are better than none.
-   */
+  /** Runs the program with an existing file while the agent does not know its cluster. */
   private async keepsOldFile(): Promise<boolean> {
     const { config, program } = this.options;
-    if (!this.waitsForMembers || this.context.members.list().length > 1) return false;
+    const reason = this.startWait.reasonToKeep(this.hasRendered);
+    if (reason === undefined) return false;
     const text = await readIfThere(config);
     if (text === undefined || (await program.check(config)) !== undefined) return false;
     this.isAccepted = true;
     await program.apply(text, false);
-    this.status = "as before: no other member is known yet";
+    this.status = reason;
     return true;
   }
 

@@ -11,6 +11,7 @@ import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
+import { StartWait } from "./start-wait.ts";
 import { system } from "./system.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
@@ -38,7 +39,7 @@ export interface KeptFile {
 }
 
 /**
- * The state of a file. "waiting": this node has just started and knows no other member. "failed": the problem begins
+ * The state of a file. "waiting": this node has started and does not know its cluster yet. "failed": the problem begins
  * with the path. Unless `isWritten`, the file has its old content.
  */
 export type FileReport =
@@ -72,18 +73,17 @@ export class FileKeeper {
   /** The last action on each file. Actions on one file run one after another. */
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly askForAll: () => void;
-  private waitsForMembers: boolean;
+  private readonly startWait: StartWait;
+  /** The files that have had the members of this run. */
+  private readonly rendered = new Set<string>();
   private retryIsSet = false;
 
   /** Updates the files when members change, and when the agent gets SIGHUP. */
   constructor(context: Surroundings, { quietMs, waitMaxMs, startWaitMs }: Pace) {
     this.context = context;
     this.askForAll = context.scheduler.debounce(() => this.updateAll(), { quietMs, waitMaxMs });
-    this.waitsForMembers = startWaitMs > 0;
-    context.scheduler.after(startWaitMs, () => {
-      this.waitsForMembers = false;
-      this.askForAll();
-    });
+    this.startWait = new StartWait(context, startWaitMs);
+    this.startWait.begin(this.askForAll);
     context.members.onChange(this.askForAll);
     context.agent.onSignal((signal) => {
       if (signal === "SIGHUP") this.askForAll();
@@ -107,6 +107,7 @@ export class FileKeeper {
   /** Stops updating the file, without deleting it. */
   remove(destination: string): void {
     this.files.delete(destination);
+    this.rendered.delete(destination);
     this.problems.delete(destination);
     this.unnotified.delete(destination);
     this.showStatus();
@@ -143,6 +144,7 @@ export class FileKeeper {
     const report = await this.write(file);
     // The file was removed or replaced in the meantime.
     if (this.files.get(destination) !== file) return report;
+    this.rendered.add(destination);
     if (report.kind === "failed") {
       this.problems.set(destination, report.problem);
       this.retryLater();
@@ -152,9 +154,9 @@ export class FileKeeper {
     return report;
   }
 
-  /** Whether to keep an existing file, because the agent has just started and knows no other member. */
+  /** Whether to keep an existing file, because the agent does not know its cluster yet. */
   private async isTooEarly(destination: string): Promise<boolean> {
-    if (!this.waitsForMembers || this.context.members.list().length > 1) return false;
+    if (this.startWait.reasonToKeep(this.rendered.has(destination)) === undefined) return false;
     return stat(destination).then(
       () => true,
       () => false,
@@ -243,7 +245,8 @@ export class FileKeeper {
 
   private showStatus(): void {
     const count = this.files.size;
-    this.context.setStatus(`${count} ${count === 1 ? "file" : "files"}`);
+    const kept = this.rendered.size < count ? this.startWait.reasonToKeep(false) : undefined;
+    this.context.setStatus(`${count} ${count === 1 ? "file" : "files"}${kept === undefined ? "" : `, ${kept}`}`);
     const problems = [...this.problems.values()];
     this.context.setProblem(problems.length === 0 ? undefined : problems.join("; "));
   }

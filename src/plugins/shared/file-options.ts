@@ -31,7 +31,7 @@ export const paceOptions = {
   startWaitMs: option(
     durationMs(0, 600_000),
     10_000,
-    "After a start, an existing file stays unchanged until the node knows another member, but at most for this time. This keeps the file complete while the agent joins.",
+    "After a start, an existing file stays unchanged while the agent tries to join. An agent without addresses to join waits this long for another member. 0s writes at once.",
   ),
 } as const;
 

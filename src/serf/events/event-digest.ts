@@ -27,7 +27,7 @@ export class EventDigest {
   }
 
   /** Events of one time may be added in any order. */
-  add(time: number, { name, payload }: RecentEvent): void {
+  add(time: number, { name, payload }: Pick<RecentEvent, "name" | "payload">): void {
     const hash = fnv1a(payload, fnv1a(utf8Encode(name), 0x811c9dc5 ^ (time % timesPerRun)) ^ payload.length);
     const run = Math.floor(time / timesPerRun);
     const sum = (this.sumOf(run) + hash) >>> 0;

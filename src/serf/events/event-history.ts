@@ -10,11 +10,21 @@ import { EventDigest, timesPerRun } from "./event-digest.ts";
 const recentTimes = 512;
 /** The size limit of an answer to a digest. The next push/pull asks for the rest. */
 const answerBytesMax = 4 * 1024 * 1024;
+/** An age from another member can be any number, and grows here. */
+const ageMsMax = 2 ** 40;
+
+interface KnownEvent {
+  readonly name: string;
+  readonly payload: Uint8Array;
+  /** By this node's monotonic clock. Undefined if the event came in a push/pull without its age. */
+  readonly sentAtMs?: number | undefined;
+}
 
 /** The latest user events, to recognize duplicates and to give them to members that missed them. */
 export class EventHistory {
   readonly clock = new LamportClock();
-  private readonly buffer: LamportBuffer<RecentEvent>;
+  private readonly buffer: LamportBuffer<KnownEvent>;
+  private readonly host: Host;
   private readonly known: EventDigest;
   private readonly complaints: RateLimitedLog;
   /** Events before this time are refused. */
@@ -24,13 +34,14 @@ export class EventHistory {
 
   /** `times`: the number of Lamport times of which events are remembered. */
   constructor(times: number, host: Host) {
+    this.host = host;
     this.buffer = new LamportBuffer(times, isSameEvent);
     this.known = new EventDigest(times);
     this.complaints = RateLimitedLog.perMinute(host);
   }
 
   /** Remembers an event. Returns a copy that is safe to keep, or undefined if the event is known or too old. */
-  add(lamportTime: number, { name, payload }: RecentEvent): RecentEvent | undefined {
+  add(lamportTime: number, { name, payload, sentAtMs }: KnownEvent): KnownEvent | undefined {
     const { buffer, clock } = this;
     clock.witness(lamportTime);
     if (lamportTime < this.minimumTime) return undefined;
@@ -42,7 +53,7 @@ export class EventHistory {
     }
     if (admission !== "new") return undefined;
     // The received payload is part of a whole packet, which would stay in memory.
-    const event = { name, payload: payload.slice() };
+    const event = { name, payload: payload.slice(), sentAtMs };
     buffer.remember(lamportTime, event);
     this.known.add(lamportTime, event);
     this.missingFrom ??= lamportTime;
@@ -52,6 +63,11 @@ export class EventHistory {
   /** Refuses events from before that time from now on. */
   ignoreBefore(time: number): void {
     this.minimumTime = Math.max(this.minimumTime, time);
+    this.missFrom(time);
+  }
+
+  /** Events from before that time are not asked for. */
+  missFrom(time: number): void {
     this.missingFrom = Math.max(this.missingFrom ?? 0, time);
   }
 
@@ -83,11 +99,23 @@ export class EventHistory {
 
   /** The events for a push/pull, oldest first: those missing in the digest, or without a digest the recent ones. */
   eventsFor(digest: Uint8Array): LamportSlot<RecentEvent>[] {
+    const nowMs = this.host.clock.monotonicMs();
+    const withAge = ({ name, payload, sentAtMs }: KnownEvent): RecentEvent => {
+      return {
+        name,
+        payload,
+        ageMs: sentAtMs === undefined ? undefined : Math.min(Math.ceil(nowMs - sentAtMs), ageMsMax),
+      };
+    };
+    return this.select(digest).map(({ time, items }) => ({ time, items: items.map(withAge) }));
+  }
+
+  private select(digest: Uint8Array): LamportSlot<KnownEvent>[] {
     const { buffer } = this;
     const now = this.clock.time;
     const runs = this.known.compare(digest, now);
     if (runs === undefined) return buffer.between(now - recentTimes, now);
-    const events: LamportSlot<RecentEvent>[] = [];
+    const events: LamportSlot<KnownEvent>[] = [];
     let bytesLeft = answerBytesMax;
     for (const slot of runs.flatMap((time) => buffer.between(time, Math.min(now, time + timesPerRun)))) {
       for (const { name, payload } of slot.items) bytesLeft -= name.length + payload.length;
@@ -98,6 +126,6 @@ export class EventHistory {
   }
 }
 
-function isSameEvent(a: RecentEvent, b: RecentEvent): boolean {
+function isSameEvent(a: KnownEvent, b: KnownEvent): boolean {
   return a.name === b.name && bytesEqual(a.payload, b.payload);
 }

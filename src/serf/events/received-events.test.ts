@@ -73,8 +73,8 @@ describe("receiving a user event", () => {
     const { received, events } = createUserEvents();
     events.addOwn(message("own", 1));
     events.receive(message("gossiped", 2));
-    const items = [{ name: "pulled", payload: new Uint8Array(0) }];
-    finish(events.merge({ eventTime: 4, events: [{ time: 3, items }] }, true, new WorkSlice()));
+    const items = [{ name: "pulled", payload: new Uint8Array(0), ageMs: 0 }];
+    finish(events.merge({ eventTime: 4, events: [{ time: 3, items }] }, {}, new WorkSlice()));
     expect(received).toEqual(["gossiped gossip", "pulled push-pull"]);
   });
 
@@ -83,6 +83,6 @@ describe("receiving a user event", () => {
     const event = message("deploy", 5, "v1");
     events.receive(event);
     event.payload.fill(0);
-    expect(events.recent()).toEqual([{ time: 5, items: [{ name: "deploy", payload: utf8Encode("v1") }] }]);
+    expect(events.recent()).toEqual([{ time: 5, items: [{ name: "deploy", payload: utf8Encode("v1"), ageMs: 0 }] }]);
   });
 });

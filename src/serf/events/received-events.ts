@@ -14,6 +14,16 @@ import type { SerfEvent, UserEvent } from "./events.ts";
 /** How an event of another member arrived. */
 export type EventSource = "gossip" | "push-pull";
 
+/** Where this node's time in the cluster begins. Earlier events are not reported. An omitted limit stays as it is. */
+export interface Horizon {
+  /** For events with an age: a time of this node's monotonic clock. */
+  readonly sinceMs?: number;
+  /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
+  readonly lamportTime?: number;
+  /** No event of this push/pull is reported. */
+  readonly skipsAll?: boolean;
+}
+
 export interface ReceivedEventsDeps {
   readonly options: {
     /** The number of Lamport times of which events are remembered. */
@@ -35,9 +45,13 @@ export class ReceivedEvents {
   private readonly order: EventOrder<SerfEvent>;
   private readonly antiEntropy: AntiEntropy;
   private readonly counter: NamedCounter;
+  private readonly host: Host;
+  private sinceMs = Number.NEGATIVE_INFINITY;
+  private sinceTime = 0;
 
   constructor(deps: ReceivedEventsDeps, host: Host) {
     this.deps = deps;
+    this.host = host;
     const { eventBufferLength, eventOrderWaitMs } = deps.options;
     this.history = new EventHistory(eventBufferLength, host);
     const ordering = { waitMs: eventOrderWaitMs, window: eventBufferLength };
@@ -52,36 +66,38 @@ export class ReceivedEvents {
 
   /** Reports an event that this node sends. */
   addOwn(message: UserEventMessage): void {
-    const event = this.add(message);
+    const event = this.add(message, this.host.clock.monotonicMs());
     if (event !== undefined) this.order.take(event.lamportTime, event, true);
   }
 
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
   receive(message: UserEventMessage): boolean {
-    const event = this.receiveFrom("gossip", message);
+    if (message.lamportTime < this.sinceTime) return false;
+    const event = this.receiveFrom("gossip", message, this.host.clock.monotonicMs());
     if (event === undefined) return false;
     this.history.reachBackTo(event.lamportTime);
     this.order.take(event.lamportTime, event, false);
     return true;
   }
 
-  /** Takes the events that a push/pull brought. Without `replay`, events from before it are not reported. */
+  /** Takes the events that a push/pull brought, after it has moved the horizon. */
   *merge(
     { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
-    replay: boolean,
+    { sinceMs = this.sinceMs, lamportTime, skipsAll = false }: Horizon,
     slice: WorkSlice,
   ): Generator<void, void> {
     // No message has the time that the other side's clock shows now.
     this.clock.witness(eventTime - 1);
-    if (!replay) this.ignoreBefore(eventTime);
+    this.sinceMs = sinceMs;
+    if (lamportTime !== undefined) this.skipBefore(lamportTime);
+    const nowMs = this.host.clock.monotonicMs();
     const isFirst = this.history.beginAt(eventTime);
     // HashiCorp Serf sends its ring of events as it is in memory, not in order.
     const sorted = events.toSorted((a, b) => a.time - b.time);
     const newEvents: [number, UserEvent][] = [];
     for (const { time, items } of sorted) {
-      for (const { name, payload } of items) {
-        const message = { kind: "user-event", lamportTime: time, name, payload, coalesce: false } as const;
-        const event = this.receiveFrom("push-pull", message);
+      for (const item of items) {
+        const event = this.receiveListed(time, item, nowMs, skipsAll);
         if (event !== undefined) newEvents.push([time, event]);
         if (!slice.isOver()) continue;
         this.order.takeAll(newEvents.splice(0));
@@ -98,7 +114,8 @@ export class ReceivedEvents {
   resumeAfter(lamportTime: number): void {
     if (lamportTime === 0) return;
     this.clock.witness(lamportTime);
-    this.ignoreBefore(lamportTime + 1);
+    this.history.ignoreBefore(lamportTime + 1);
+    this.order.settleBefore(lamportTime + 1);
   }
 
   /** The digest for a push/pull that this node begins. */
@@ -117,13 +134,30 @@ export class ReceivedEvents {
     this.order.flush();
   }
 
-  private ignoreBefore(lamportTime: number): void {
-    this.history.ignoreBefore(lamportTime);
+  private skipBefore(lamportTime: number): void {
+    this.sinceTime = Math.max(this.sinceTime, lamportTime);
+    this.history.missFrom(lamportTime);
     this.order.settleBefore(lamportTime);
   }
 
-  private receiveFrom(source: EventSource, message: UserEventMessage): UserEvent | undefined {
-    const event = this.add(message);
+  /** An old event with an age is remembered, so that it is a duplicate if it comes again without one. */
+  private receiveListed(
+    lamportTime: number,
+    listed: RecentEvent,
+    nowMs: number,
+    skips: boolean,
+  ): UserEvent | undefined {
+    const { name, payload, ageMs } = listed;
+    const sentAtMs = ageMs === undefined ? undefined : nowMs - ageMs;
+    const isOld = skips || (sentAtMs === undefined ? lamportTime < this.sinceTime : sentAtMs < this.sinceMs);
+    const message = { kind: "user-event", lamportTime, name, payload, coalesce: false } as const;
+    if (!isOld) return this.receiveFrom("push-pull", message, sentAtMs);
+    if (sentAtMs !== undefined) this.history.add(lamportTime, { name, payload, sentAtMs });
+    return undefined;
+  }
+
+  private receiveFrom(source: EventSource, message: UserEventMessage, sentAtMs?: number): UserEvent | undefined {
+    const event = this.add(message, sentAtMs);
     if (event === undefined) return undefined;
     this.deps.accepted(message, source);
     this.antiEntropy.noteNewEvent(source === "push-pull");
@@ -131,10 +165,10 @@ export class ReceivedEvents {
   }
 
   /** Returns undefined if the event is known or too old. */
-  private add({ lamportTime, coalesce, ...received }: UserEventMessage): UserEvent | undefined {
-    const event = this.history.add(lamportTime, received);
+  private add({ lamportTime, coalesce, name, payload }: UserEventMessage, sentAtMs?: number): UserEvent | undefined {
+    const event = this.history.add(lamportTime, { name, payload, sentAtMs });
     if (event === undefined) return undefined;
     this.counter.increment(event.name);
-    return { kind: "user", lamportTime, ...event, coalesce };
+    return { kind: "user", lamportTime, name, payload: event.payload, coalesce };
   }
 }

@@ -40,13 +40,14 @@ export class UserEvents {
    * or TOO_MANY_USER_EVENTS.
    */
   send(name: string, payload: Uint8Array, coalesce: boolean, done: EventAccepted): void {
+    const bytes = this.check(name, payload, coalesce);
     // An event that has to wait gets its Lamport time later.
-    const compose = (): UserEventMessage => {
-      const lamportTime = this.received.clock.time;
-      return { kind: "user-event", lamportTime, name, payload, coalesce };
-    };
-    const { length } = this.encode(compose());
-    this.pacer.admit(() => this.sendNow(compose()), done, length);
+    this.pacer.admit(() => this.sendNow(this.compose(name, payload, coalesce)), done, bytes);
+  }
+
+  /** Returns the encoded length of an event. Throws USER_EVENT_TOO_LARGE. */
+  check(name: string, payload: Uint8Array, coalesce: boolean): number {
+    return this.encode(this.compose(name, payload, coalesce)).length;
   }
 
   /** Reports the reason to all callers whose events wait. */
@@ -67,6 +68,10 @@ export class UserEvents {
     broadcasts.send(broadcasts.events, message);
     this.received.addOwn(event);
     this.hashicorpPeers.noteSent();
+  }
+
+  private compose(name: string, payload: Uint8Array, coalesce: boolean): UserEventMessage {
+    return { kind: "user-event", lamportTime: this.received.clock.time, name, payload, coalesce };
   }
 
   private encode(event: UserEventMessage): Uint8Array {

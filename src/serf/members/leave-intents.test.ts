@@ -30,11 +30,7 @@ function createNode() {
   };
   const options = { nodeName: "self", broadcastTimeoutMs: 5_000, leavePropagateDelayMs: 1_000 };
   const intents = new LeaveIntents({ options, membership, broadcasts, memberlist: () => memberlist }, host);
-  const leave = () =>
-    intents.leave(
-      () => false,
-      () => undefined,
-    );
+  const leave = () => intents.leave(() => undefined);
   return { network, membership, intents: broadcasts.intents, done, leave };
 }
 

@@ -1,3 +1,4 @@
+import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { Broadcasts } from "../broadcasts.ts";
@@ -22,6 +23,9 @@ const headStartIntervals = 2;
 export class LeaveIntents {
   private readonly deps: LeaveIntentsDeps;
   private readonly host: Host;
+  /** Each ends one wait. */
+  private readonly waits = new Set<() => void>();
+  private isStopped = false;
 
   constructor(deps: LeaveIntentsDeps, host: Host) {
     this.deps = deps;
@@ -30,55 +34,75 @@ export class LeaveIntents {
 
   /**
    * Announces that this node leaves, first as an intent of Serf and then by memberlist, and gives the announcement time
-   * to spread. `done` is called once, later. A timeout is logged and does not stop the leave.
+   * to spread. `done` is called once, later or by `stop`. A timeout is logged and does not stop the leave.
    */
-  leave(isShutDown: () => boolean, done: () => void): void {
+  leave(done: () => void): void {
     const { membership, options } = this.deps;
     const memberlist = this.deps.memberlist();
-    const { clock, timers } = this.host;
+    const { clock } = this.host;
     const headStartMs = membership.hasOthersAlive() ? headStartIntervals * memberlist.options.gossipIntervalMs : 0;
     const sentAtMs = clock.monotonicMs();
-    const finish = () => void timers.after(options.leavePropagateDelayMs, done);
+    const finish = () => void this.wait(options.leavePropagateDelayMs, done);
     const leaveMemberlist = () => {
-      if (isShutDown()) finish();
+      if (this.isStopped) finish();
       else
         memberlist.leave(options.broadcastTimeoutMs, (error) => {
           if (error !== undefined) this.warn(`timeout waiting for leave broadcast: ${error.message}`);
           finish();
         });
     };
-    this.announce(options.nodeName, false, (isGossiped) => {
-      if (!isGossiped) this.warn("timeout while waiting for graceful leave");
-      const leftMs = isGossiped ? headStartMs - (clock.monotonicMs() - sentAtMs) : 0;
-      if (leftMs > 0) timers.after(leftMs, leaveMemberlist);
+    this.announce(options.nodeName, false, (error) => {
+      if (error !== undefined) this.warn("timeout while waiting for graceful leave");
+      const leftMs = error === undefined ? headStartMs - (clock.monotonicMs() - sentAtMs) : 0;
+      if (leftMs > 0) this.wait(leftMs, leaveMemberlist);
       else leaveMemberlist();
     });
   }
 
   /**
-   * Applies a leave intent here and gossips it. `done` is called once, with false if it was not gossiped in time, and
-   * synchronously if no other member is alive.
+   * Applies a leave intent here and gossips it. `done` is called once, with TIMEOUT or NOT_RUNNING if it was not
+   * gossiped, and synchronously if no other member is alive.
    */
-  announce(node: string, prune: boolean, done: (isGossiped: boolean) => void): void {
+  announce(node: string, prune: boolean, done: (error?: SerfError) => void): void {
     const { membership, broadcasts, options } = this.deps;
     const intent = { kind: "leave", lamportTime: membership.clock.time, node, prune } as const;
     membership.receiveLeaveIntent(intent);
     if (!membership.hasOthersAlive()) {
-      done(true);
+      done();
       return;
     }
-    let isDone = false;
-    const finish = (isGossiped: boolean) => {
-      if (isDone) return;
-      isDone = true;
-      timer.cancel();
-      done(isGossiped);
+    let isGossiped = false;
+    const endWait = this.wait(options.broadcastTimeoutMs, () => {
+      if (isGossiped) done();
+      else if (this.isStopped) done(new SerfError("NOT_RUNNING", "the node is shut down"));
+      else done(new SerfError("TIMEOUT", "timed out broadcasting node removal"));
+    });
+    const finished = () => {
+      isGossiped = true;
+      endWait();
     };
-    const timer = this.host.timers.after(options.broadcastTimeoutMs, () => finish(false));
-    broadcasts.intents.queue({ message: encodeSerfMessage(intent), finished: () => finish(true) });
+    broadcasts.intents.queue({ message: encodeSerfMessage(intent), finished });
+  }
+
+  /** Ends all waits. */
+  stop(): void {
+    this.isStopped = true;
+    for (const end of this.waits) end();
+  }
+
+  /** Calls `then` once: after the delay, by the returned function, or when the node has stopped. */
+  private wait(delayMs: number, then: () => void): () => void {
+    const end = () => {
+      timer.cancel();
+      if (this.waits.delete(end)) then();
+    };
+    const timer = this.host.timers.after(delayMs, end);
+    this.waits.add(end);
+    if (this.isStopped) end();
+    return end;
   }
 
   private warn(text: string): void {
-    this.host.logger.log("WARN", `serf: ${text}`);
+    if (!this.isStopped) this.host.logger.log("WARN", `serf: ${text}`);
   }
 }

@@ -45,7 +45,7 @@ export interface OpenQueriesDeps extends SerfDeps {
 /** The first version of Serf's protocol with queries. */
 const queryProtocolMin = 4;
 /** Includes finished queries, which are kept while late answers may come. They are dropped first. */
-const openQueriesMax = 4096;
+export const openQueriesMax = 4096;
 /** The lowest limit on members that answer a query. A node that has just joined does not know all members yet. */
 const answerersMin = 1024;
 /** Serf's ids are 31 bits wide. */
@@ -67,12 +67,8 @@ export class OpenQueries {
 
   /** Throws QUERY_TOO_LARGE, TOO_MANY_QUERIES, TOO_MANY_LARGE_MESSAGES, NOT_SUPPORTED or INVALID_OPTION. */
   ask(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery {
-    const { broadcasts, options, received } = this.deps;
-    if (options.protocolVersion < queryProtocolMin) throw new SerfError("NOT_SUPPORTED", "Feature not supported");
-    const timeoutMs = this.decideTimeout(params);
-    const query = this.compose(name, payload, params, timeoutMs);
-    const encoded = encodeSerfMessage(query);
-    this.checkSize(encoded.length);
+    const { broadcasts, received } = this.deps;
+    const { encoded, query, timeoutMs } = this.prepare(name, payload, params);
     this.makeRoom();
     const { id } = query;
     const open = this.open(query, params, listener);
@@ -85,6 +81,17 @@ export class OpenQueries {
     received.receive(query);
     if (!open.isOver) open.repeats = this.repeat(query, timeoutMs, open);
     return { timeoutMs, stop: () => open.end("stopped") };
+  }
+
+  /** Encodes a query without sending it. Throws as `ask`. */
+  prepare(name: string, payload: Uint8Array, params: QueryParams) {
+    if (this.deps.options.protocolVersion < queryProtocolMin)
+      throw new SerfError("NOT_SUPPORTED", "Feature not supported");
+    const timeoutMs = this.decideTimeout(params);
+    const query = this.compose(name, payload, params, timeoutMs);
+    const encoded = encodeSerfMessage(query);
+    this.checkSize(encoded.length);
+    return { encoded, query, timeoutMs };
   }
 
   receive(response: QueryResponse): void {
@@ -188,6 +195,8 @@ export class OpenQueries {
     const { lamportTime, name } = query;
     const { filterNodes = [], requestAck = false } = params;
     const findAnswerers = (): ReadonlySet<string> | undefined => {
+      // A node that has not met its cluster cannot know which members are missing.
+      if (filterNodes.length === 0 && this.deps.joining().isLooking) return undefined;
       const names = new Set(this.findAddressed(query).map((member) => member.name));
       // This node may not know a selected member yet.
       return names.size > 0 && names.size >= new Set(filterNodes).size ? names : undefined;

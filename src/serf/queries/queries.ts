@@ -53,6 +53,11 @@ export class Queries {
     return this.open.ask(name, payload, params, listener);
   }
 
+  /** Returns the time limit that a query would have now. Throws as `ask`. */
+  check(name: string, payload: Uint8Array, params: QueryParams): number {
+    return this.open.prepare(name, payload, params).timeoutMs;
+  }
+
   receiveResponse(response: QueryResponse): void {
     this.open.receive(response);
   }

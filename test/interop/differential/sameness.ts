@@ -103,9 +103,11 @@ function specially(command: string, text: string): string {
   }
 }
 
-/** Versions and sizes of what it runs on; how long its queues happen to be, and how busy the machine is. */
+/** Removes what depends on the runtime and its load, and the section `join`, which only serf-ts has. */
 function withoutRuntime(text: string): string {
   return text
+    .replace(/^join:\n(\t.*\n)*/m, "")
+    .replace(/^ *"join": \{[^}]*\},\n/m, "")
     .replace(/(runtime:\n)(\t.*\n)*/, "$1")
     .replace(/("runtime": \{)[^}]*\}/, "$1}")
     .replaceAll(/((?:\w+_queue|health_score)"?(?: =|:) "?)\d+/g, "$1N");

@@ -1,19 +1,12 @@
 import type { Host } from "../../base/host.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
-import type { PreviousMember } from "./snapshot.ts";
+import type { SerfDeps } from "../deps.ts";
+import type { PreviousMember, Snapshot } from "../snapshots/snapshot.ts";
 
-export interface RejoinerDeps {
-  /** Members that were alive when this node stopped, and those that had failed. Without this node itself. */
-  readonly alive: readonly PreviousMember[];
-  readonly failed: readonly PreviousMember[];
-  /** How long to try members that do not answer. */
-  readonly retryForMs: number;
-  /** Returns what this node knows of a former member by now. `Upkeep` reconnects to members that failed. */
-  whatIsKnownOf(name: string): "member" | "left" | "nothing";
+export interface RejoinerDeps extends SerfDeps {
+  readonly snapshot: Snapshot;
   join(address: string, done: (result: JoinResult) => void): void;
-  /** Called for a former member that left meanwhile, or did not answer for too long. */
-  forget(name: string): void;
 }
 
 /**
@@ -25,33 +18,32 @@ export class Rejoiner {
   private readonly host: Host;
   /** Members for the first round that were not tried yet. */
   private readonly waiting: PreviousMember[];
+  private readonly wereAlive: ReadonlySet<PreviousMember>;
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
   private attempts = 0;
   private isStopped = false;
-  private reportTried: (isJoined: boolean) => void = () => undefined;
 
   constructor(deps: RejoinerDeps, host: Host) {
     this.deps = deps;
     this.host = host;
-    this.waiting = [...this.shuffled(deps.alive), ...this.shuffled(deps.failed)];
-    this.missing = [...deps.alive, ...deps.failed];
+    const isOther = ({ name }: PreviousMember) => name !== deps.options.nodeName;
+    const alive = deps.snapshot.formerAlive.filter(isOther);
+    this.wereAlive = new Set(alive);
+    this.waiting = [...this.shuffled(alive), ...this.shuffled(deps.snapshot.formerFailed.filter(isOther))];
+    this.missing = [...this.waiting];
   }
 
-  /** True while an attempt is under way. */
-  get isJoining(): boolean {
-    return this.attempts > 0;
+  /** Whether it still tries a member that was alive when this node stopped. */
+  get missesAlive(): boolean {
+    return this.missing.some((member) => this.wereAlive.has(member));
   }
 
-  /** Calls `listener` once after `start`: when a former member answered, or none did. */
-  onceTried(listener: (isJoined: boolean) => void): void {
-    this.reportTried = listener;
-  }
-
-  start(): void {
+  /** Calls `tried` once, when a former member has answered or none did, and not after `stop`. */
+  start(tried: () => void): void {
     this.startedAtMs = this.host.clock.monotonicMs();
-    if (this.waiting.length > 0) this.tryNext();
-    else this.reportTried(false);
+    if (this.waiting.length > 0) this.tryNext(tried);
+    else tried();
   }
 
   stop(): void {
@@ -61,7 +53,7 @@ export class Rejoiner {
   /** Tries one of the members that are still missing, after the first round. */
   handleRetry(): void {
     if (this.attempts > 0 || this.isStopped) return;
-    const isTooLate = this.host.clock.monotonicMs() - this.startedAtMs > this.deps.retryForMs;
+    const isTooLate = this.host.clock.monotonicMs() - this.startedAtMs > this.deps.options.reconnectTimeoutMs;
     this.missing = this.missing.filter(({ name }) => this.isStillMissing(name, isTooLate));
     if (this.missing.length === 0) return;
     const target = this.missing[this.host.random.below(this.missing.length)]!;
@@ -69,27 +61,25 @@ export class Rejoiner {
   }
 
   private isStillMissing(name: string, isTooLate: boolean): boolean {
-    const known = this.deps.whatIsKnownOf(name);
-    if (known === "nothing" && !isTooLate) return true;
-    if (known !== "member") this.deps.forget(name);
+    const { membership, snapshot } = this.deps;
+    // `Upkeep` reconnects to known members that have failed.
+    if (membership.member(name) !== undefined) return false;
+    if (!isTooLate && !membership.hasHeardOfLeave(name)) return true;
+    snapshot.forget(name);
     return false;
   }
 
-  private tryNext(): void {
+  private tryNext(tried: () => void): void {
     if (this.isStopped) return;
     const target = this.waiting.shift();
     if (target === undefined) {
       this.log("WARN", "Failed to re-join any previously known node");
-      this.reportTried(false);
+      tried();
       return;
     }
     this.join(target, (isJoined) => {
-      if (!isJoined) {
-        this.tryNext();
-        return;
-      }
-      this.waiting.length = 0;
-      this.reportTried(true);
+      if (!isJoined) this.tryNext(tried);
+      else if (!this.isStopped) tried();
     });
   }
 

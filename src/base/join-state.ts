@@ -1,0 +1,32 @@
+/**
+ * Whether a node is part of its cluster yet:
+ * - "standalone": it has no address to join, and has met no member.
+ * - "joining": its first attempt is under way.
+ * - "searching": its seeds or former members did not answer. It keeps trying.
+ * - "first": all seeds led to the node itself. It keeps trying, because a name can get more addresses.
+ * - "joined": it has exchanged its state with a member. A later partition does not change that.
+ */
+export type JoinState = "standalone" | "joining" | "searching" | "first" | "joined";
+
+/** The progress of a node on its way into its cluster. */
+export interface JoinStatus {
+  readonly state: JoinState;
+  /** The time of the last change of `state`, in milliseconds since 1970. */
+  readonly sinceMs: number;
+  /** The addresses that the node keeps trying. */
+  readonly seeds: readonly string[];
+  /** The number of attempts that reached no member. */
+  readonly attempts: number;
+  /** The addresses and reasons of the last such attempt, in one line. Empty once the node has joined. */
+  readonly lastFailure: string;
+}
+
+/** True if the node knows of a cluster that it has not met. Its member list then says nothing about that cluster. */
+export function isLooking(state: string | undefined): boolean {
+  return state === "joining" || state === "searching";
+}
+
+/** The words for a node that is looking for its cluster, after "the node" or "the agent". */
+export function notJoinedText(lastFailure = ""): string {
+  return `has not joined its cluster yet${lastFailure === "" ? "" : ` (${lastFailure})`}`;
+}

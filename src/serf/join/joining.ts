@@ -1,0 +1,241 @@
+import { SerfError } from "../../base/errors.ts";
+import type { Host } from "../../base/host.ts";
+import { isLooking, type JoinState, type JoinStatus, notJoinedText } from "../../base/join-state.ts";
+import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import type { SerfDeps } from "../deps.ts";
+import type { Snapshot } from "../snapshots/snapshot.ts";
+import { describeFailures } from "./join-failures.ts";
+import type { OwnJoin } from "./past-events.ts";
+import { Rejoiner } from "./rejoiner.ts";
+import { RetryLoop, type SeedPlan } from "./retry-loop.ts";
+import { SendGate } from "./send-gate.ts";
+
+/** The longest wait of a message for the first attempt. RPC clients give up after 10 seconds. */
+const holdMs = 8_000;
+/** Its wait for the other addresses after one has answered. That one may have just restarted, and know no member. */
+const holdJoinedMs = 1_000;
+
+export interface JoiningDeps extends SerfDeps {
+  readonly snapshot: Snapshot | undefined;
+  /** Merges Serf's part of the answer to a join of this node. */
+  merge(state: Uint8Array, join: OwnJoin): Iterator<unknown>;
+  /** Sends a join intent. */
+  announce(): void;
+}
+
+type JoinDone = (result: JoinResult) => void;
+
+/**
+ * Brings a node into its cluster, and knows whether it is there yet. Before its first push/pull, a node knows neither
+ * the members nor their Lamport clocks, so its messages wait here.
+ */
+export class Joining {
+  private readonly deps: JoiningDeps;
+  private readonly host: Host;
+  private readonly loop: RetryLoop;
+  private readonly rejoiner: Rejoiner | undefined;
+  private readonly gate: SendGate;
+  private readonly running = new Set<OwnJoin>();
+  private readonly listeners = new Set<() => void>();
+  private current: JoinState = "standalone";
+  private sinceMs: number;
+  /** The attempts under way that are not retries and began before the node had joined. */
+  private firstAttempts = 0;
+  /** One of these attempts has addresses from the user, not from the snapshot. */
+  private isRequested = false;
+  /** The last attempt that reached only this node itself. */
+  private ownAnswer: JoinResult | undefined;
+  private attempts = 0;
+  private lastFailure = "";
+  private isStopped = false;
+
+  constructor(deps: JoiningDeps, host: Host) {
+    this.deps = deps;
+    this.host = host;
+    this.sinceMs = host.clock.wallMs();
+    this.gate = new SendGate(host, () => this.review());
+    // No join intent follows, as after a reconnect: the other members never heard that this node left.
+    const rejoin = (address: string, done: JoinDone) => this.exchange([address], deps.options.replayOnRejoin, done);
+    this.rejoiner = deps.snapshot && new Rejoiner({ ...deps, snapshot: deps.snapshot, join: rejoin }, host);
+    const { rejoiner } = this;
+    const hasJoined = () => this.hasJoined;
+    this.loop = new RetryLoop({ ...deps, rejoiner, hasJoined, join: (...given) => this.attempt(...given) }, host);
+  }
+
+  get status(): JoinStatus {
+    const { attempts, current: state, lastFailure, sinceMs } = this;
+    return { state, sinceMs, seeds: this.loop.addresses, attempts, lastFailure };
+  }
+
+  get hasJoined(): boolean {
+    return this.current === "joined";
+  }
+
+  /** True while the node knows of a cluster that it has not met. */
+  get isLooking(): boolean {
+    return isLooking(this.current);
+  }
+
+  /** True if the node has joined, or has tried and may be the only member that runs. */
+  get isSettled(): boolean {
+    return this.isStopped || (this.gate.isOpen && this.current !== "joining" && this.refusal === undefined);
+  }
+
+  /** NOT_JOINED if the node has addresses to join, and none has answered. */
+  get refusal(): SerfError | undefined {
+    if (this.hasJoined || this.ownAnswer !== undefined) return undefined;
+    if (!this.isRequested && this.loop.addresses.length === 0) return undefined;
+    return new SerfError("NOT_JOINED", `the node ${notJoinedText(this.lastFailure)}`);
+  }
+
+  /** Whether a push/pull that another node begins now replays old events. */
+  get replays(): boolean {
+    return this.deps.options.replayOnRejoin || [...this.running].some(({ replay }) => replay);
+  }
+
+  /** The number of actions that `whenTried` holds back, or undefined if it runs them at once. */
+  get heldCount(): number | undefined {
+    return this.gate.isOpen ? undefined : this.gate.waitingCount;
+  }
+
+  /** Runs `action` now, or when the first attempt has ended, has taken too long, or the node has stopped. */
+  whenTried(action: () => void): void {
+    this.gate.pass(action);
+  }
+
+  /** Calls `listener` whenever the status may have changed. Returns a function that removes it. */
+  watch(listener: () => void): () => void {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  }
+
+  /** Tries the members of the snapshot. */
+  start(): void {
+    if (this.rejoiner === undefined) return;
+    this.beginFirst();
+    this.rejoiner.start(() => {
+      if (!this.hasJoined) this.loop.start();
+      this.endFirst();
+    });
+  }
+
+  /** Tries the addresses until one answers, and keeps them as seeds in place of the former ones. */
+  keep(plan: SeedPlan): void {
+    if (this.isStopped) return;
+    this.loop.follow(plan);
+    this.review();
+  }
+
+  /** As `Serf.join`. */
+  join(addresses: readonly string[], replay: boolean, done: JoinDone): void {
+    if (this.isStopped) throw new SerfError("NOT_RUNNING", "Serf can't Join after Leave or Shutdown");
+    this.attempt(addresses, replay, false, (result) => {
+      if (result.reachedSelf && !this.hasJoined && !this.isStopped) this.loop.adopt(addresses, replay);
+      done(result);
+    });
+  }
+
+  /** Tries the seeds at once, because the network has changed. */
+  retryNow(): void {
+    if (!this.isStopped) this.loop.hurry();
+  }
+
+  /** Tries a member of the snapshot that is still missing. */
+  handleReconnect(): void {
+    this.rejoiner?.handleRetry();
+    if (!this.hasJoined) this.review();
+  }
+
+  /** This node has merged the state of another one, whichever of them began the exchange. */
+  noteExchange(): void {
+    if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
+    this.lastFailure = "";
+    if (!this.gate.isOpen) this.gate.closeFor(holdJoinedMs);
+    this.enter("joined");
+  }
+
+  /** The node leaves or shuts down. */
+  stop(): void {
+    this.isStopped = true;
+    this.loop.stop();
+    this.rejoiner?.stop();
+    this.gate.open();
+    this.review();
+  }
+
+  private attempt(addresses: readonly string[], replay: boolean, isRetry: boolean, done: JoinDone): void {
+    const isFirst = !isRetry && !this.hasJoined;
+    this.isRequested ||= isFirst;
+    if (isFirst) this.beginFirst();
+    this.exchange(addresses, replay, (result) => {
+      // If a leave has begun meanwhile, a newer join intent would cancel it at the other members.
+      if (result.joined > 0 && !this.isStopped) this.deps.announce();
+      if (result.reachedSelf && !this.hasJoined) this.noteOwnAnswer(addresses, result);
+      try {
+        done(result);
+      } finally {
+        if (isFirst) this.endFirst();
+        else this.review();
+      }
+    });
+  }
+
+  private exchange(addresses: readonly string[], replay: boolean, done: JoinDone): void {
+    const join = { replay, beganMs: this.host.clock.monotonicMs(), isNewcomer: !this.hasJoined };
+    const finish = (result: JoinResult): void => {
+      this.running.delete(join);
+      if (result.joined > 0) this.noteExchange();
+      if (!this.hasJoined) {
+        this.attempts += 1;
+        this.lastFailure = result.failures.length > 0 ? describeFailures(result) : "";
+      }
+      done(result);
+    };
+    this.running.add(join);
+    this.deps.memberlist().join(addresses, finish, (state) => this.deps.merge(state, join));
+  }
+
+  /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */
+  private noteOwnAnswer(addresses: readonly string[], result: JoinResult): void {
+    const isNews = this.ownAnswer === undefined || describeFailures(this.ownAnswer) !== describeFailures(result);
+    this.ownAnswer = result;
+    if (!isNews || this.isStopped) return;
+    const others = result.failures.length > 0 ? ` (${describeFailures(result)})` : "";
+    const advice = "Other members can join it. It keeps trying these addresses until there is another member";
+    this.host.logger.log("WARN", `serf: [${addresses.join(" ")}] led only to this node itself${others}. ${advice}`);
+  }
+
+  private beginFirst(): void {
+    this.firstAttempts += 1;
+    if (this.gate.isOpen) this.gate.closeFor(holdMs);
+    this.review();
+  }
+
+  private endFirst(): void {
+    this.firstAttempts -= 1;
+    if (this.firstAttempts > 0) return;
+    // The held messages still see the state of their attempt.
+    if (this.ownAnswer !== undefined) this.review();
+    this.gate.open();
+    this.isRequested &&= this.firstAttempts > 0;
+    this.review();
+  }
+
+  private review(): void {
+    this.enter(this.decideState());
+  }
+
+  private decideState(): JoinState {
+    if (this.hasJoined) return "joined";
+    if (this.firstAttempts > 0) return "joining";
+    if (this.rejoiner?.missesAlive) return "searching";
+    if (this.loop.addresses.length === 0) return "standalone";
+    return this.ownAnswer?.failures.length === 0 ? "first" : "searching";
+  }
+
+  private enter(state: JoinState): void {
+    if (state !== this.current) this.sinceMs = this.host.clock.wallMs();
+    this.current = state;
+    for (const listener of [...this.listeners]) listener();
+  }
+}

@@ -1,0 +1,169 @@
+import { backoffMs } from "../../base/backoff.ts";
+import type { Host, Timer } from "../../base/host.ts";
+import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import type { SerfDeps } from "../deps.ts";
+import { describeFailures } from "./join-failures.ts";
+import type { Rejoiner } from "./rejoiner.ts";
+import { Seeds } from "./seeds.ts";
+
+/** Machines that start together are a few seconds apart. So the wait stays short for some retries before it doubles. */
+const firstWaitMs = 1_000;
+const quickRetries = 4;
+/** The shortest time between two looks at the seeds while there are other members. The longest is twice as long. */
+const watchMs = 30_000;
+
+/** The addresses that a node keeps trying. */
+export interface SeedPlan {
+  readonly addresses: readonly string[];
+  /** Whether the node reports user events from before its join. */
+  readonly replay: boolean;
+  /** The longest time between two attempts. */
+  readonly intervalMs: number;
+  /** The node gives up if no address has answered after this number of intervals. By default, or with 0, never. */
+  readonly retriesMax?: number;
+  /** Without one, the node logs each failure. */
+  readonly listener?: RetryListener;
+}
+
+/** Follows the attempts until an address answers. This node's own answer counts. */
+export interface RetryListener {
+  began(): void;
+  answered(result: JoinResult): void;
+  failed(result: JoinResult, waitMs: number): void;
+  gaveUp(result: JoinResult): void;
+}
+
+export interface RetryLoopDeps extends Pick<SerfDeps, "memberlist"> {
+  readonly rejoiner: Rejoiner | undefined;
+  hasJoined(): boolean;
+  join(addresses: readonly string[], replay: boolean, isRetry: boolean, done: (result: JoinResult) => void): void;
+}
+
+/**
+ * Decides when a node tries to join, for as long as it runs. It tries all seeds until one answers. Until it has met a
+ * member, it continues with them and with the members of its snapshot. From then on, `Seeds` only looks for lost ones.
+ */
+export class RetryLoop {
+  private readonly deps: RetryLoopDeps;
+  private readonly host: Host;
+  private readonly seeds: Seeds;
+  private plan: SeedPlan = { addresses: [], replay: false, intervalMs: watchMs };
+  /** The addresses of a single join that led only to this node. */
+  private adopted: readonly string[] = [];
+  private isAnswered = true;
+  private retries = 0;
+  private waitedMs = 0;
+  private timer: Timer | undefined;
+  /** Numbers the turns, to ignore the end of one that a new plan has replaced. */
+  private turn = 0;
+  private isRunning = false;
+
+  constructor(deps: RetryLoopDeps, host: Host) {
+    this.deps = deps;
+    this.host = host;
+    this.seeds = new Seeds(deps, host);
+  }
+
+  get addresses(): readonly string[] {
+    return [...new Set([...this.plan.addresses, ...(this.deps.hasJoined() ? [] : this.adopted)])];
+  }
+
+  /** Replaces the plan. It is tried at once if it has a new address, or if it differs from one without an answer. */
+  follow(plan: SeedPlan): void {
+    const before = this.plan;
+    this.plan = plan;
+    this.seeds.expire();
+    const hasNew = plan.addresses.some((address) => !before.addresses.includes(address));
+    if (!hasNew && (this.isAnswered || keyOf(plan) === keyOf(before))) return;
+    this.timer?.cancel();
+    this.isAnswered = plan.addresses.length === 0;
+    this.retries = this.waitedMs = 0;
+    this.handleTurn(false);
+  }
+
+  /** Tries these addresses too, until the node has met a member. */
+  adopt(addresses: readonly string[], replay: boolean): void {
+    this.adopted = addresses;
+    this.plan = { ...this.plan, replay };
+    this.start();
+  }
+
+  start(): void {
+    if (!this.isRunning) this.wait(this.nextWaitMs());
+  }
+
+  /** Tries now, and quickly again. */
+  hurry(): void {
+    this.timer?.cancel();
+    this.retries = 0;
+    this.seeds.expire();
+    this.handleTurn(true);
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.turn += 1;
+    this.seeds.stop();
+  }
+
+  private handleTurn(isRetry: boolean): void {
+    const { addresses, deps, plan } = this;
+    const turn = ++this.turn;
+    const proceed = (result?: JoinResult): void => {
+      if (turn !== this.turn) return;
+      if (result === undefined || this.isAnswered) this.wait(this.nextWaitMs());
+      else this.conclude(result);
+    };
+    const missesFormer = !deps.hasJoined() && deps.rejoiner?.missesAlive === true;
+    if (missesFormer && isRetry) deps.rejoiner?.handleRetry();
+    this.isRunning = addresses.length > 0 || missesFormer;
+    if (!this.isRunning) return;
+    if (addresses.length === 0) proceed();
+    else if (this.isAnswered && deps.hasJoined()) this.seeds.look(addresses, proceed);
+    else {
+      if (!this.isAnswered) plan.listener?.began();
+      deps.join(addresses, plan.replay, isRetry, proceed);
+    }
+  }
+
+  private conclude(result: JoinResult): void {
+    const { intervalMs, listener, retriesMax = 0 } = this.plan;
+    if (result.joined > 0 || result.reachedSelf) {
+      this.isAnswered = true;
+      this.wait(this.nextWaitMs());
+      listener?.answered(result);
+      return;
+    }
+    // The quick retries do not shorten the time that the limit stands for.
+    const leftMs = retriesMax > 0 ? retriesMax * intervalMs - this.waitedMs : Number.POSITIVE_INFINITY;
+    if (leftMs <= 0 && this.retries >= retriesMax) {
+      listener?.gaveUp(result);
+      return;
+    }
+    const waitMs = Math.min(this.nextWaitMs(), Math.max(0, leftMs));
+    this.waitedMs += waitMs;
+    this.wait(waitMs);
+    if (listener !== undefined) listener.failed(result, waitMs);
+    else this.host.logger.log("WARN", `serf: failed to join, and will try again: ${describeFailures(result)}`);
+  }
+
+  /** Waits are random, because all nodes may have started at the same moment. */
+  private nextWaitMs(): number {
+    const { deps, host, plan } = this;
+    if (this.isAnswered && deps.hasJoined() && deps.memberlist().aliveCount > 1) {
+      this.retries = 0;
+      return watchMs * (1 + host.random.fraction());
+    }
+    const shortestMs = firstWaitMs + host.random.below(firstWaitMs / 4);
+    return backoffMs(Math.max(0, this.retries++ - quickRetries), shortestMs, plan.intervalMs);
+  }
+
+  private wait(waitMs: number): void {
+    this.isRunning = true;
+    this.timer = this.host.timers.after(waitMs, () => this.handleTurn(true));
+  }
+}
+
+function keyOf({ addresses, intervalMs, replay, retriesMax }: SeedPlan): string {
+  return JSON.stringify([addresses, intervalMs, replay, retriesMax]);
+}

@@ -1,0 +1,119 @@
+import { formatEndpoint } from "../../base/address.ts";
+import type { Host } from "../../base/host.ts";
+import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
+import type { SerfDeps } from "../deps.ts";
+
+/** How long results of name lookups and joins are valid while all seeds are members. */
+const findingsHoldMs = 10 * 60_000;
+/** The average number of nodes that try seeds in a turn, and the addresses that each tries. */
+const actorsMax = 3;
+const triesMax = 3;
+
+/**
+ * Looks for members at the seed addresses after the node has joined. So two halves of a cluster that forgot each other
+ * join again, and a node that was alone for long finds its cluster, also if seeds have moved.
+ *
+ * Most nodes need one seed as a member. A seed looks for every other seed, because only seeds can notice that each half
+ * of a cluster has some of them.
+ */
+export class Seeds {
+  private readonly deps: Pick<SerfDeps, "memberlist">;
+  private readonly host: Host;
+  /** The results of the last lookup: "[name/]address:port" by "address:port". */
+  private found: ReadonlyMap<string, string> = new Map();
+  /** Which kind of node answered at an address. A member may advertise a different one. */
+  private readonly answers = new Map<string, "member" | "self">();
+  private foundSinceMs = Number.NEGATIVE_INFINITY;
+  private isStopped = false;
+
+  constructor(deps: Pick<SerfDeps, "memberlist">, host: Host) {
+    this.deps = deps;
+    this.host = host;
+  }
+
+  /** The addresses have changed. */
+  expire(): void {
+    this.foundSinceMs = Number.NEGATIVE_INFINITY;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  /** Joins some of the seeds that are missing, if it is this node's turn. Calls `done` once, perhaps synchronously. */
+  look(addresses: readonly string[], done: () => void): void {
+    const { clock, random } = this.host;
+    const isOld = clock.monotonicMs() - this.foundSinceMs >= findingsHoldMs;
+    if (isOld) {
+      this.answers.clear();
+      this.foundSinceMs = clock.monotonicMs();
+    }
+    const { isDone, lookers } = this.survey();
+    if ((isDone && !isOld) || random.below(lookers) >= actorsMax) done();
+    else this.lookUp(addresses, () => this.joinNext(this.drawMissing(), done));
+  }
+
+  /** Returns the addresses without a known member, whether none is missing, and how many nodes look for them. */
+  private survey(): { readonly missing: string[]; readonly isDone: boolean; readonly lookers: number } {
+    const others = this.others();
+    const self = formatEndpoint(this.deps.memberlist().localMember);
+    const places = [...this.found.keys()];
+    const isSelf = (place: string) => place === self || this.answers.get(place) === "self";
+    const isMember = (place: string) => others.has(place) || (others.size > 0 && this.answers.get(place) === "member");
+    const living = places.filter(isMember).length;
+    const isSeed = places.some(isSelf);
+    const missing = isSeed || living === 0 ? places.filter((place) => !isSelf(place) && !isMember(place)) : [];
+    const isDone = missing.length === 0 && others.size > 0 && (isSeed || living > 0);
+    return { missing, isDone, lookers: 1 + (isSeed ? living : others.size) };
+  }
+
+  private lookUp(addresses: readonly string[], done: () => void): void {
+    const { logger, resolver, transport } = this.host;
+    const found = new Map<string, string>();
+    let awaited = addresses.length;
+    for (const address of addresses)
+      lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver }, (result) => {
+        if ("problem" in result) logger.log("DEBUG", `serf: Failed to resolve ${address}: ${result.problem}`);
+        else
+          for (const endpoint of result.endpoints) {
+            const place = formatEndpoint(endpoint);
+            found.set(place, result.nodeName === "" ? place : `${result.nodeName}/${place}`);
+          }
+        awaited -= 1;
+        if (awaited > 0) return;
+        this.found = found;
+        done();
+      });
+  }
+
+  private drawMissing(): string[] {
+    const { missing } = this.survey();
+    const drawn: string[] = [];
+    while (drawn.length < triesMax && missing.length > 0)
+      drawn.push(...missing.splice(this.host.random.below(missing.length), 1));
+    return drawn;
+  }
+
+  private joinNext([place, ...rest]: readonly string[], done: () => void): void {
+    if (place === undefined || this.isStopped) {
+      done();
+      return;
+    }
+    const address = this.found.get(place) ?? place;
+    const known = this.others().size;
+    // As in a reconnect, missed events are reported, and no join intent is sent.
+    this.deps.memberlist().join([address], ({ joined, reachedSelf }) => {
+      if (reachedSelf) this.answers.set(place, "self");
+      else if (joined > 0) this.answers.set(place, "member");
+      if (this.others().size > known) this.host.logger.log("INFO", `serf: Joined the members behind ${address}`);
+      this.joinNext(rest, done);
+    });
+  }
+
+  /** The addresses of the other alive members. */
+  private others(): ReadonlySet<string> {
+    const memberlist = this.deps.memberlist();
+    const { name } = memberlist.localMember;
+    return new Set(memberlist.members().flatMap((member) => (member.name === name ? [] : [formatEndpoint(member)])));
+  }
+}

@@ -1,0 +1,248 @@
+/** A node from its start to its first push/pull, and from its last event to its shutdown. */
+
+import { expect, test } from "vitest";
+import type { KeyReport } from "../../src/base/key-report.ts";
+import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
+import type { SeedPlan } from "../../src/serf/join/retry-loop.ts";
+import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+
+const empty = new Uint8Array();
+const nothing = () => undefined;
+const nobody = "10.0.9.9";
+
+function keep({ serf }: SimulatedNode, addresses: readonly string[], more: Partial<SeedPlan> = {}): void {
+  serf.joining.keep({ addresses, replay: false, intervalMs: 30_000, ...more });
+}
+
+/** Resolves to "sent" or the code of the error. */
+function send(cluster: SerfCluster, { serf }: SimulatedNode, name: string): string {
+  return cluster.settle((done) => serf.userEvent(name, empty, false, (error) => done(error?.code ?? "sent")));
+}
+
+/** Returns the members that acknowledge a ping, and the reason of its end. */
+function ping(cluster: SerfCluster, { serf }: SimulatedNode): string[] {
+  const acks: string[] = [];
+  const acked = (from: string) => void acks.push(from);
+  const end = cluster.settle<string>((ended) =>
+    serf.query("_serf_ping", empty, { requestAck: true }, { acked, ended }),
+  );
+  return [...acks.sort(), end];
+}
+
+function restart(cluster: SerfCluster, { name, host, serf }: SimulatedNode): SimulatedNode {
+  cluster.network.crash(host);
+  return cluster.start(name, { snapshotPath: serf.options.snapshotPath }, host.address);
+}
+
+/** A machine that runs and refuses connections. */
+function closedPort(cluster: SerfCluster, address: string): string {
+  cluster.network.crash(cluster.network.createHost({ address }));
+  return address;
+}
+
+const userEvents = (node: SimulatedNode) => told(node).filter((line) => line.startsWith("user "));
+const stateOf = ({ serf }: SimulatedNode) => serf.joining.status.state;
+
+test.each([500, 1_000, 2_500, 4_000])("a node joins within 2 s after a seed that starts %i ms late", (lateMs) => {
+  const cluster = new SerfCluster(1);
+  const node = cluster.start("node");
+  const states = new Set([stateOf(node)]);
+  node.serf.joining.watch(() => states.add(stateOf(node)));
+  keep(node, [closedPort(cluster, "10.0.1.1")]);
+  cluster.network.run(lateMs);
+  expect(node.serf.joining.status.lastFailure).toMatch(/^10\.0\.1\.1: .*refused/);
+  cluster.start("seed", {}, "10.0.1.1");
+  cluster.network.run(2_000);
+  expect([...states]).toEqual(["standalone", "joining", "searching", "joined"]);
+});
+
+test("seeds whose machines are off delay the next one by half a second each", () => {
+  const cluster = new SerfCluster(1);
+  const [seed, node] = [cluster.start("seed"), cluster.start("node")];
+  keep(node, [nobody, "10.0.9.8", seed.host.address]);
+  expect(send(cluster, node, "hello")).toBe("sent");
+  expect(cluster.network.nowMs).toBeLessThan(2_100);
+});
+
+test("the waits grow to the interval, and a node gives up only after retriesMax whole intervals", () => {
+  const cluster = new SerfCluster(1);
+  const node = cluster.start("node");
+  const waits: number[] = [];
+  const addresses = [closedPort(cluster, "10.0.1.1")];
+  const failed = (_: JoinResult, waitMs: number) => void waits.push(waitMs);
+  cluster.settle((gaveUp) => {
+    keep(node, addresses, { retriesMax: 4, listener: { began: nothing, answered: nothing, failed, gaveUp } });
+  }, 121_000);
+  expect(cluster.network.nowMs).toBeGreaterThanOrEqual(120_000);
+  expect(Math.max(...waits)).toBe(30_000);
+});
+
+test("a new plan is tried at once if it has a new address, or differs from one without an answer", () => {
+  const cluster = new SerfCluster(1);
+  const [seed, node] = [cluster.start("seed").host.address, cluster.start("node")];
+  const isTried = (addresses: string[], intervalMs = 30_000) => {
+    let hasBegun = false;
+    const began = () => {
+      hasBegun = true;
+    };
+    keep(node, addresses, { intervalMs, listener: { began, answered: nothing, failed: nothing, gaveUp: nothing } });
+    cluster.network.run(10);
+    return hasBegun;
+  };
+  expect([isTried([nobody]), isTried([nobody]), isTried([nobody], 1), isTried([])]).toEqual([true, false, true, false]);
+  expect([isTried([seed]), isTried([seed], 1), isTried([seed, nobody])]).toEqual([true, false, true]);
+});
+
+test("a seed with a wrong key is searching, and logs the reason once", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b] = [1, 2].map((key) =>
+    cluster.start(`n${key}`, { memberlist: { keys: [new Uint8Array(16).fill(key)] } }),
+  );
+  keep(a!, [a!.host.address]);
+  keep(b!, [b!.host.address, a!.host.address]);
+  cluster.network.run(120_000);
+  expect([stateOf(a!), stateOf(b!)]).toEqual(["first", "searching"]);
+  expect(b!.host.logger.lines.filter(({ message }) => /led only .*10\.0\.0\.1.* key/.test(message))).toHaveLength(1);
+  const report = cluster.settle<KeyReport>((done) => b!.serf.requestKeys("install", `${"A".repeat(22)}==`, done));
+  expect(report.problem).toMatch(/^only this node was changed/);
+  expect(ping(cluster, a!)).toEqual(["n1", "complete"]);
+});
+
+test("an event and a query during the first join reach every member", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b, c] = [cluster.start("a"), cluster.start("b"), cluster.start("c")];
+  for (const name of ["one", "two"]) send(cluster, a, name);
+  cluster.join(b, a, false);
+  keep(c, [a.host.address]);
+  c.serf.userEvent("hello", empty, false);
+  expect(ping(cluster, c)).toEqual(["a", "b", "c", "complete"]);
+  expect(userEvents(b)).toEqual(["user hello"]);
+});
+
+test("while no seed answers, an event is refused and a query is never complete", () => {
+  const cluster = new SerfCluster(1);
+  const node = cluster.start("node");
+  keep(node, [nobody]);
+  expect(send(cluster, node, "held")).toBe("NOT_JOINED");
+  expect(ping(cluster, node)).toEqual(["node", "timeout"]);
+  expect(send(cluster, node, "later")).toBe("NOT_JOINED");
+  expect(userEvents(node)).toEqual([]);
+});
+
+test("a single join that fails refuses the events that waited for it, and no later ones", () => {
+  const cluster = new SerfCluster(1);
+  const node = cluster.start("node");
+  node.serf.join([closedPort(cluster, "10.0.1.1")], false, nothing);
+  expect([send(cluster, node, "held"), send(cluster, node, "later")]).toEqual(["NOT_JOINED", "sent"]);
+});
+
+test("a node whose former members are down is searching, can send, and finds one soon after its return", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b] = cluster.startJoined(2, { snapshotPath: "/snapshot" });
+  cluster.network.run(1_000);
+  cluster.network.crash(a!.host);
+  const again = restart(cluster, b!);
+  expect([send(cluster, again, "hello"), stateOf(again)]).toEqual(["sent", "searching"]);
+  cluster.start(a!.name, {}, a!.host.address);
+  cluster.expectSoon(() => stateOf(again) === "joined", "it joins", 2_000);
+});
+
+test("a shutdown ends the messages that wait for the join", () => {
+  const node = new SerfCluster(1).start("node");
+  const ends: unknown[] = [];
+  keep(node, [nobody]);
+  node.serf.userEvent("held", empty, false, (error) => ends.push(error?.code));
+  node.serf.query("held", empty, {}, { ended: (reason) => ends.push(reason) });
+  node.serf.forceLeave("other", false, (error) => ends.push(error?.code));
+  node.serf.requestKeys("list", "", ({ problem }) => ends.push(problem));
+  node.serf.shutdown();
+  expect(ends).toEqual(["NOT_RUNNING", "stopped", "NOT_RUNNING", "the node is shut down"]);
+});
+
+test.each(["web", "prod/web-1", "/a/", "srv:_a._tcp.b", "a b:1"])(
+  "a join by the name %s merges only with that node",
+  (name) => {
+    const cluster = new SerfCluster(1);
+    const [target, other, node] = [cluster.start(name), cluster.start("other"), cluster.start("node")];
+    const addresses = [other, target].map(({ host }) => `${name}/${host.address}`);
+    const { joined, failures } = cluster.settle<JoinResult>((done) => node.serf.join(addresses, false, done));
+    expect([joined, failures[0]?.reason]).toEqual([1, expect.stringContaining(`is not ${name}`)]);
+    cluster.network.run(1_000);
+    expect([target, other, node].map((one) => countOf(one, "alive"))).toEqual([2, 1, 2]);
+  },
+);
+
+test("a member that joins again gets the event that it missed", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b] = [cluster.start("a"), cluster.start("b")];
+  cluster.join(b, a, false);
+  cluster.network.partition([a.host], [b.host]);
+  send(cluster, a, "missed");
+  cluster.network.run(3_000);
+  cluster.network.heal();
+  cluster.join(b, a, false);
+  expect(userEvents(b)).toEqual(["user missed"]);
+});
+
+test.each([2, 60_000])("a node without seeds that restarts %i ms after an event reports only later ones", (afterMs) => {
+  const cluster = new SerfCluster(1);
+  const [a, b] = cluster.startJoined(3);
+  send(cluster, b!, "reboot");
+  cluster.network.run(afterMs);
+  const again = restart(cluster, a!);
+  cluster.network.run(100);
+  send(cluster, b!, "later");
+  cluster.network.run(300_000);
+  expect(userEvents(again)).toEqual(["user later"]);
+});
+
+test("two restarted seeds that meet before the cluster finds them report no old event", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b, c] = cluster.startJoined(3);
+  send(cluster, c!, "reboot");
+  cluster.network.run(10_000);
+  const seeds = [restart(cluster, a!), restart(cluster, b!)];
+  cluster.join(seeds[0]!, seeds[1]!, false);
+  cluster.network.run(300_000);
+  expect(seeds.map((seed) => statusOf(seed, c!.name))).toEqual(["alive", "alive"]);
+  expect(seeds.flatMap(userEvents)).toEqual([]);
+});
+
+test.each([
+  ["eager", 10],
+  ["timer", 10],
+  ["eager", 5_000],
+] as const)(
+  "with %s dissemination, events of %i bytes arrive although the sender shuts down",
+  (dissemination, bytes) => {
+    const cluster = new SerfCluster(1);
+    const [sender, ...others] = cluster.startJoined(3, { userEventBytesMax: 9_000, memberlist: { dissemination } });
+    for (let count = 0; count < 20; count++) sender!.serf.userEvent("done", new Uint8Array(bytes), false);
+    sender!.serf.drain(() => sender!.serf.shutdown());
+    cluster.network.run(2_000);
+    expect(others.map((node) => userEvents(node).length)).toEqual([20, 20]);
+  },
+);
+
+test.each([0, 100, 700, 12_000])(
+  "no timer fires after a shutdown %i ms into a join, a query and a leave",
+  (afterMs) => {
+    const cluster = new SerfCluster(1);
+    const [a, b] = cluster.startJoined(3, { snapshotPath: "/snapshot" });
+    const nodes = [a!, b!, cluster.start("lone")];
+    for (const node of nodes) {
+      keep(node, [nobody, "10.0.9.8"]);
+      node.serf.query("load", empty, {}, {});
+      node.serf.forceLeave("unknown", true, nothing);
+    }
+    b!.serf.leave(nothing);
+    cluster.network.run(afterMs);
+    for (const { serf } of nodes) serf.shutdown();
+    // The last write to the snapshot ends in this time.
+    cluster.network.run(20);
+    const woken: string[] = [];
+    for (const { host, name } of nodes) host.process.listener = (cause) => cause === "timer" && woken.push(name);
+    cluster.network.run(120_000);
+    expect(woken).toEqual([]);
+  },
+);

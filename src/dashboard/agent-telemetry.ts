@@ -1,7 +1,7 @@
 /** An agent's telemetry for Prometheus, with the names and units that Prometheus wants. */
 
 import type { AgentMetric } from "../rpc/views.ts";
-import { renderMetric, type Sample } from "./prometheus-text.ts";
+import type { Family } from "./metric-family.ts";
 
 /** Names that end with something variable, which becomes a label. */
 const labels: readonly (readonly [prefix: string, label: string])[] = [
@@ -28,33 +28,17 @@ const units: Readonly<Record<string, string>> = {
   "serf.queue": "messages",
 };
 
-interface Family {
-  readonly name: string;
-  readonly source: string;
-  readonly kind: AgentMetric["kind"];
-  readonly samples: Sample[];
-}
-
-/** All metrics in the text format of Prometheus. */
-export function renderTelemetry(metrics: readonly AgentMetric[]): string {
-  const families = new Map<string, Family>();
-  for (const metric of metrics) {
-    const { source, labels, name, perUnit } = translate(metric);
-    const family = families.get(name) ?? { name, source, kind: metric.kind, samples: [] };
-    families.set(name, family);
-    if (metric.kind === "sample")
-      family.samples.push(
-        { labels, suffix: "_sum", value: metric.value / perUnit },
-        { labels, suffix: "_count", value: metric.count },
-      );
-    else family.samples.push({ labels, value: metric.value / perUnit });
-  }
-  const types = { counter: "counter", gauge: "gauge", sample: "summary" } as const;
-  return [...families.values()]
-    .map(({ kind, name, samples, source }) =>
-      renderMetric(name, types[kind], `${source} of the agent's telemetry, see docs/TELEMETRY.md.`, samples),
-    )
-    .join("");
+/** One metric of the agent. Several can have the same name, with different labels. */
+export function telemetryFamily(metric: AgentMetric): Family {
+  const { source, labels, name, perUnit } = translate(metric);
+  const help = `${source} of the agent's telemetry, see docs/TELEMETRY.md.`;
+  const value = metric.value / perUnit;
+  if (metric.kind !== "sample") return { name, type: metric.kind, help, values: [{ labels, value }] };
+  const values = [
+    { labels, metricName: `${name}_sum`, value },
+    { labels, metricName: `${name}_count`, value: metric.count },
+  ];
+  return { name, type: "summary", help, values };
 }
 
 function translate({ kind, name: whole }: AgentMetric) {

@@ -1,19 +1,7 @@
 import type { SerfClient } from "../client/client.ts";
 
-/** All that the dashboard needs of a cluster. `SerfClient` provides it for serf-ts and HashiCorp Serf agents. */
+/** The calls that agents answer at once, which share one connection. All others go through the `ConnectionPool`. */
 export type Cluster = Pick<
   SerfClient,
-  | "ask"
-  | "coordinate"
-  | "events"
-  | "forceLeave"
-  | "join"
-  | "members"
-  | "monitor"
-  | "plugin"
-  | "requestKeys"
-  | "stats"
-  | "telemetry"
-  | "updateTags"
-  | "userEvent"
+  "coordinate" | "events" | "members" | "monitor" | "query" | "stats" | "telemetry"
 >;

@@ -19,6 +19,8 @@ export function checkExposure({ hasTls, listen, token }: Exposure): Endpoint {
       "INVALID_OPTION",
       `Cannot listen on "${listen}": use an IP address and a port, such as 127.0.0.1:7380.`,
     );
+  if (token !== "" && !/^\P{Cc}+$/u.test(token.trim()))
+    throw new SerfError("INVALID_OPTION", "The token is blank or has control characters. Use one line of text.");
   if (isLoopback(endpoint.address)) return endpoint;
   const missing = [...(token === "" ? ["a token"] : []), ...(hasTls ? [] : ["a TLS certificate with its key"])];
   if (missing.length === 0) return endpoint;
@@ -26,6 +28,14 @@ export function checkExposure({ hasTls, listen, token }: Exposure): Endpoint {
     "INVALID_OPTION",
     `Refusing to listen on ${listen}, which other machines can reach, without a token and TLS. Set ${missing.join(" and ")}, or use 127.0.0.1.`,
   );
+}
+
+/** Reads the address at which a proxy offers the server. Its path ends with a slash. Throws INVALID_OPTION. */
+export function readPublicUrl(text: string): URL | undefined {
+  if (text === "") return undefined;
+  if (/^https?:\/\/[^/?#@]+(\/[\w.~%-]+)*\/?$/i.test(text) && URL.canParse(text))
+    return new URL(text.endsWith("/") ? text : `${text}/`);
+  throw new SerfError("INVALID_OPTION", `Invalid public URL "${text}": use one such as https://ops.example.com/serf/.`);
 }
 
 /** True for an address that only this machine reaches. */

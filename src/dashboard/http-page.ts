@@ -13,7 +13,7 @@ const lineLengthMax = 120;
 /** The whole page. */
 export function renderHttpPage(): string {
   const sections = [...new Set(routes.map(({ path }) => path))].map(renderPath);
-  return `${[introduction, renderOverview(), access, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
+  return `${[introduction, renderOverview(), access, proxy, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
 }
 
 const introduction = `# HTTP API
@@ -39,6 +39,19 @@ const access = `## Access
 - Requests from other web sites are refused. There is no CORS.
 - With \`-read-only\`, all requests that change something or show keys are refused.`;
 
+const proxy = `## Behind nginx
+
+Start the server with \`-public-url=https://ops.example.com/serf/\`, and add this to the \`server\` block that has TLS. For
+the root, use \`/\` in both places. Without \`-token\`, everyone who reaches nginx can use the agent.
+
+\`\`\`nginx
+location /serf/ {
+    proxy_pass ${address};  # no final slash, or nginx decodes names
+    proxy_http_version 1.1;
+    proxy_read_timeout 1h;
+}
+\`\`\``;
+
 const prometheus = `## Prometheus
 
 \`\`\`yaml
@@ -62,7 +75,7 @@ function renderLimits(): string {
   const rows: readonly (readonly [string, number, string])[] = [
     ["Bytes in a request body", limitsDefault.bodyBytesMax, "413"],
     ["Bytes in the headers of a request", limitsDefault.headerBytesMax, "431"],
-    ["Requests per second, of all clients together", limitsDefault.requestsPerSecond, "429"],
+    ["Requests per second to one route, of all clients together", limitsDefault.requestsPerSecond, "429"],
     ["Requests at once after a pause", limitsDefault.requestsAtOnceMax, "429"],
     ["Open streams", limitsDefault.streamsMax, "503"],
     ["Connections", limitsDefault.connectionsMax, "closed"],

@@ -7,15 +7,16 @@ import type { AddressInfo } from "node:net";
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import { connectSerf } from "../client/client.ts";
-import { Access } from "./access.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClusterWatch, type WatchOptions } from "./cluster-watch.ts";
+import { ConnectionPool } from "./connection-pool.ts";
 import { Coordinates } from "./coordinates.ts";
-import { checkExposure } from "./exposure.ts";
-import { callWaitMs, type Limits, limitsDefault } from "./limits.ts";
+import { checkExposure, readPublicUrl } from "./exposure.ts";
+import { Access } from "./http/access.ts";
+import { createListener } from "./http/app.ts";
+import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
-import { RequestHandler } from "./request-handler.ts";
 
 export { readTls } from "./exposure.ts";
 
@@ -23,8 +24,11 @@ export interface DashboardOptions extends WatchOptions {
   readonly cluster: Cluster;
   /** "127.0.0.1:7380". Port 0 chooses a free port. */
   readonly listen: string;
-  /** Where the cluster was reached, for people. */
+  /** The address and key of the agent, for further connections. */
   readonly rpcAddress: string;
+  readonly rpcAuthKey?: string;
+  /** The address at which a proxy offers the server. */
+  readonly publicUrl?: string;
   /** Empty: everyone on this machine may use the server. */
   readonly token?: string;
   readonly readOnly?: boolean;
@@ -47,8 +51,9 @@ const requestMs = 60_000;
 
 /** Resolves when the server listens and knows the members. Rejects with a SerfError. */
 export async function startDashboard(options: DashboardOptions): Promise<DashboardServer> {
-  const { cluster, listen, readOnly = false, rpcAddress, tls, token = "" } = options;
+  const { cluster, listen, readOnly = false, rpcAddress, rpcAuthKey: authKey = "", tls, token = "" } = options;
   const endpoint = checkExposure({ listen, token, hasTls: tls !== undefined });
+  const publicUrl = readPublicUrl(options.publicUrl ?? "");
   const limits = { ...limitsDefault, ...options.limits };
   const scheme = tls === undefined ? "http" : "https";
   const socketOptions = { maxHeaderSize: limits.headerBytesMax, headersTimeout: headersMs, requestTimeout: requestMs };
@@ -59,9 +64,9 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
   const epoch = randomBytes(4).toString("hex");
   const metrics = new ClusterMetrics(cluster, watch, coordinates);
   const logs = new LogFeed(cluster);
-  const dashboard = { cluster, watch, coordinates, metrics, logs, epoch, rpcAddress, readOnly };
-  const handler = new RequestHandler(dashboard, new Access(token, scheme), limits);
-  server.on("request", (request, response) => void handler.handle(request, response));
+  const pool = new ConnectionPool((signal) => connectSerf({ address: rpcAddress, authKey, signal }));
+  const dashboard = { cluster, pool, watch, coordinates, metrics, logs, epoch, rpcAddress, publicUrl, readOnly };
+  server.on("request", createListener(dashboard, new Access(token, scheme, publicUrl), limits));
   try {
     await bind(server, endpoint);
   } catch (error) {
@@ -77,6 +82,7 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
       const closed = new Promise((resolve) => server.close(resolve));
       server.closeAllConnections();
       await closed;
+      pool.close();
     },
   };
 }
@@ -86,9 +92,9 @@ export async function serveAgent(
   { address, authKey }: { readonly address: string; readonly authKey: string },
   options: Omit<DashboardOptions, "cluster" | "rpcAddress">,
 ): Promise<DashboardServer> {
-  const cluster = await connectSerf({ address, authKey, reconnect: { callWaitMs } });
+  const cluster = await connectSerf({ address, authKey, reconnect });
   try {
-    const server = await startDashboard({ ...options, cluster, rpcAddress: address });
+    const server = await startDashboard({ ...options, cluster, rpcAddress: address, rpcAuthKey: authKey });
     return {
       ...server,
       async close() {

@@ -60,18 +60,23 @@ export class Journal {
     while (!signal.aborted) {
       if (next > this.newest) await this.more(pauseMs, signal);
       if (signal.aborted) return;
-      const missed = Math.max(0, this.oldest - next);
-      const first = next + missed;
-      const entries = this.batchFrom(first);
-      next = first + entries.length;
-      yield { missed, first, entries };
+      const batch = this.read(next - 1, batchCharactersMax);
+      next = batch.first + batch.entries.length;
+      yield batch;
     }
   }
 
-  private batchFrom(first: number): readonly string[] {
+  /** The entries after number `after` that are there now. */
+  read(after: number, charactersMax = Number.POSITIVE_INFINITY): Batch {
+    const missed = Math.max(0, this.forgotten - after);
+    const first = after + 1 + missed;
+    return { missed, first, entries: this.batchFrom(first, charactersMax) };
+  }
+
+  private batchFrom(first: number, charactersMax: number): readonly string[] {
     const start = first - this.oldest;
     let end = start;
-    for (let characters = 0; end < this.entries.length && characters < batchCharactersMax; end++)
+    for (let characters = 0; end < this.entries.length && characters < charactersMax; end++)
       characters += this.entries[end]!.length;
     return this.entries.slice(start, end);
   }

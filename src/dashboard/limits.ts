@@ -8,7 +8,7 @@ export interface Limits {
   readonly connectionsMax: number;
   /** Open streams of events, logs and query answers at the same time. */
   readonly streamsMax: number;
-  /** Requests per second, of all clients together. Those without the token have as many again. */
+  /** Requests per second to one route, of all clients together. Those without the token have as many again. */
   readonly requestsPerSecond: number;
   /** Requests that can come at once after a pause. */
   readonly requestsAtOnceMax: number;
@@ -26,5 +26,5 @@ export const limitsDefault: Limits = {
   stalledMsMax: 60_000,
 };
 
-/** A request to the server waits this long for an agent that restarts. */
-export const callWaitMs = 1_000;
+/** If the agent restarts, requests wait only briefly, and the gap in events ends soon after it is back. */
+export const reconnect = { callWaitMs: 1_000, delayMaxMs: 1_000 };

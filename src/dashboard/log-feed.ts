@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import type { Subscription } from "../async/subscription.ts";
 import type { LogLevel } from "../base/host.ts";
 import { isAtLeast, parseLogLevel } from "../base/log-level.ts";
@@ -15,15 +16,17 @@ export interface LogLine {
 export type LogPart = readonly LogLine[] | { readonly missed: number };
 
 const journalLimits = { entriesMax: 2_048, charactersMax: 1_000_000 };
+/** The log is followed this long for a reader that may ask again. */
+const lingerMs = 10_000;
 
 /** The agent's log for any number of readers: an agent sends it only once to a client. It is read only while someone looks. */
 export class LogFeed {
-  private readonly cluster: Pick<Cluster, "monitor">;
+  private readonly cluster: Pick<Cluster, "monitor" | "stats">;
   private journal = new Journal(journalLimits);
   private source: Promise<Subscription<string>> | undefined;
   private readers = 0;
 
-  constructor(cluster: Pick<Cluster, "monitor">) {
+  constructor(cluster: Pick<Cluster, "monitor" | "stats">) {
     this.cluster = cluster;
   }
 
@@ -31,16 +34,33 @@ export class LogFeed {
   async open(level: LogLevel, pauseMs: number, signal: AbortSignal): Promise<AsyncIterable<LogPart>> {
     this.readers += 1;
     signal.addEventListener("abort", () => this.leave(), { once: true });
-    this.source ??= this.start();
-    await this.source;
+    await this.connect();
     return this.follow(level, pauseMs, signal);
+  }
+
+  /** The lines that are known now. Rejects if the agent refuses. */
+  async recent(level: LogLevel): Promise<readonly LogLine[]> {
+    this.readers += 1;
+    setTimeout(() => this.leave(), lingerMs).unref();
+    await this.connect();
+    await this.cluster.stats(); // its answer follows the stored lines
+    await setImmediate();
+    return linesOf(this.journal.read(0).entries, level);
+  }
+
+  private async connect(): Promise<void> {
+    this.source ??= this.start().catch((error) => {
+      this.source = undefined;
+      throw error;
+    });
+    await this.source;
   }
 
   private async *follow(level: LogLevel, pauseMs: number, signal: AbortSignal): AsyncGenerator<LogPart> {
     const { journal } = this;
     for await (const { entries, missed } of journal.follow(journal.forgotten, pauseMs, signal)) {
       if (missed > 0) yield { missed };
-      yield entries.map((entry) => JSON.parse(entry) as LogLine).filter((line) => isAtLeast(line.level, level));
+      yield linesOf(entries, level);
     }
   }
 
@@ -61,6 +81,10 @@ export class LogFeed {
     this.source = undefined;
     source?.then((lines) => lines.stop()).catch(() => undefined);
   }
+}
+
+function linesOf(entries: readonly string[], level: LogLevel): readonly LogLine[] {
+  return entries.map((entry) => JSON.parse(entry) as LogLine).filter((line) => isAtLeast(line.level, level));
 }
 
 /** Resolves when the lines end, for whatever reason. */

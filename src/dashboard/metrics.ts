@@ -1,13 +1,14 @@
 /** The metrics of a cluster, for Prometheus. */
 
+import { Histogram } from "prom-client";
 import { SerfError } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
-import { renderTelemetry } from "./agent-telemetry.ts";
+import { telemetryFamily } from "./agent-telemetry.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import { type Coordinates, type Place, roundTripTimes } from "./coordinates.ts";
-import { Histogram, renderMetric, type Sample } from "./prometheus-text.ts";
+import { counter, type Family, gauge, renderFamilies, type Sample } from "./metric-family.ts";
 
 const statuses = ["alive", "leaving", "left", "failed"] as const;
 const memberEvents = ["join", "leave", "failed", "update", "reap"] as const;
@@ -25,7 +26,12 @@ export class ClusterMetrics {
   private readonly cluster: Pick<Cluster, "telemetry">;
   private readonly watch: ClusterWatch;
   private readonly coordinates: Coordinates;
-  private readonly roundTrips = new Histogram(roundTripBounds);
+  private readonly roundTrips = new Histogram({
+    name: "serf_round_trip_seconds",
+    help: "Estimated round-trip times from the agent to the living members, observed every 30 seconds at most.",
+    buckets: roundTripBounds,
+    registers: [],
+  });
   private hasTelemetry = true;
   private observed: readonly Place[] = [];
 
@@ -40,28 +46,23 @@ export class ClusterMetrics {
     const { counts, problem, stats } = this.watch;
     if (problem === undefined) await this.observeRoundTrips();
     const agent = Object.entries(agentGauges).map(([key, [name, help]]) =>
-      renderMetric(name, "gauge", help, numberIn(stats["serf"]?.[key])),
+      gauge(name, help, numberIn(stats["serf"]?.[key])),
     );
     const events = memberEvents.map((event) => ({ labels: { event }, value: counts[`member-${event}`] ?? 0 }));
-    return [
-      renderMetric("serf_agent_up", "gauge", "1 if the agent answers.", [{ value: problem === undefined ? 1 : 0 }]),
-      ...this.renderMembers(),
-      renderMetric("serf_member_events_total", "counter", "Changes of members, by event.", events),
-      renderMetric("serf_user_events_total", "counter", "User events received.", [{ value: counts["user"] ?? 0 }]),
-      renderMetric("serf_queries_total", "counter", "Queries received.", [{ value: counts["query"] ?? 0 }]),
+    return renderFamilies([
+      gauge("serf_agent_up", "1 if the agent answers.", problem === undefined ? 1 : 0),
+      ...this.countMembers(),
+      counter("serf_member_events_total", "Changes of members, by event.", events),
+      counter("serf_user_events_total", "User events received.", counts["user"] ?? 0),
+      counter("serf_queries_total", "Queries received.", counts["query"] ?? 0),
       ...agent,
-      renderTelemetry(await this.readTelemetry()),
-      this.roundTrips.render(
-        "serf_round_trip_seconds",
-        "Estimated round-trip times from the agent to the living members, observed every 30 seconds at most.",
-      ),
-      renderMetric("process_resident_memory_bytes", "gauge", "Memory of the HTTP server's process.", [
-        { value: process.memoryUsage.rss() },
-      ]),
-    ].join("");
+      ...(await this.readTelemetry()).map(telemetryFamily),
+      { ...(await this.roundTrips.get()), type: "histogram" },
+      gauge("process_resident_memory_bytes", "Memory of the HTTP server's process.", process.memoryUsage.rss()),
+    ]);
   }
 
-  private renderMembers(): readonly string[] {
+  private countMembers(): readonly Family[] {
     const byStatus = new Map<string, number>(statuses.map((status) => [status, 0]));
     let suspected = 0;
     for (const { status, suspicion } of this.watch.members) {
@@ -70,10 +71,8 @@ export class ClusterMetrics {
     }
     const samples = [...byStatus].map(([status, value]) => ({ labels: { status }, value }));
     return [
-      renderMetric("serf_members", "gauge", "Members, by status.", samples),
-      renderMetric("serf_members_suspected", "gauge", "Living members that others cannot reach.", [
-        { value: suspected },
-      ]),
+      gauge("serf_members", "Members, by status.", samples),
+      gauge("serf_members_suspected", "Living members that others cannot reach.", suspected),
     ];
   }
 

@@ -23,7 +23,7 @@ const problemAnswer = {
 };
 
 /** An OpenAPI 3.1 document. */
-export function describeApi(routes: readonly Route[]): object {
+export function describeApi(routes: readonly Route[], url: string): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) {
     paths[route.path] ??= {};
@@ -37,7 +37,7 @@ export function describeApi(routes: readonly Route[]): object {
       description: "The HTTP API of `serf dashboard`, for clusters of serf-ts and HashiCorp Serf.",
       license: { name: "MIT", identifier: "MIT" },
     },
-    servers: [{ url: "/" }],
+    servers: [{ url }],
     security: [{}, { token: [] }],
     paths,
     components: {
@@ -88,7 +88,10 @@ function queryParameter([name, schema]: readonly [string, v.GenericSchema]): obj
 
 function describeBody(body: NonNullable<Route["body"]>, example: unknown): object {
   return body === "payload"
-    ? { description: "The payload: any bytes.", content: { "*/*": { schema: { type: "string" }, example } } }
+    ? {
+        description: "The payload: any bytes, not encoded as JSON.",
+        content: { "application/octet-stream": { schema: { type: "string" }, example } },
+      }
     : { required: true, content: { "application/json": { schema: toSchema(body), example } } };
 }
 

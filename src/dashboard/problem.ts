@@ -40,6 +40,9 @@ export function toProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   const { code } = error as { readonly code?: unknown };
   const status = typeof code === "string" ? (statusByCode[code] ?? 500) : 500;
+  // Without `Retry-After`, because a second request could do the same twice.
+  if (code === "CONNECTION_CLOSED")
+    return new Problem(status, `The agent does not answer: ${explain(error)}. It may have carried out the request.`);
   if (status === 503)
     return new Problem(status, `The agent does not answer: ${explain(error)}`, { "Retry-After": "2" });
   return new Problem(status, explain(error));

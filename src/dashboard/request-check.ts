@@ -26,11 +26,18 @@ export function checkBody({ body: declared }: Route, bytes: Uint8Array): unknown
   if (declared === undefined || declared === "payload") return bytes;
   let json: unknown;
   try {
-    json = JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString());
-  } catch {
+    json = JSON.parse(new TextDecoder().decode(bytes), refuseProto);
+  } catch (error) {
+    if (error instanceof Problem) throw error;
     throw new Problem(400, "The request body is not JSON.");
   }
   return check(declared, json, "field");
+}
+
+/** The codec of RPC would rename this key. */
+function refuseProto(key: string, value: unknown): unknown {
+  if (key === "__proto__") throw new Problem(400, 'The name "__proto__" cannot be used. Choose another name.');
+  return value;
 }
 
 /** True if the parameter can be given several times. */

@@ -10,11 +10,15 @@ export interface RouteRequest<Q, B> {
   /** The checked JSON, or the bytes where the route takes a payload. */
   readonly body: B;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
-  /** Fires when the client has gone. */
+  /** The type of answer that the client prefers, among those of the route. */
+  readonly accepted: string;
+  /** Fires when the answer is sent or the client has gone. */
   readonly signal: AbortSignal;
+  /** Counts the answer as an open stream. Throws a Problem at the limit, so call it before anything has an effect. */
+  openStream(): void;
 }
 
-/** What a route answers. A body in parts is sent at the speed of the reader. One that waits for its parts counts as an open stream. */
+/** What a route answers. A body in parts is sent at the speed of the reader. */
 export interface Answer {
   readonly status?: number;
   readonly type?: string;
@@ -40,6 +44,8 @@ export interface Route {
   readonly changes?: true;
   /** Answered without the token. */
   readonly isOpen?: true;
+  /** Answers conditional requests. */
+  readonly hasEtag?: true;
   readonly query: Readonly<Record<string, v.GenericSchema>>;
   /** "payload": any bytes. */
   readonly body?: v.GenericSchema | "payload";

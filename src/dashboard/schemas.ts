@@ -4,13 +4,13 @@ import * as v from "valibot";
 
 const timeMs = v.pipe(v.number(), v.description("Milliseconds since 1970."));
 const count = v.pipe(v.number(), v.integer(), v.minValue(0));
-const texts = v.record(v.string(), v.string());
+export const tags = v.record(v.string(), v.string());
 
 export const member = v.object({
   name: v.string(),
   address: v.string(),
   port: count,
-  tags: texts,
+  tags,
   status: v.picklist(["alive", "leaving", "left", "failed"]),
   versions: v.object({
     protocolMin: count,
@@ -69,4 +69,4 @@ export const event = v.variant("kind", [
 export const problem = v.object({ title: v.string(), status: count, detail: v.string() });
 
 /** The schemas that have a name in the description. */
-export const namedSchemas = { Member: member, Event: event, Problem: problem };
+export const namedSchemas = { Tags: tags, Member: member, Event: event, Problem: problem };

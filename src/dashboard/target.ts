@@ -10,8 +10,7 @@ export interface Target {
 
 /** Reads "/v1/members/web-1?status=alive". Throws a Problem. */
 export function readTarget(target: string): Target {
-  if (!target.startsWith("/")) throw new Problem(400, "The request target must be a path that starts with a slash.");
-  const [, path = "", query = ""] = /^\/([^?]*)\??(.*)$/s.exec(target) ?? [];
+  const [, path = "", query = ""] = /^(?:https?:\/\/[^/?]*)?\/?([^?]*)\??(.*)$/s.exec(target) ?? [];
   return { segments: path.split("/").map(decodeSegment), query: new URLSearchParams(query) };
 }
 

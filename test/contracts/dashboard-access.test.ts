@@ -12,12 +12,13 @@ describe("without a token", () => {
     const { port } = new URL(url);
     for (const host of [`127.0.0.1:${port}`, `localhost:${port}`, "[::1]:80", "LOCALHOST"])
       expect((await ask(`${url}/v1/members`, { headers: { Host: host } })).status, host).toBe(200);
-    for (const host of ["attacker.example", "127.0.0.1.attacker.example", "10.0.0.1", "localhost.", "x@localhost"]) {
+    for (const host of ["attacker.example", "127.0.0.1.attacker.example", "10.0.0.1", "localhost."]) {
       const { detail } = await askJson(`${url}/v1/members`, { headers: { Host: host } }, 403);
       expect(detail).toBe(
-        `The server does not answer for the host "${host}". Use 127.0.0.1 or localhost, or set a token.`,
+        `The server does not answer for the host "${host}". Use 127.0.0.1 or localhost, or set a token or the public URL.`,
       );
     }
+    await askJson(`${url}/v1/members`, { headers: { Host: "x@localhost" } }, 400);
   });
 
   test("refuses requests of other web sites, but not a link to the page", async () => {
@@ -59,17 +60,20 @@ describe("with a token", () => {
 
     expect(await ask(url)).toMatchObject({
       status: 401,
-      text: expect.stringContaining('method="post" action="/login"'),
+      text: expect.stringContaining('method="post"'),
     });
     const [, style = ""] = /rel="stylesheet" href="(.+?)"/.exec((await ask(url)).text) ?? [];
-    expect(await ask(`${url}${style}`)).toMatchObject({ status: 200, text: expect.stringContaining(".login{") });
+    expect(await ask(new URL(style, url).href)).toMatchObject({
+      status: 200,
+      text: expect.stringContaining(".login{"),
+    });
     expect((await ask(`${url}/app.js`)).status).toBe(401);
     const logIn = (token: string) => ask(`${url}/login`, { method: "POST", body: `token=${token}` });
     expect(await logIn("wrong")).toMatchObject({ status: 401, text: expect.stringContaining("not the token") });
     const { headers, status } = await logIn("s3cret");
-    expect([status, headers.location]).toEqual([303, "/"]);
+    expect([status, headers.location]).toEqual([303, "./"]);
     const [cookie = ""] = headers["set-cookie"] ?? [];
-    expect(cookie).toMatch(/^serf-dashboard=[\w-]{43}; Path=\/; HttpOnly; SameSite=Strict$/);
+    expect(cookie).toMatch(/^serf-dashboard=[\w-]{43}; HttpOnly; SameSite=Strict$/);
     await askJson(members, { headers: { Cookie: `other=1; ${cookie.split(";")[0]}` } });
     await askJson(members, { headers: { Cookie: "serf-dashboard=s3cret" } }, 401);
   });
@@ -104,7 +108,7 @@ describe("limits", () => {
     const asked = askJson(`${url}/v1/queries/load`, { method: "POST" });
     await new Promise((resolve) => setTimeout(resolve, 500));
     agent.asked.ended?.("complete");
-    expect(await asked).toEqual({ acks: [], responses: [] });
+    expect(await asked).toEqual({ acks: [], responses: [], unanswered: ["one", "two"] });
   });
 
   test("refuses one stream too many, until another has ended", async () => {

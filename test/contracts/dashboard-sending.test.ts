@@ -42,6 +42,7 @@ test("brings the answers of a query as one document", async () => {
       { from: "one", payload: "0.5" },
       { from: "two", payload: "\ufffd", payloadBase64: "/w==" },
     ],
+    unanswered: [],
   });
   expect(agent.calls).toEqual([
     [
@@ -78,6 +79,10 @@ test("brings the answers of a query as they come, and stops it when the client h
 test.each([
   ["timeout=5", 'The query parameter "timeout" is wrong: use a duration such as 500ms or 5s, not "5".'],
   ["tag=role", 'The query parameter "tag" is wrong: use the form key=value, not "role".'],
+  [
+    "tag=role=(",
+    'The query parameter "tag" is wrong: failed to compile filter regex ((): error parsing regexp: missing closing ): `(`.',
+  ],
   ["ack=yes", 'The query parameter "ack" is wrong: expected "true" or "false", received "yes".'],
   ["ack=true&ack=true", 'The query parameter "ack" was given 2 times. Give it once.'],
 ])("refuses a query with ?%s", async (query, detail) => {

@@ -43,8 +43,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   simulator: ["base", "wire", "memberlist", "coordinate", "serf"],
   /** Finds what is wrong with a cluster, over an agent's RPC. */
   doctor: ["base", "async", "rpc", "client"],
-  /** A page, an HTTP API and metrics for any agent. */
-  dashboard: ["base", "async", "coordinate", "rpc", "client", "doctor"],
+  /** A page, an HTTP API and metrics for any agent. Of `serf`, the filters of queries; of `host`, files. */
+  dashboard: ["base", "host", "serf", "async", "coordinate", "rpc", "client", "doctor"],
   cli: [
     "base",
     "async",

@@ -2,7 +2,7 @@ import { messageOf } from "../../base/errors.ts";
 import { boolean, type ResolvedOptions, text } from "../../base/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { DashboardServer } from "../../dashboard/index.ts";
-import { callWaitMs } from "../../dashboard/limits.ts";
+import { reconnect } from "../../dashboard/limits.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { openBrowser } from "../open-browser.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -15,6 +15,13 @@ const options = {
     doc: "Address and port of the HTTP server. Addresses other than loopback need -token, -tls-cert and -tls-key. Port 0 chooses a free port.",
     flag: "http-addr",
     valueName: "address",
+  },
+  publicUrl: {
+    type: text(),
+    default: "",
+    doc: "Address at which a proxy offers the page, such as https://ops.example.com/serf/.",
+    flag: "public-url",
+    valueName: "url",
   },
   ...rpcOptions,
   token: {
@@ -63,7 +70,7 @@ export const dashboardCommand = defineCommand({
   example: "dashboard -rpc-addr=10.0.0.5:7373",
   options,
   run: ({ options }, terminal) =>
-    withAgent(options, terminal, "Error", (client) => serve(client, options, terminal), { callWaitMs }),
+    withAgent(options, terminal, "Error", (client) => serve(client, options, terminal), reconnect),
 });
 
 async function serve(client: SerfClient, flags: DashboardFlags, terminal: Terminal): Promise<number> {
@@ -89,6 +96,8 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
     cluster: client,
     listen: httpAddress,
     rpcAddress: agentAddress(flags, terminal),
+    rpcAuthKey: flags.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"] || "",
+    publicUrl: flags.publicUrl,
     token: flags.token || terminal.environment["SERF_HTTP_TOKEN"] || "",
     readOnly,
     tls: readTls(tlsCert, tlsKey),

@@ -1,9 +1,11 @@
 /** What `serf tags`, `serf join`, `serf force-leave` and `serf keys` do. */
 
 import * as v from "valibot";
+import { withAnyKey } from "../../rpc/any-key.ts";
 import { flag } from "../parameters.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
+import { tags } from "../schemas.ts";
 
 export const changeTags = defineRoute({
   method: "PUT",
@@ -12,19 +14,19 @@ export const changeTags = defineRoute({
   description: "Removes the tags in `remove`, then sets those in `set`. Other tags stay.",
   changes: true,
   body: v.strictObject({
-    set: v.optional(v.record(v.string(), v.string()), {}),
-    remove: v.optional(v.array(v.string()), []),
+    set: v.optional(withAnyKey(tags)),
+    remove: v.optional(v.array(v.string())),
   }),
   bodyExample: { set: { version: "2" }, remove: ["maintenance"] },
   answers: [],
-  async handle({ body }, { cluster }) {
-    const ambiguous = Object.keys(body.set).find((name) => name.includes("="));
+  async handle({ body: { set = {}, remove = [] }, signal }, { pool }) {
+    const ambiguous = Object.keys(set).find((name) => name.includes("="));
     if (ambiguous !== undefined)
       throw new Problem(
         400,
         `The tag name "${ambiguous}" contains "=", which ends the name in commands and filters. Choose another name.`,
       );
-    await cluster.updateTags(body.set, body.remove);
+    await pool.use(signal, (client) => client.updateTags(set, remove));
     return {};
   },
 });
@@ -38,12 +40,14 @@ export const joinMembers = defineRoute({
   changes: true,
   body: v.strictObject({
     addresses: v.pipe(v.array(v.string()), v.minLength(1, "give at least one address")),
-    replay: v.optional(v.boolean(), false),
+    replay: v.optional(v.boolean()),
   }),
   bodyExample: { addresses: ["10.0.0.5"] },
   answers: [{ type: "application/json", schema: v.object({ joined: v.number() }), example: { joined: 1 } }],
-  async handle({ body, signal }, { cluster }) {
-    return json({ joined: await cluster.join(body.addresses, { replay: body.replay, signal }) });
+  async handle({ body, signal }, { pool }) {
+    return json({
+      joined: await pool.use(signal, (client) => client.join(body.addresses, { replay: body.replay ?? false })),
+    });
   },
 });
 
@@ -55,8 +59,8 @@ export const forceLeave = defineRoute({
   changes: true,
   query: { prune: v.optional(flag) },
   answers: [],
-  async handle({ name, query }, { cluster }) {
-    await cluster.forceLeave(name, { prune: query.prune ?? false });
+  async handle({ name, query, signal }, { pool }) {
+    await pool.use(signal, (client) => client.forceLeave(name, { prune: query.prune ?? false }));
     return {};
   },
 });
@@ -78,8 +82,8 @@ export const listKeys = defineRoute({
       example: { nodes: 3, keys: [{ key: "mhIIpCTdsqZ+N6eOTLKDYyq0Gqv4SqlH2YIhBj+ZxMM=", nodes: 3, primaryNodes: 3 }] },
     },
   ],
-  async handle(_, { cluster }) {
-    const { keys, nodeCount, primaryKeys } = await cluster.requestKeys("list");
+  async handle({ signal }, { pool }) {
+    const { keys, nodeCount, primaryKeys } = await pool.use(signal, (client) => client.requestKeys("list"));
     const rows = [...keys].map(([key, nodes]) => ({ key, nodes, primaryNodes: primaryKeys.get(key) }));
     return json({ nodes: nodeCount, keys: rows });
   },
@@ -97,8 +101,8 @@ function changeKey(method: "POST" | "PUT" | "DELETE", operation: "install" | "us
     body: v.strictObject({ key: v.string() }),
     bodyExample: { key: operation === "remove" ? oldKey : newKey },
     answers: [],
-    async handle({ body }, { cluster }) {
-      await cluster.requestKeys(operation, body.key);
+    async handle({ body, signal }, { pool }) {
+      await pool.use(signal, (client) => client.requestKeys(operation, body.key));
       return {};
     },
   });

@@ -1,3 +1,4 @@
+import * as v from "valibot";
 import { describeApi } from "../openapi.ts";
 import { defineRoute, json, type Route } from "../route.ts";
 
@@ -8,10 +9,12 @@ export function describeRoutes(others: readonly Route[]): Route {
     method: "GET",
     path: "/v1/openapi.json",
     summary: "Describe this API",
-    description: "An OpenAPI 3.1 document.",
-    answers: [{ type: "application/json", example: { openapi: "3.1.0" } }],
-    handle() {
-      description ??= describeApi([...others, route]);
+    description: "An OpenAPI 3.1 document. With `openapi-fetch`, send payloads with `bodySerializer: (body) => body`.",
+    answers: [
+      { type: "application/json", schema: v.looseObject({ openapi: v.string() }), example: { openapi: "3.1.0" } },
+    ],
+    handle(_, { publicUrl }) {
+      description ??= describeApi([...others, route], publicUrl?.href.slice(0, -1) ?? "/");
       return json(description);
     },
   });

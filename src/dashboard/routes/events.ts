@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import type { Dashboard } from "../dashboard.ts";
 import type { Batch } from "../journal.ts";
+import { follow } from "../parameters.ts";
 import { defineRoute } from "../route.ts";
 import { event, exampleMember } from "../schemas.ts";
 
@@ -12,8 +13,8 @@ export const streamEvents = defineRoute({
   path: "/v1/events",
   summary: "Follow changes of members, user events and queries",
   description:
-    "Sends server-sent events, each with an id and a JSON document. After a lost connection, the header `Last-Event-ID` or the parameter `after` continues behind that event. If events were lost, the first one has the kind `missed`: read `/v1/members` again.",
-  query: { after: v.optional(v.pipe(v.string(), v.description("id of an event"))) },
+    "Sends server-sent events, each with an id and a JSON document. After a lost connection, the header `Last-Event-ID` or the parameter `after` continues behind that event. The kind `missed` marks lost events: read `/v1/members` again.",
+  query: { after: v.optional(v.pipe(v.string(), v.description("id of an event"))), follow },
   answers: [
     {
       type: "text/event-stream",
@@ -21,21 +22,21 @@ export const streamEvents = defineRoute({
       example: { timeMs: 1_700_000_000_000, kind: "member-failed", members: [{ ...exampleMember, status: "failed" }] },
     },
   ],
-  handle({ query, headers, signal }, dashboard) {
-    const { "last-event-id": last } = headers;
-    return { type: "text/event-stream", body: render(dashboard, String(last ?? query.after ?? ""), signal) };
+  handle({ query, headers, openStream, signal }, dashboard) {
+    const { events } = dashboard.watch;
+    const id = (number: number): string => `id: ${dashboard.epoch}-${number}\n`;
+    const known = startAfter(dashboard, String(headers["last-event-id"] ?? query.after ?? ""));
+    const after = known ?? events.forgotten;
+    const head = `: events of the cluster\n\n${known === undefined ? `${id(after)}data: ${missed()}\n\n` : ""}`;
+    if (query.follow === false) return { type: "text/event-stream", body: head + renderBatch(events.read(after), id) };
+    openStream();
+    async function* render(): AsyncGenerator<string> {
+      yield head;
+      for await (const batch of events.follow(after, pauseMs, signal)) yield renderBatch(batch, id);
+    }
+    return { type: "text/event-stream", body: render() };
   },
 });
-
-async function* render(dashboard: Dashboard, lastId: string, signal: AbortSignal): AsyncGenerator<string> {
-  const { epoch, watch } = dashboard;
-  const from = startAfter(dashboard, lastId);
-  const id = (number: number): string => `id: ${epoch}-${number}\n`;
-  yield ": events of the cluster\n\n";
-  if (from === undefined) yield `${id(watch.events.newest)}data: ${missed()}\n\n`;
-  for await (const batch of watch.events.follow(from ?? watch.events.newest, pauseMs, signal))
-    yield renderBatch(batch, id);
-}
 
 function renderBatch({ missed: count, first, entries }: Batch, id: (number: number) => string): string {
   const texts = entries.map((entry, i) => `${id(first + i)}data: ${entry}\n\n`);

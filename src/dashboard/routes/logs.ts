@@ -2,6 +2,7 @@ import * as v from "valibot";
 import { logLevels, parseLogLevel } from "../../base/log-level.ts";
 import { toJson } from "../json.ts";
 import type { LogPart } from "../log-feed.ts";
+import { follow } from "../parameters.ts";
 import { defineRoute } from "../route.ts";
 
 const pauseMs = 15_000;
@@ -12,7 +13,7 @@ export const streamLogs = defineRoute({
   summary: "Follow the log of the agent",
   description:
     "Sends server-sent events: the last lines, then new lines as they come. `level` is the lowest level to send. It can be lower than the level of the agent's own log.",
-  query: { level: v.optional(v.picklist(["debug", "info", "warn", "err"])) },
+  query: { level: v.optional(v.picklist(["debug", "info", "warn", "err"])), follow },
   answers: [
     {
       type: "text/event-stream",
@@ -23,13 +24,15 @@ export const streamLogs = defineRoute({
       example: { level: "INFO", line: "2026/01/01 12:00:00 [INFO] agent: Serf agent starting" },
     },
   ],
-  async handle({ query, signal }, { logs }) {
-    const parts = await logs.open(parseLogLevel(query.level ?? "info")!, pauseMs, signal);
-    return { type: "text/event-stream", body: render(parts) };
+  async handle({ openStream, query, signal }, { logs }) {
+    const level = parseLogLevel(query.level ?? "info")!;
+    if (query.follow === false) return { type: "text/event-stream", body: render([await logs.recent(level)]) };
+    openStream();
+    return { type: "text/event-stream", body: render(await logs.open(level, pauseMs, signal)) };
   },
 });
 
-async function* render(parts: AsyncIterable<LogPart>): AsyncGenerator<string> {
+async function* render(parts: AsyncIterable<LogPart> | Iterable<LogPart>): AsyncGenerator<string> {
   yield ": log of the agent\n\n";
   for await (const part of parts) {
     const records = "missed" in part ? [part] : part;

@@ -30,13 +30,12 @@ export const listMembers = defineRoute({
   answers: [
     { type: "application/json", schema: list, example: { members: [exampleMember], lastEventId: "5f0c9a1e-17" } },
   ],
-  handle({ query, headers }, { epoch, watch }) {
+  hasEtag: true,
+  handle({ query }, { epoch, watch }) {
     const { events, members } = watch;
     // Weak, because `lastEventId` also changes with other events.
     const etag = `W/"${epoch}-${members.revision}"`;
     const caching = { ETag: etag, "Cache-Control": "no-cache" };
-    const known = String(headers["if-none-match"] ?? "").split(/ *, */);
-    if (known.includes(etag)) return { status: 304, headers: caching };
     const rows = members.render(query).map((row, i) => (i === 0 ? row : `,${row}`));
     // In parts, so that slow readers share the texts of the members.
     const body = [`{"lastEventId":"${epoch}-${events.newest}","members":[`, ...rows, "]}"];

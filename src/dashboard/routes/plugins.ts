@@ -37,9 +37,9 @@ export const listPlugins = defineRoute({
       example: { plugins: [example] },
     },
   ],
-  async handle(_, { cluster, watch }) {
+  async handle({ signal }, { pool, watch }) {
     if (!watch.isSerfTs) return json({ plugins: [] });
-    const { plugins } = await cluster.plugin("list", {});
+    const { plugins } = await pool.use(signal, (client) => client.plugin("list", {}));
     return json({ plugins });
   },
 });

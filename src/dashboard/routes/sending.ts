@@ -1,7 +1,10 @@
 import * as v from "valibot";
 import type { QueryAnswer } from "../../async/answers.ts";
+import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
 import { payloadJson, toJson } from "../json.ts";
+import type { MemberMap } from "../member-map.ts";
 import { duration, flag, pairs } from "../parameters.ts";
+import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
 import { payload } from "../schemas.ts";
 
@@ -18,13 +21,17 @@ export const sendEvent = defineRoute({
   body: "payload",
   bodyExample: "v1.2.3",
   answers: [],
-  async handle({ body, name, query }, { cluster }) {
-    await cluster.userEvent(name, body, { coalesce: query.coalesce ?? true });
+  async handle({ body, name, query, signal }, { pool }) {
+    await pool.use(signal, (client) => client.userEvent(name, body, { coalesce: query.coalesce ?? true }));
     return {};
   },
 });
 
 const response = { from: v.string(), ...payload };
+const unanswered = v.pipe(
+  v.array(v.string()),
+  v.description("The chosen members without a response, also failed ones."),
+);
 
 export const sendQuery = defineRoute({
   method: "POST",
@@ -43,52 +50,66 @@ export const sendQuery = defineRoute({
   answers: [
     {
       type: "application/json",
-      schema: v.object({ acks: v.array(v.string()), responses: v.array(v.object(response)) }),
-      example: { acks: ["web-1"], responses: [{ from: "web-1", payload: "0.42" }] },
+      schema: v.object({ acks: v.array(v.string()), responses: v.array(v.object(response)), unanswered }),
+      example: { acks: ["web-1"], responses: [{ from: "web-1", payload: "0.42" }], unanswered: ["web-2"] },
     },
     {
       type: ndjson,
       schema: v.variant("kind", [
         v.object({ kind: v.literal("ack"), from: v.string() }),
         v.object({ kind: v.literal("response"), ...response }),
-        v.object({ kind: v.literal("end"), acks: v.number(), responses: v.number() }),
+        v.object({ kind: v.literal("end"), acks: v.number(), responses: v.number(), unanswered }),
       ]),
       example: { kind: "response", from: "web-1", payload: "0.42" },
     },
   ],
-  async handle({ body, headers, name, query, signal }, { cluster }) {
+  async handle({ accepted, body, name, openStream, query, signal }, { cluster, watch }) {
     const { ack = false, node = [], tag = {}, timeout = 0 } = query;
     const params = { filterNodes: node, filterTags: tag, requestAck: ack, timeoutMs: timeout, signal };
-    const answers = cluster.ask(name, body, params)[Symbol.asyncIterator]();
-    // Rejects if the agent refuses the query. The status is still open then.
-    const first = await answers.next();
-    const all = startingWith(first, answers);
-    return String(headers["accept"] ?? "").includes(ndjson)
-      ? { type: ndjson, body: lines(all) }
-      : json(await collect(all));
+    const awaited = addressees({ nodes: node, tags: tag }, watch.members);
+    if (accepted === ndjson) openStream();
+    // Unlike `ask`, it tells whether the agent has accepted the query before the first answer is there.
+    const answers = await cluster.query(name, body, params);
+    return accepted === ndjson
+      ? { type: ndjson, body: lines(answers, awaited) }
+      : json(await collect(answers, awaited));
   },
 });
 
-async function* startingWith<T>(first: IteratorResult<T>, rest: AsyncIterator<T>): AsyncGenerator<T> {
-  for (let result = first; !result.done; result = await rest.next()) yield result.value;
+/** The names of the members that a query is meant for. Throws a Problem for a filter that members would ignore. */
+function addressees(filter: QueryFilter, members: MemberMap): Set<string> {
+  const filters = encodeFilters(filter) ?? [];
+  const compiler = new FilterCompiler();
+  for (const one of filters) {
+    const test = compiler.compile(one);
+    if ("problem" in test) throw new Problem(400, `The query parameter "tag" is wrong: ${test.problem}.`);
+  }
+  const present = [...members].filter(({ status }) => status !== "left");
+  return new Set(
+    selectAddressed(filters, present)
+      .map(({ name }) => name)
+      .sort(),
+  );
 }
 
-async function* lines(answers: AsyncIterable<QueryAnswer>): AsyncGenerator<string> {
+async function* lines(answers: AsyncIterable<QueryAnswer>, awaited: Set<string>): AsyncGenerator<string> {
   const counts = { acks: 0, responses: 0 };
   for await (const answer of answers) {
     const { from, kind } = answer;
     counts[`${kind}s`] += 1;
+    if (kind === "response") awaited.delete(from);
     yield `${toJson({ kind, from, ...(kind === "response" && payloadJson(answer.payload)) })}\n`;
   }
-  yield `${toJson({ kind: "end", ...counts })}\n`;
+  yield `${toJson({ kind: "end", ...counts, unanswered: [...awaited] })}\n`;
 }
 
-async function collect(answers: AsyncIterable<QueryAnswer>): Promise<object> {
+async function collect(answers: AsyncIterable<QueryAnswer>, awaited: Set<string>): Promise<object> {
   const acks: string[] = [];
-  const responses: object[] = [];
+  const responses: { readonly from: string }[] = [];
   for await (const answer of answers) {
     if (answer.kind === "ack") acks.push(answer.from);
     else responses.push({ from: answer.from, ...payloadJson(answer.payload) });
   }
-  return { acks, responses };
+  for (const { from } of responses) awaited.delete(from);
+  return { acks, responses, unanswered: [...awaited] };
 }

@@ -3,7 +3,7 @@
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { boolean, option, type ResolvedOptions, text } from "../../base/options.ts";
-import { checkExposure } from "../../dashboard/exposure.ts";
+import { checkExposure, readPublicUrl } from "../../dashboard/exposure.ts";
 import { definePlugin } from "../plugin.ts";
 import { secret } from "../shared/option-types.ts";
 
@@ -13,6 +13,7 @@ const options = {
     "127.0.0.1:7380",
     "Address and port of the HTTP server. Other addresses than loopback need `token`, `tls_cert` and `tls_key`. Port 0 chooses a free port.",
   ),
+  publicUrl: option(text(1024), "", "Address at which a proxy offers the page."),
   token: option(
     secret(text(1024)),
     "",
@@ -39,11 +40,11 @@ export const plugin = definePlugin({
   options,
   checkOptions,
   async start({ agent, logger, options, setStatus }) {
-    const { listen, readOnly, tlsCert, tlsKey, token } = options;
+    const { listen, publicUrl, readOnly, tlsCert, tlsKey, token } = options;
     const access = await agent.rpcAccess();
     // A module of its own, so that the threads of other plugins do not load it.
     const { readTls, serveAgent } = await import("../../dashboard/index.ts");
-    const server = await serveAgent(access, { listen, token, readOnly, tls: readTls(tlsCert, tlsKey) });
+    const server = await serveAgent(access, { listen, publicUrl, token, readOnly, tls: readTls(tlsCert, tlsKey) });
     const isGuarded = access.authKey !== "" || access.address.startsWith("unix:");
     if (server.isOpen && isGuarded && !readOnly)
       logger.warn("Everyone on this machine can now use the agent through the dashboard. Set token to prevent that.");
@@ -52,13 +53,14 @@ export const plugin = definePlugin({
   },
 });
 
-function checkOptions({ listen, tlsCert, tlsKey, token }: Options): string | undefined {
+function checkOptions({ listen, publicUrl, tlsCert, tlsKey, token }: Options): string | undefined {
   if ((tlsCert === "") !== (tlsKey === "")) return "Set both tls_cert and tls_key, or neither.";
   for (const path of [tlsCert, tlsKey])
     if (path !== "" && !isAbsolute(path))
       return `The file of a certificate or key must be an absolute path, is ${path}`;
   try {
     checkExposure({ listen, token, hasTls: tlsCert !== "" });
+    readPublicUrl(publicUrl);
     return undefined;
   } catch (error) {
     return messageOf(error);

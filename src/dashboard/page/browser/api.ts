@@ -76,7 +76,7 @@ export async function* sendQuery(query: QueryToSend): AsyncGenerator<QueryLine> 
 
 /** Throws an error with the server's own words if it refuses. */
 async function request(path: string, options: RequestInit): Promise<Response> {
-  const response = await fetch(path, options);
+  const response = await fetch(`.${path}`, options); // a proxy may offer the page under a path
   if (response.ok) return response;
   if (response.status === 401) location.reload(); // the server shows its login form in the place of the page
   const problem = (await response.json().catch(() => ({}))) as { readonly detail?: string };

@@ -54,7 +54,7 @@ export class Connection {
   /** Continues after the last event. At first, it gets all events that the server remembers: those after number 0. */
   private follow(): void {
     const after = this.lastId || `${this.listedId.process}-0`;
-    const stream = new EventSource(`/v1/events?after=${encodeURIComponent(after)}`);
+    const stream = new EventSource(`v1/events?after=${encodeURIComponent(after)}`);
     this.stream = stream;
     stream.onopen = () => this.setState("live");
     stream.onmessage = ({ data, lastEventId }: MessageEvent<string>) => {

@@ -1,12 +1,11 @@
+import type { Context } from "hono";
 import type { Access } from "./access.ts";
-import { withPolicy } from "./page-files.ts";
-import type { Answer } from "./route.ts";
 
 /** The only file that browsers get without the token. */
 export const loginStyle = "/style.css";
 
-/** Asks a person for the token. */
-export function loginPage(status: number, notice = ""): Answer {
+/** Asks a person for the token. The form has no action, so the browser keeps the view after the "#" of its address. */
+export function loginPage(context: Context, notice = ""): Response {
   const body = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -14,10 +13,10 @@ export function loginPage(status: number, notice = ""): Answer {
 <meta name="color-scheme" content="light dark">
 <title>Log in to Serf</title>
 <link rel="icon" href="data:,">
-<link rel="stylesheet" href="${loginStyle}">
+<link rel="stylesheet" href=".${loginStyle}">
 <main class="login">
 <h1>Log in to Serf</h1>
-<form class="send" method="post" action="/login">
+<form class="send" method="post">
 <label>Token <input type="password" name="token" autocomplete="current-password" required autofocus></label>
 ${notice && `<p class="problem" role="alert">${notice}</p>`}
 <button class="main">Log in</button>
@@ -25,14 +24,12 @@ ${notice && `<p class="problem" role="alert">${notice}</p>`}
 </main>
 </html>
 `;
-  return withPolicy({ status, type: "text/html", body });
+  return context.html(body, 401, { "WWW-Authenticate": "Bearer" });
 }
 
 /** Answers the form of the login page: with a cookie, or with the form again. */
-export function logIn(access: Access, body: Uint8Array): Answer {
-  const token = new URLSearchParams(Buffer.from(body).toString()).get("token") ?? "";
-  const cookie = access.logIn(token);
-  if (cookie === undefined)
-    return loginPage(401, "This is not the token. Use the one that the dashboard was started with.");
-  return { status: 303, headers: { Location: "/", "Set-Cookie": cookie } };
+export async function logIn(context: Context, access: Access): Promise<Response> {
+  const token = new URLSearchParams(await context.req.text()).get("token") ?? "";
+  if (access.logIn(context, token)) return context.redirect("./", 303);
+  return loginPage(context, "This is not the token. Use the one that the dashboard was started with.");
 }

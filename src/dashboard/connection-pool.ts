@@ -1,0 +1,47 @@
+import { messageOf } from "../base/errors.ts";
+import type { SerfClient } from "../client/client.ts";
+import { Problem } from "./problem.ts";
+
+/** Some connections stay open, because agents log each new one. */
+const idleMax = 4;
+
+/** An agent answers the calls of a connection in order. So each call that can take long gets a connection to itself. */
+export class ConnectionPool {
+  private readonly connect: (signal: AbortSignal) => Promise<SerfClient>;
+  private readonly idle = new Set<SerfClient>();
+
+  constructor(connect: (signal: AbortSignal) => Promise<SerfClient>) {
+    this.connect = connect;
+  }
+
+  /** The signal closes the connection, so there are never more of them than callers that wait. */
+  async use<T>(signal: AbortSignal, call: (client: SerfClient) => Promise<T>): Promise<T> {
+    const [client = await this.open(signal)] = this.idle;
+    this.idle.delete(client);
+    const close = (): void => client.close();
+    signal.addEventListener("abort", close);
+    try {
+      signal.throwIfAborted();
+      const result = await call(client);
+      if (!signal.aborted && this.idle.size < idleMax) this.idle.add(client);
+      return result;
+    } finally {
+      signal.removeEventListener("abort", close);
+      // Also after an error: agents close the connection for a command that they do not know.
+      if (!this.idle.has(client)) close();
+    }
+  }
+
+  /** Closes the idle connections. The others end with their signals. */
+  close(): void {
+    for (const client of this.idle) client.close();
+  }
+
+  private async open(signal: AbortSignal): Promise<SerfClient> {
+    const client = await this.connect(signal).catch((error) => {
+      throw new Problem(503, `The agent does not answer: ${messageOf(error)}`, { "Retry-After": "2" });
+    });
+    void client.ended.then(() => this.idle.delete(client));
+    return client;
+  }
+}

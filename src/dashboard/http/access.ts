@@ -1,0 +1,89 @@
+/** Who may use the server: decided from the headers, before anything else of a request is read. */
+
+import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import type { Context } from "hono";
+import { getCookie, setCookie } from "hono/cookie";
+import { isLoopback } from "../exposure.ts";
+import { Problem } from "../problem.ts";
+
+const cookieName = "serf-dashboard";
+
+/** Refuses requests of other web sites, and recognizes clients with the token. */
+export class Access {
+  /** The address at which a proxy offers the server. */
+  readonly publicUrl: URL | undefined;
+  private readonly token: string;
+  /** The value of the cookie. Not the token itself: browsers send a cookie to all ports of a host. */
+  private readonly session: string;
+  private readonly scheme: "http" | "https";
+
+  /** An empty token lets in everyone on this machine. */
+  constructor(token: string, scheme: "http" | "https", publicUrl: URL | undefined) {
+    this.token = token;
+    this.session = createHmac("sha256", token).update("serf dashboard").digest("base64url");
+    this.scheme = scheme;
+    this.publicUrl = publicUrl;
+  }
+
+  /** True with the token, and for everyone if there is none. */
+  isLetIn(context: Context): boolean {
+    if (this.token === "") return true;
+    const [, token] = /^Bearer (.+)$/i.exec(context.req.header("Authorization") ?? "") ?? [];
+    if (token === undefined) return isEqual(getCookie(context, cookieName) ?? "", this.session);
+    // Headers arrive as Latin-1, but curl sends UTF-8.
+    return this.isToken(token) || this.isToken(Buffer.from(token, "latin1").toString());
+  }
+
+  /** Gives the browser its cookie. Returns false for a wrong token. */
+  logIn(context: Context, token: string): boolean {
+    if (this.token === "" || !this.isToken(token)) return false;
+    const { origin, "x-forwarded-proto": forwarded } = context.req.header();
+    const secure = (origin ?? forwarded ?? this.publicUrl?.protocol ?? this.scheme).startsWith("https");
+    // Without a path, browsers use the folder of the page. So other programs behind the same proxy do not get it.
+    setCookie(context, cookieName, this.session, { path: "", httpOnly: true, sameSite: "Strict", secure });
+    return true;
+  }
+
+  /** Throws a Problem for a request that another web site has caused. */
+  checkSite({ req }: Context): void {
+    const { host = "", origin, "sec-fetch-mode": mode, "sec-fetch-site": site } = req.header();
+    // Another site's name can lead to this address. With a token that is harmless: the browser has no cookie for that name.
+    if (this.token === "" && !this.isOwnHost(host))
+      throw new Problem(
+        403,
+        `The server does not answer for the host "${host}". Use 127.0.0.1 or localhost, or set a token or the public URL.`,
+      );
+    const isForeign = site === "cross-site" || site === "same-site";
+    const isLink = req.method === "GET" && mode === "navigate";
+    if ((origin !== undefined && !this.isOwnOrigin(origin, host, site)) || (isForeign && !isLink))
+      throw new Problem(
+        403,
+        `Requests of other web sites are refused, here of ${origin ?? "an unnamed one"}. If that is your proxy, set the public URL.`,
+      );
+  }
+
+  private isOwnHost(host: string): boolean {
+    const name = host.replace(/:\d+$/, "").toLowerCase();
+    return name === "localhost" || isLoopback(name) || name === this.publicUrl?.hostname;
+  }
+
+  /** A proxy may add TLS and replace the host. Scripts cannot set `Sec-Fetch-Site`, so the browser's word counts. */
+  private isOwnOrigin(origin: string, host: string, site: string | undefined): boolean {
+    if (origin === `${this.scheme}://${host}` || (this.token !== "" && origin === `https://${host}`)) return true;
+    return this.publicUrl === undefined ? site === "same-origin" : origin === this.publicUrl.origin;
+  }
+
+  /** A header cannot carry spaces or a line break around its value. */
+  private isToken(given: string): boolean {
+    return isEqual(given.trim(), this.token.trim());
+  }
+}
+
+/** Takes the same time for every wrong text. */
+function isEqual(one: string, other: string): boolean {
+  return timingSafeEqual(digest(one), digest(other));
+}
+
+function digest(text: string): Uint8Array {
+  return createHash("sha256").update(text).digest();
+}

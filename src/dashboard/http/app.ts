@@ -1,0 +1,124 @@
+/** Puts the routes, the page and the login behind Hono and its middleware. */
+
+import type { RequestListener } from "node:http";
+import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import { type Context, Hono, type MiddlewareHandler } from "hono";
+import { accepts } from "hono/accepts";
+import { bodyLimit } from "hono/body-limit";
+import { compress } from "hono/compress";
+import { etag } from "hono/etag";
+import { methodNotAllowed } from "hono/method-not-allowed";
+import { messageOf } from "../../base/errors.ts";
+import type { Dashboard } from "../dashboard.ts";
+import type { Limits } from "../limits.ts";
+import { pageFiles } from "../page/index.ts";
+import { Problem, toProblem } from "../problem.ts";
+import { checkBody, checkQuery } from "../request-check.ts";
+import type { Route } from "../route.ts";
+import { routes } from "../routes/index.ts";
+import { readTarget } from "../target.ts";
+import type { Access } from "./access.ts";
+import { defaultHeaders } from "./headers.ts";
+import { logIn, loginPage, loginStyle } from "./login.ts";
+import { problemResponse, toResponse } from "./response.ts";
+import { limitRate, limitStall, limitStreams } from "./throttle.ts";
+
+/** `ended` fires when the answer is sent or the client has gone. */
+type Env = { Bindings: HttpBindings; Variables: { ended: AbortSignal } };
+
+/** Returns the listener for the requests of an HTTP server. */
+export function createListener(dashboard: Dashboard, access: Access, limits: Limits): RequestListener {
+  const base = access.publicUrl?.pathname ?? "/";
+  // Paths stay encoded: `readTarget` decodes names, which can contain any bytes.
+  const app = new Hono<Env>({ getPath: ({ url }) => new URL(url).pathname });
+  app.use(defaultHeaders, compress(), methodNotAllowed({ app, onMethodNotAllowed }), (context, next) => {
+    const ended = new AbortController();
+    context.env.outgoing.once("close", () => ended.abort());
+    context.set("ended", ended.signal);
+    limitStall(context.env.outgoing, limits.stalledMsMax);
+    access.checkSite(context);
+    return next();
+  });
+  const site = createSite(dashboard, access, limits);
+  app.route("/", site);
+  // A proxy may pass the public path on, or remove it.
+  if (base !== "/") app.route(base, site).get(base.slice(0, -1), (context) => context.redirect(base));
+  app.notFound(({ req }) =>
+    problemResponse(new Problem(404, `There is no ${req.path}. GET /v1/openapi.json lists all addresses.`)),
+  );
+  app.onError((error) => problemResponse(toProblem(error)));
+  const errorHandler = (error: unknown) => problemResponse(new Problem(400, `${messageOf(error)}.`));
+  // Health checks in HTTP/1.0 have no host.
+  return getRequestListener(app.fetch, { hostname: "localhost", errorHandler });
+}
+
+function createSite(dashboard: Dashboard, access: Access, limits: Limits): Hono<Env> {
+  const site = new Hono<Env>();
+  const countStream = limitStreams(limits);
+  const tooLarge = new Problem(413, `The request body has more than ${limits.bodyBytesMax} bytes.`, {
+    Connection: "close",
+  });
+  const limitBody = bodyLimit({ maxSize: limits.bodyBytesMax, onError: () => problemResponse(tooLarge) });
+  site.on("POST", ["/", "/login"], admit(access, limits), limitBody, (context) => logIn(context, access));
+  for (const { body, path, type } of pageFiles) {
+    const refuse = path === loginStyle ? undefined : path === "/" ? loginPage : askForToken;
+    const headers = { "Cache-Control": "private, no-cache" };
+    site.get(path, admit(access, limits, refuse), etag(), () => toResponse({ type, body, headers }));
+  }
+  for (const route of routes) {
+    const path = route.path.replace("{name}", ":name");
+    site.on(route.method, path, admit(access, limits, route.isOpen ? undefined : askForToken));
+    if (route.hasEtag) site.on(route.method, path, etag());
+    if (route.body !== undefined) site.on(route.method, path, limitBody);
+    site.on(route.method, path, (context) => call(route, context, dashboard, countStream));
+  }
+  return site;
+}
+
+/**
+ * Guards one route. Each has its own rate, so that a busy client cannot fail health checks or scrapes. Clients without
+ * the token have a separate one. They get the answer of `refuse`, or are let in if there is none.
+ */
+function admit(access: Access, limits: Limits, refuse?: (context: Context) => Response): MiddlewareHandler {
+  const [countClient, countStranger] = [limitRate(limits), limitRate(limits)];
+  return async (context, next) => {
+    const isLetIn = access.isLetIn(context);
+    if (isLetIn) countClient();
+    else countStranger();
+    return isLetIn || refuse === undefined ? next() : refuse(context);
+  };
+}
+
+async function call(
+  route: Route,
+  context: Context<Env>,
+  dashboard: Dashboard,
+  countStream: (ended: AbortSignal) => void,
+): Promise<Response> {
+  if (route.changes && dashboard.readOnly)
+    throw new Problem(403, `${route.method} ${route.path} is refused, because the server is read-only.`);
+  const { incoming, outgoing } = context.env;
+  const signal = context.get("ended");
+  const target = readTarget(incoming.url ?? "");
+  const supports = route.answers.map(({ type }) => type);
+  const request = {
+    name: route.path.endsWith("{name}") ? target.segments.at(-1)! : "",
+    query: checkQuery(route, target.query),
+    body: route.body && checkBody(route, new Uint8Array(await context.req.arrayBuffer())),
+    headers: incoming.headers,
+    accepted: accepts(context, { header: "Accept", supports, default: supports[0] ?? "" }),
+    signal,
+    openStream: () => countStream(signal),
+  };
+  return toResponse(await route.handle(request, dashboard), () => outgoing.destroy());
+}
+
+function askForToken(): Response {
+  const detail = 'The token is missing or wrong. Send it as the header "Authorization: Bearer TOKEN".';
+  return problemResponse(new Problem(401, detail, { "WWW-Authenticate": "Bearer" }));
+}
+
+function onMethodNotAllowed({ req }: Context, methods: readonly string[]): Response {
+  const list = methods.filter((method) => method !== "HEAD").join(", ");
+  return problemResponse(new Problem(405, `${req.path} does not take ${req.method}, but ${list}.`, { Allow: list }));
+}

@@ -1,0 +1,38 @@
+import { AggregatorRegistry } from "prom-client";
+
+/** A value with its labels. */
+export interface Sample {
+  readonly labels?: Readonly<Record<string, string | number | undefined>>;
+  readonly value: number;
+  /** The name with "_sum" or "_count", in a summary. */
+  readonly metricName?: string;
+}
+
+/** The values of one metric at the time of a scrape, in the form of prom-client. */
+export interface Family {
+  readonly name: string;
+  readonly type: string;
+  readonly help: string;
+  readonly values: readonly Sample[];
+}
+
+export function gauge(name: string, help: string, values: number | readonly Sample[]): Family {
+  return { name, type: "gauge", help, values: typeof values === "number" ? [{ value: values }] : values };
+}
+
+export function counter(name: string, help: string, values: number | readonly Sample[]): Family {
+  return { ...gauge(name, help, values), type: "counter" };
+}
+
+/** The text format of Prometheus. Names that differ only in bytes that are not UTF-8 become one series, with their sum. */
+export function renderFamilies(families: readonly Family[]): Promise<string> {
+  const summed = families
+    .filter(({ values }) => values.length > 0)
+    .map((family) => ({ ...family, aggregator: "sum", values: family.values.map(inUtf8) }));
+  return AggregatorRegistry.aggregate([summed]).metrics();
+}
+
+function inUtf8({ labels = {}, ...sample }: Sample): Sample {
+  const pairs = Object.entries(labels).map(([key, value]) => [key, Buffer.from(String(value)).toString()]);
+  return { ...sample, labels: Object.fromEntries(pairs) };
+}

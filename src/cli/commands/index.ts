@@ -24,4 +24,5 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   simulate: async () => (await import("./simulate.ts")).simulateCommand,
   tags: async () => (await import("./tags.ts")).tagsCommand,
   version: async () => (await import("./version.ts")).versionCommand,
+  wait: async () => (await import("./wait.ts")).waitCommand,
 };

@@ -92,7 +92,7 @@ export const membersCommand = defineCommand({
  * Finds the members that match all filters. An agent accepts one expression per tag, so further ones need further
  * requests.
  */
-async function findMembers(
+export async function findMembers(
   client: SerfClient,
   filter: MemberFilter,
   [tags = {}, ...others]: readonly Readonly<Record<string, string>>[],

@@ -38,7 +38,7 @@ const elsewhere: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Commands that HashiCorp's does not have. */
-const onlyOurs = ["completion", "dashboard", "dev", "healthcheck", "plugin", "simulate"];
+const onlyOurs = ["completion", "dashboard", "dev", "healthcheck", "plugin", "simulate", "wait"];
 const shared = Object.entries(commandLoaders).filter(([name]) => !onlyOurs.includes(name));
 
 test.each(shared)("every flag of serf %s is in the scenario", async (name, load) => {

@@ -1,0 +1,123 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { untilAborted } from "../../async/abort.ts";
+import { formatDuration } from "../../base/duration.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import { boolean, choice, durationMs, integer, text, texts } from "../../base/options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { connectSerf, type SerfClient } from "../../client/client.ts";
+import type { ConnectOptions } from "../../client/options.ts";
+import { parseRpcAddress } from "../../rpc/address.ts";
+import { fail } from "../advice.ts";
+import { defineCommand } from "../command.ts";
+import { printableJson } from "../output.ts";
+import { rpcOptions } from "../rpc-options.ts";
+import { separateTags } from "../tags.ts";
+import { findMissing, type WaitConditions } from "../wait-conditions.ts";
+import { agentAddress } from "../with-agent.ts";
+
+const askEveryMs = 200;
+/** The last attempt gets this time, even if that exceeds the timeout. */
+const attemptMsMin = 2_000;
+
+export const waitCommand = defineCommand({
+  name: "wait",
+  usage: "[options]",
+  synopsis: "Wait until the agent or its cluster is ready",
+  description: [
+    "Wait until the agent answers and all given conditions hold, then exit with 0. After the timeout, print what is missing and exit with 1.",
+    "Filters work as in `serf members`. Without -members, one matching member is enough.",
+  ],
+  example: "wait -joined -members 3 -tag role=web",
+  options: {
+    timeoutMs: {
+      type: durationMs(0, 24 * 24 * 3_600_000),
+      default: 30_000,
+      doc: "Time limit. With 0, check once.",
+      flag: "timeout",
+    },
+    joined: {
+      type: boolean(),
+      default: false,
+      doc: "Wait until the agent has met its cluster, or has none to look for.",
+      flag: "joined",
+    },
+    members: {
+      type: integer(0, 2 ** 20),
+      default: 0,
+      doc: "Wait for at least this number of alive members, including the agent.",
+      flag: "members",
+    },
+    name: {
+      type: text(),
+      default: "",
+      doc: "Count only members whose name matches.",
+      flag: "name",
+      valueName: "regexp",
+      suggests: "members",
+    },
+    tags: {
+      type: texts(),
+      default: [],
+      doc: "Count only members whose tag matches. Repeat the flag for several.",
+      flag: "tag",
+      valueName: "key=regexp",
+    },
+    format: { type: choice("text", "json"), default: "text", doc: "Output format.", flag: "format" },
+    ...rpcOptions,
+  },
+  async run({ options }, terminal) {
+    const address = agentAddress(options, terminal);
+    const authKey = options.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"] || "";
+    let missing: readonly string[];
+    try {
+      parseRpcAddress(address);
+      separateTags(options.tags);
+      missing = await waitFor(options, { address, authKey }, (line) => {
+        if (terminal.screen !== undefined) terminal.printError(`Waiting: ${line}`);
+      });
+    } catch (error) {
+      return fail(`Error: ${messageOf(error)}`, terminal);
+    }
+    const ready = missing.length === 0;
+    if (options.format === "json") terminal.print(printableJson({ ready, missing }));
+    else if (!ready) terminal.print(`Not ready after ${formatDuration(options.timeoutMs)}: ${describe(missing)}`);
+    return ready ? 0 : 1;
+  },
+});
+
+/** Resolves with what is missing in the end. Rejects if the agent refuses a request, because that would not change. */
+async function waitFor(
+  conditions: WaitConditions & { readonly timeoutMs: number },
+  agent: ConnectOptions,
+  showProgress: (line: string) => void,
+): Promise<readonly string[]> {
+  const deadlineMs = performance.now() + conditions.timeoutMs;
+  const leftMs = () => Math.ceil(deadlineMs - performance.now());
+  let client: SerfClient | undefined;
+  const ask = async (signal: AbortSignal): Promise<readonly string[]> => {
+    try {
+      const connected = client ?? (await connectSerf({ ...agent, signal }));
+      client = connected;
+      return await untilAborted(signal, () => findMissing(connected, conditions));
+    } catch (error) {
+      if (error instanceof SerfError && error.code === "AGENT_ERROR") throw error;
+      client?.close();
+      client = undefined;
+      return [`no agent answers at ${agent.address}${signal.aborted ? "" : ` (${messageOf(error)})`}`];
+    }
+  };
+  try {
+    for (let shown = ""; ; await sleep(Math.max(0, Math.min(askEveryMs, leftMs())))) {
+      const missing = await ask(AbortSignal.timeout(Math.max(attemptMsMin, leftMs())));
+      if (missing.length === 0 || leftMs() <= 0) return missing;
+      if (describe(missing) !== shown) showProgress(describe(missing));
+      shown = describe(missing);
+    }
+  } finally {
+    client?.close();
+  }
+}
+
+function describe(missing: readonly string[]): string {
+  return escapeUnprintable(missing.join("; "));
+}

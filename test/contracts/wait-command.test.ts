@@ -1,0 +1,58 @@
+import { createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { createAgent } from "../../src/agent/create-agent.ts";
+import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
+import { formatEndpoint } from "../../src/base/address.ts";
+import { commandHere } from "../support/command-here.ts";
+import { useSandbox } from "../support/sandbox.ts";
+
+const sandbox = useSandbox();
+
+async function start(nodeName: string, options: Partial<AgentOptions> = {}) {
+  const agent = await createAgent({ nodeName, bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", ...options });
+  onTestFinished(() => agent.shutdown());
+  return agent;
+}
+
+function wait({ rpcAddress }: { readonly rpcAddress: string }, ...flags: readonly string[]) {
+  return commandHere(["wait", `-rpc-addr=${rpcAddress}`, ...flags]);
+}
+
+test("serf wait waits for an agent that starts later, and for its members", async () => {
+  const place = { rpcAddress: `127.0.0.1:${await sandbox.port()}` };
+  const waiting = wait(place, "-joined", "-members=2", "-tag=role=web");
+  expect(await wait(place, "-timeout=0")).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining("no agent answers"),
+  });
+  const a = await start("a", { ...place, tags: { role: "web" } });
+  const startJoin = [formatEndpoint(a.bound)];
+  await start("db", { startJoin });
+  expect(await wait(a, "-timeout=50ms", "-members=2", "-tag=role=web")).toMatchObject({
+    code: 1,
+    stdout: "Not ready after 50ms: 1 of 2 members with role=web are alive\n",
+  });
+  await start("b", { startJoin, tags: { role: "web" } });
+  expect(await waiting).toEqual({ code: 0, stdout: "", stderr: "" });
+});
+
+test("serf wait lists all that is missing", async () => {
+  const a = await start("a", { retryJoin: [`127.0.0.1:${await sandbox.port()}`] });
+  const { code, stdout } = await wait(a, "-timeout=0", "-joined", "-name=b", "-format=json");
+  const missing = [expect.stringContaining("has not met its cluster"), "0 of 1 members with name b are alive"];
+  expect([code, JSON.parse(stdout)]).toEqual([1, { ready: false, missing }]);
+});
+
+test("serf wait reports a missing key or a wrong filter at once", async () => {
+  const a = await start("a", { rpcAuthKey: "key" });
+  expect(await wait(a, "-timeout=1h")).toMatchObject({ code: 1, stdout: "Error: Authentication required\n" });
+  for (const filter of ["-tag=role", "-name=("])
+    expect((await wait(a, "-timeout=1h", "-rpc-auth=key", filter)).code).toBe(1);
+});
+
+test("serf wait does not take an open port for an agent", async () => {
+  const port = await sandbox.port();
+  const silent = createServer((socket) => socket.on("error", () => undefined).resume()).listen(port, "127.0.0.1");
+  onTestFinished(() => void silent.close());
+  expect((await wait({ rpcAddress: `127.0.0.1:${port}` }, "-timeout=100ms")).code).toBe(1);
+});

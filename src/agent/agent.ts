@@ -21,6 +21,7 @@ import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
+import { Examiner } from "./examination/examiner.ts";
 import type { Discovery } from "./joining/mdns.ts";
 import { logJoined, logJoining } from "./joining/retry-join.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
@@ -51,6 +52,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   plugins: AgentPlugins | undefined;
   /** @internal */
   readonly runs: AgentRuns;
+  /** @internal */
+  readonly examiner: Examiner;
 
   private config: AgentConfig;
   private tags: Tags;
@@ -89,6 +92,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       metrics: host.metrics,
     });
     this.runs = serveRuns(this.serf, host, () => this.config);
+    this.examiner = new Examiner({ agent: this, host, scripts: this.scripts, config: () => this.config });
     this.watch = new ResourceWatch({
       logger: logs,
       readings: processReadings(),

@@ -56,6 +56,7 @@ export function createSerfOptions(
       compression: config.compression,
       compressedPacketBytesMin: config.compressedPacketBytesMin,
       dissemination: config.dissemination,
+      fallbackStreamsMax: config.fallbackStreamsMax,
       flapDampingMs: config.flapDampingMs,
       confirmDeaths: config.confirmDeaths,
       fastFailure: config.fastFailure,

@@ -62,7 +62,8 @@ function restoreTags(config: AgentConfig, logger: Logger): Tags {
   return restored;
 }
 
-function restoreKeys({ encryptKey, keyringFile: path, dataDir }: AgentConfig, logger: Logger): RestoredKeys {
+/** Only reads. Throws as `restoreState` does. */
+export function restoreKeys({ encryptKey, keyringFile: path, dataDir }: AgentConfig, logger: Logger): RestoredKeys {
   if (path === "") {
     if (encryptKey === "") return { keys: [] };
     const key = decodeKey(encryptKey);

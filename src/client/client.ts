@@ -220,6 +220,11 @@ export class SerfClient {
     return this.requestKeys("list");
   }
 
+  /** @internal The facts for `serf doctor`, as JSON. */
+  async examine(names: string[]): Promise<string> {
+    return (await this.link.call("examine", { Nodes: names })).Output;
+  }
+
   /** Returns the agent's statistics by section. */
   async stats(): Promise<AgentStats> {
     return this.link.call("stats", undefined);

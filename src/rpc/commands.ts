@@ -189,6 +189,8 @@ export const commands = {
   handshake: { request: body(v.object({ Version: integer(-(2 ** 31), 2 ** 31 - 1) })) },
   auth: { request: body(v.object({ AuthKey: text })) },
   event: { request: body(v.object({ Coalesce: flag, Name: text, Payload: bytes })) },
+  /** Only serf-ts has this command. `Output` is JSON: see `rpc/examination`. */
+  examine: { request: body(v.object({ Nodes: textList })), response: body(v.object({ Output: text })) },
   "force-leave": { request: body(v.object({ Node: text, Prune: flag })) },
   "get-coordinate": {
     request: body(v.object({ Node: text })),

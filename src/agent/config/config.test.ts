@@ -175,6 +175,7 @@ describe("configuration", () => {
       "allowUnencryptedRuns",
       "label",
       "dissemination",
+      "fallbackStreamsMax",
       "flapDampingMs",
       "confirmDeaths",
       "compressedPacketBytesMin",

@@ -76,6 +76,7 @@ export const networkOptions = {
     key: "dissemination",
     reloads: true,
   },
+  fallbackStreamsMax: { ...memberlistOptions.fallbackStreamsMax, key: "tcp_fallback_max" },
   flapDampingMs: {
     ...memberlistOptions.flapDampingMs,
     flag: "flap-damping",

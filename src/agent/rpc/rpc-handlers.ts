@@ -74,6 +74,15 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return answer(() => agent.userEvent(Name, Payload, Coalesce));
   },
 
+  async examine({ agent: { examiner } }, { Nodes }) {
+    if (examiner === undefined) return { error: rpcErrors.unsupportedCommand };
+    try {
+      return { error: "", body: { Output: JSON.stringify(await examiner.examine(Nodes)) } };
+    } catch (error) {
+      return { error: messageOf(error), body: { Output: "null" } };
+    }
+  },
+
   "force-leave"({ agent }, { Node, Prune }) {
     return answer(() => agent.forceLeave(Node, Prune));
   },

@@ -4,6 +4,7 @@ import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import type { Examination } from "../../rpc/examination.ts";
 import type { AgentMetric, AgentStats } from "../../rpc/views.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember, Tags } from "../../serf/members/member.ts";
@@ -31,6 +32,8 @@ export interface ServedAgent {
   readonly logs: LogBuffer;
   /** @internal */
   readonly runs?: AgentRuns;
+  /** @internal */
+  readonly examiner?: { examine(names: readonly string[]): Promise<readonly Examination[]> };
   /** Also resolves if no address was reached. Then `joined` is 0. */
   join(addresses: readonly string[], replay: boolean): Promise<JoinResult>;
   /** Leaves the cluster. After it resolves, the agent closes the RPC server and exits with code 0. */

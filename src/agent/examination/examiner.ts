@@ -1,0 +1,190 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { utf8Encode } from "../../base/bytes.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { Memberlist } from "../../memberlist/memberlist.ts";
+import { type Examination, examinedMax, type PathFacts } from "../../rpc/examination.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { type Answer, decodeAnswer, decodeRequest, peersMax, type Request } from "./messages.ts";
+import { stepLimitMs, testTcp, testUdp } from "./network-tests.ts";
+import { type ExaminedParts, fingerprint, reportSelf } from "./self-report.ts";
+
+const service = "doctor";
+const answersMax = 16;
+/** Enough for the names of 50,000 members. */
+const answerBytesMax = 4 * 1024 * 1024;
+/** A member may need a look-up, a connection and an answer, and the asker a connection. */
+const stepsPerAnswer = 4;
+/** Lists that differ are compared again after this time, because an update may have been on its way. */
+const settleMs = 1_000;
+
+type Failure = NonNullable<Examination["failure"]>;
+
+const declined: Partial<Record<ChannelFailure["kind"], Failure>> = {
+  unsupported: { kind: "older", detail: "HashiCorp Serf or an older serf-ts" },
+  "no-service": { kind: "declined", detail: "a node embedded in a program" },
+  busy: { kind: "declined", detail: "at its limit of open streams" },
+};
+
+/** Collects facts about members for `serf doctor`, and answers other agents that do so. It judges nothing. */
+export class Examiner {
+  private readonly parts: ExaminedParts;
+  private readonly serf: Serf;
+  private readonly memberlist: Memberlist;
+  private answering = 0;
+
+  constructor(parts: ExaminedParts) {
+    this.parts = parts;
+    this.serf = parts.agent.serf;
+    this.memberlist = this.serf.memberlist;
+    this.memberlist.channels.serve(service, { channelsMax: answersMax, accept: (channel) => this.accept(channel) });
+  }
+
+  /** Examines these members at the same time. Each also tests its paths to those that follow it in the list. */
+  examine(names: readonly string[]): Promise<Examination[]> {
+    if (names.length > examinedMax)
+      throw new SerfError("INVALID_OPTION", `at most ${examinedMax} members can be examined at once`);
+    const self = this.serf.options.nodeName;
+    const others = names.filter((name) => name !== self && this.serf.member(name)?.status === "alive");
+    const digest = digestOf(this.alive());
+    return Promise.all(
+      names.map(async (name) => {
+        if (name === self) return { name, report: { ...(await reportSelf(this.parts, true)), paths: [] } };
+        const at = others.indexOf(name);
+        const peers = [...others.slice(at + 1), ...others.slice(0, Math.max(0, at))].slice(0, peersMax);
+        const member = this.find(name);
+        return member === undefined ? { name } : this.examineMember(member, { digest, peers });
+      }),
+    );
+  }
+
+  private async examineMember(member: ChannelPeer, request: Request): Promise<Examination> {
+    const { name } = member;
+    const tcp = await testTcp(this.memberlist, member);
+    if (tcp.tcp !== "ok") return { name, path: { to: name, ...tcp, ...(await testUdp(this.memberlist, member)) } };
+    const stopListening = this.listenTo(name);
+    let isAnswered = false;
+    const asked = this.ask(member, request).finally(() => {
+      isAnswered = true;
+    });
+    let udp = await testUdp(this.memberlist, member);
+    // The member can tell that pings do not arrive only if some are sent while it listens.
+    while (!udp.udp && !isAnswered) udp = await Promise.race([testUdp(this.memberlist, member), asked.then(() => udp)]);
+    const answer = await asked;
+    const path = { to: name, ...tcp, ...udp, heard: stopListening() };
+    if ("kind" in answer) return { name, path, failure: answer };
+    const { report, alive } = answer;
+    if (report === undefined) return { name, path, failure: { kind: "failed", detail: "its answer has no report" } };
+    return { name, path, report, ...(alive && { difference: await this.findDifference(member, alive) }) };
+  }
+
+  private async findDifference(member: ChannelPeer, theirs: readonly string[]) {
+    const first = compareLists(this.alive(), theirs);
+    await sleep(settleMs, undefined, { ref: false });
+    const ours = this.alive();
+    const answer = await this.ask(member, { digest: digestOf(ours) });
+    const second = "kind" in answer ? first : compareLists(ours, answer.alive ?? ours);
+    const lasting = (side: keyof typeof first) => [...second[side]].filter((name) => first[side].has(name));
+    return { lacking: lasting("lacking"), extra: lasting("extra") };
+  }
+
+  private ask(member: ChannelPeer, request: Request): Promise<Answer | Failure> {
+    return new Promise((resolve) => {
+      const finish = (result: Answer | Failure) => {
+        clearTimeout(timer);
+        channel.abort();
+        resolve(result);
+      };
+      const fail = (detail: string) => finish({ kind: "failed", detail });
+      const timer = setTimeout(() => fail("no report in time"), this.answerLimitMs);
+      const channel = this.memberlist.channels.open(member, service, {
+        messageBytesMax: answerBytesMax,
+        received: (bytes) => {
+          try {
+            finish(decodeAnswer(bytes));
+          } catch {
+            fail("its answer is invalid");
+          }
+        },
+        closed: (failure) =>
+          finish((failure && declined[failure.kind]) ?? { kind: "failed", detail: failure?.detail ?? "no report" }),
+      });
+      channel.send(utf8Encode(JSON.stringify(request)));
+    });
+  }
+
+  private accept(channel: Channel): ChannelHandler {
+    const timer = setTimeout(() => channel.abort("no report in time"), this.answerLimitMs).unref();
+    const received = async (bytes: Uint8Array) => {
+      // The work goes on if the asker closes, so the limit on channels does not bound it.
+      if (this.answering >= answersMax) return channel.abort("too many examinations at the same time");
+      this.answering += 1;
+      try {
+        channel.send(utf8Encode(JSON.stringify(await this.answer(channel.peer.name, decodeRequest(bytes)))));
+        channel.end();
+      } catch (error) {
+        channel.abort(messageOf(error));
+      } finally {
+        this.answering -= 1;
+      }
+    };
+    return { received: (bytes) => void received(bytes), closed: () => clearTimeout(timer) };
+  }
+
+  private async answer(asker: string, { digest, peers }: Request): Promise<Answer> {
+    const alive = this.alive();
+    const list = digestOf(alive) === digest ? {} : { alive };
+    if (peers === undefined) return list;
+    const [report, ...paths] = await Promise.all([
+      reportSelf(this.parts, this.serf.encrypted),
+      ...[asker, ...peers]
+        .flatMap((name) => this.find(name) ?? [])
+        .map((member) => this.testPath(member, member.name === asker)),
+    ]);
+    return { ...list, report: { ...report, paths } };
+  }
+
+  private async testPath(member: ChannelPeer, isTestingToo: boolean): Promise<PathFacts> {
+    const stopListening = this.listenTo(member.name);
+    const tcp = await testTcp(this.memberlist, member);
+    const udp = await testUdp(this.memberlist, member);
+    const heard = stopListening();
+    return { to: member.name, ...tcp, ...udp, ...(isTestingToo && { heard }) };
+  }
+
+  /** Returns a function that stops, and returns whether a UDP ping of that member arrived. */
+  private listenTo(name: string): () => boolean {
+    let heard = false;
+    const stop = this.memberlist.paths.onUdpPing((source) => {
+      heard ||= source === name;
+    });
+    return () => {
+      stop();
+      return heard;
+    };
+  }
+
+  /** Requests have names and no addresses, so tests reach only members. */
+  private find(name: string): ChannelPeer | undefined {
+    const member = this.serf.member(name);
+    return member?.status === "alive" || member?.status === "failed" ? member : undefined;
+  }
+
+  private alive(): string[] {
+    return this.serf.membership.withStatus("alive").map(({ name }) => name);
+  }
+
+  private get answerLimitMs(): number {
+    return stepsPerAnswer * stepLimitMs(this.memberlist);
+  }
+}
+
+function digestOf(names: readonly string[]): string {
+  return fingerprint(JSON.stringify([...names].sort()));
+}
+
+function compareLists(ours: readonly string[], theirs: readonly string[]) {
+  const [lacking, extra] = [new Set(ours), new Set(theirs)];
+  for (const name of theirs) if (lacking.delete(name)) extra.delete(name);
+  return { lacking, extra };
+}

@@ -1,0 +1,75 @@
+/** Examines event handlers without running them. Results name only the program, because arguments can be secrets. */
+
+import { execFile } from "node:child_process";
+import { access, constants, stat } from "node:fs/promises";
+import type { Fault } from "../../rpc/examination.ts";
+import type { ScriptRunner } from "../scripts/script-runner.ts";
+
+/** A queue counts as backed up from this length or age. */
+const backlog = { waiting: 100, waitedMs: 10_000 };
+
+/** A word in which the shell expands nothing. */
+const word = String.raw`([\p{L}\p{N}_./+@][\p{L}\p{N}_./+@-]*|'[^']+'|"[^"$\x60\\]+")(?=[\s;|&]|$)`;
+/** Variables and `exec` can stand before the program. */
+const firstWords = new RegExp(
+  String.raw`^\s*(?:(?!PATH=)\w+=[\w./:,@+-]*\s+)*(?:exec\s+)?${word}(?:[ \t]+${word})?`,
+  "u",
+);
+const interpreter = /(^|\/)(sh|bash|node|perl|ruby|python[\d.]*)$/;
+
+export async function findHandlerFaults(
+  scripts: readonly string[],
+  runner: Pick<ScriptRunner, "failures" | "backlogs">,
+): Promise<Fault[]> {
+  const nameOf = (script: string) => filesOf(script).join(" ") || "a shell command";
+  const faults: Fault[] = [];
+  for (const script of new Set(scripts)) {
+    const fault = await checkFiles(filesOf(script));
+    const failure = runner.failures.get(script);
+    if (fault !== undefined) faults.push(fault);
+    else if (failure !== undefined) faults.push({ kind: "handler-failing", detail: `${nameOf(script)}: ${failure}` });
+  }
+  for (const { script, waiting, waitedMs } of runner.backlogs()) {
+    if (waiting < backlog.waiting && waitedMs < backlog.waitedMs) continue;
+    const detail = `the queue behind ${nameOf(script)} has length ${waiting}, and is ${Math.round(waitedMs / 1000)} s old`;
+    faults.push({ kind: "handler-backed-up", detail });
+  }
+  return faults;
+}
+
+/** Returns the first program of a command line, and its script if it is an interpreter. Empty if only a run can tell. */
+function filesOf(script: string): readonly string[] {
+  const [, ...words] = firstWords.exec(script) ?? [];
+  const files = words.flatMap((found) => found?.replace(/^["']|["']$/g, "") ?? []);
+  return files.slice(0, interpreter.test(files[0] ?? "") ? 2 : 1);
+}
+
+async function checkFiles([program, script]: readonly string[]): Promise<Fault | undefined> {
+  // cmd finds programs by other rules.
+  if (program === undefined || process.platform === "win32") return undefined;
+  const fault = program.includes("/") ? await checkFile(program, true) : await checkCommand(program);
+  return fault ?? (script?.includes("/") ? checkFile(script, false) : undefined);
+}
+
+async function checkFile(path: string, isProgram: boolean): Promise<Fault | undefined> {
+  try {
+    await access(path, isProgram ? constants.X_OK : constants.R_OK);
+    const isDirectory = isProgram && (await stat(path)).isDirectory();
+    return isDirectory ? { kind: "handler-not-executable", detail: `${path} is a directory` } : undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EACCES"
+      ? { kind: "handler-not-executable", detail: `${path}: permission denied` }
+      : { kind: "handler-missing", detail: `${path} does not exist` };
+  }
+}
+
+/** Only the shell knows its built-in commands. Rejects if it cannot be started. */
+function checkCommand(name: string): Promise<Fault | undefined> {
+  return new Promise((resolve, reject) => {
+    execFile("/bin/sh", ["-c", 'command -v -- "$1"', "sh", name], (error) => {
+      if (error === null) resolve(undefined);
+      else if (typeof error.code !== "number") reject(error);
+      else resolve({ kind: "handler-missing", detail: `${name} is not in the agent's PATH` });
+    });
+  });
+}

@@ -1,0 +1,101 @@
+/** Collects the facts that an agent knows about itself. */
+
+import { createHash } from "node:crypto";
+import { statSync } from "node:fs";
+import { messageOf } from "../../base/errors.ts";
+import type { Host } from "../../base/host.ts";
+import { isLooking, notJoinedText } from "../../base/join-state.ts";
+import { version } from "../../base/version.ts";
+import type { Fault, SelfReport } from "../../rpc/examination.ts";
+import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
+import type { Serf } from "../../serf/serf.ts";
+import type { AgentConfig } from "../config/config.ts";
+import type { AgentPlugins } from "../rpc/served-agent.ts";
+import type { ScriptRunner } from "../scripts/script-runner.ts";
+import { restoreKeys } from "../state-files.ts";
+import { findHandlerFaults } from "./handler-faults.ts";
+import { testSeeds } from "./network-tests.ts";
+
+const flapWindowMs = 600_000;
+
+export interface ExaminedParts {
+  readonly agent: { readonly serf: Serf; readonly rpcAddress: string; readonly plugins: AgentPlugins | undefined };
+  readonly host: Host;
+  readonly scripts: ScriptRunner;
+  config(): AgentConfig;
+}
+
+/** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
+export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
+  const { serf, rpcAddress, plugins } = parts.agent;
+  const { memberlist, membership } = serf;
+  const { broadcasts } = serf.inspect();
+  const config = parts.config();
+  const keys = memberlist.keyring?.keys().map(fingerprint) ?? [];
+  const state = {
+    version,
+    keys,
+    healthScore: memberlist.healthScore,
+    queued: broadcasts.events.length + broadcasts.queries.length,
+    flaps: serf
+      .members()
+      .map(({ name }) => ({ name, count: membership.countFlaps(name, flapWindowMs) }))
+      .filter(({ count }) => count > 0),
+    overTcp: memberlist.tcpFallback.members(),
+  };
+  const faults = await Promise.all([
+    joinFaults(serf),
+    keyFaults(keys, config),
+    rpcFaults(rpcAddress, config),
+    testSeeds(memberlist, parts.host, [...config.startJoin, ...config.retryJoin]),
+    findHandlerFaults(
+      config.eventScripts.map(({ script }) => script),
+      parts.scripts,
+    ),
+    pluginFaults(plugins, isTrusted),
+  ]);
+  return { ...state, faults: faults.flat() };
+}
+
+export function fingerprint(content: Uint8Array | string): string {
+  return createHash("sha256").update(content).digest("hex").slice(0, 16);
+}
+
+function joinFaults(serf: Serf): Fault[] {
+  const holder = serf.stats()["name_held_by"];
+  if (holder) return [{ kind: "not-joined", detail: `the node at ${holder} has its name` }];
+  if (serf.state !== "alive") return [{ kind: "not-joined", detail: "is leaving the cluster" }];
+  return isLooking(serf.joining.status.state) ? [{ kind: "not-joined", detail: notJoinedText() }] : [];
+}
+
+/** Loads the keys as a restart would. This also finds a file that could not be written, or was replaced. */
+function keyFaults(keys: readonly string[], config: AgentConfig): Fault[] {
+  const fault = (detail: string) => [{ kind: "keys-unsaved", detail }];
+  try {
+    // Reading a pipe again could block the agent.
+    if (keys.length === 0 || (config.keyringFile !== "" && !statSync(config.keyringFile).isFile())) return [];
+    const saved = restoreKeys(config, { enabled: () => false, log: () => undefined }).keys.map(fingerprint);
+    const lost = keys.filter((key) => !saved.includes(key)).length;
+    if (lost > 0) return fault(`would start without ${lost} of its ${keys.length} keys`);
+    return saved[0] === keys[0] ? [] : fault("would start with another primary key");
+  } catch (error) {
+    return fault(`could not load its keys: ${messageOf(error)}`);
+  }
+}
+
+function rpcFaults(address: string, { rpcAuthKey }: AgentConfig): Fault[] {
+  if (/^($|unix:|127\.|localhost:|\[::1\]|\[::ffff:127\.)/.test(address)) return [];
+  return [{ kind: "rpc-open", detail: `listens on ${address}, ${rpcAuthKey === "" ? "without" : "with"} rpc_auth` }];
+}
+
+async function pluginFaults(plugins: AgentPlugins | undefined, isTrusted: boolean): Promise<Fault[]> {
+  const list = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
+  return (list?.plugins ?? [])
+    .filter(
+      ({ state, problem }) => state === "failed" || state === "waiting" || (state !== "disabled" && problem !== ""),
+    )
+    .map(({ instance, plugin, state, problem }) => ({
+      kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
+      detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
+    }));
+}

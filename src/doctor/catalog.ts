@@ -1,0 +1,110 @@
+/** Every kind of finding with its remedy, in the order of the output. */
+
+import type { Finding } from "./finding.ts";
+
+const kind = (severity: Finding["severity"]) => (title: string, remedy: string) => ({ severity, title, remedy });
+const problem = kind("problem");
+const unexamined = kind("unexamined");
+const note = kind("note");
+
+export const catalog = {
+  "not-joined": problem(
+    "An agent is not in its cluster",
+    "Check its name, and the addresses of -join and -retry-join.",
+  ),
+  "address-unreachable": problem(
+    "An advertised address cannot be reached",
+    "If the agent runs, set its -advertise to an address that all members reach, and open the port for UDP and TCP.",
+  ),
+  "udp-blocked": problem(
+    "UDP is blocked",
+    "Open the member's port for UDP, in both directions. Docker needs a second mapping, such as -p 7946:7946/udp.",
+  ),
+  "tcp-blocked": problem("TCP is blocked", "Open the member's port for TCP. Joins, calls and large messages need it."),
+  "large-packets-dropped": problem(
+    "Large packets are dropped",
+    "Correct the MTU of the network, or set packet_size on all agents to a size that arrives.",
+  ),
+  "member-rejects": problem(
+    "The node at a member's address rejects others",
+    "Check that it has the cluster's keys and label, and that no other node advertises this address.",
+  ),
+  "member-failed": problem(
+    "A member has failed",
+    "Start its agent. If it runs, check its -advertise and firewall. If it is gone for good, run serf force-leave NAME.",
+  ),
+  "no-answer": problem("A live member did not answer", "Check that UDP and TCP reach it, and run serf doctor there."),
+  "seed-silent": problem(
+    "A seed does not answer",
+    "Start its agent and open its port, or correct the address in -join or -retry-join.",
+  ),
+  "seed-key": problem("A seed has another key, or is not a Serf agent", "Check the port, and give both the same keys."),
+  "seed-label": problem(
+    "A seed has another label, or takes no connections",
+    "Check the port, and give both the same -label.",
+  ),
+  "keyrings-differ": problem(
+    "Keyrings differ",
+    "Run serf keys -list. Then finish the change with serf keys -install, -use and -remove.",
+  ),
+  "keys-unsaved": problem(
+    "A restart would lose keys",
+    "Put the current keys into the configuration before a restart. Set a writable data_dir or keyring_file.",
+  ),
+  "lists-differ": problem(
+    "Member lists differ",
+    "If no members are starting or stopping, check the network of these members. serf join ADDRESS merges two lists now.",
+  ),
+  flapping: problem(
+    "A member fails and comes back repeatedly",
+    "Check it for restarts, load and packet loss. On a noisy network, raise suspicion_mult.",
+  ),
+  overloaded: problem(
+    "A member is overloaded",
+    "Check its processor load, memory, open files and packet loss. Its log names limits that it has reached.",
+  ),
+  "handler-missing": problem("An event handler is missing", "Install it, or give its full path."),
+  "handler-not-executable": problem(
+    "An event handler is not executable",
+    "Run chmod +x on it, and check that the agent's user can read it.",
+  ),
+  "handler-failing": problem(
+    "The last run of an event handler failed",
+    "Run serf monitor -log-level=debug on the member to see its output.",
+  ),
+  "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
+  "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
+  "check-failed": problem("A health check fails", "Repair the service. For planned work, run serf maint -enable."),
+  other: problem("A newer agent reports a problem", "Run serf doctor on the member."),
+  "agent-unsupported": unexamined(
+    "UDP and TCP by direction, packet sizes, seeds, saved keys, handlers, plugins, and the state of other members",
+    "Run serf doctor with a current serf-ts agent of this cluster.",
+  ),
+  "members-unexamined": unexamined(
+    "Seeds, saved keys, member lists, load, handlers and plugins of some members",
+    "Read their logs. Only current serf-ts agents that TCP reaches can report their state.",
+  ),
+  sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
+  "seeds-skipped": unexamined("Some seeds", "Remove addresses that are not members from the seeds."),
+  "no-encryption": note(
+    "Traffic is not encrypted",
+    "Create a key with serf keygen, and start all agents with -encrypt.",
+  ),
+  "rpc-open": note(
+    "RPC is open to the network",
+    "Bind -rpc-addr to 127.0.0.1 or a Unix socket, or protect it with rpc_auth and a firewall.",
+  ),
+  "mixed-versions": note(
+    "Members run different versions",
+    "They work together. Upgrade the older ones to use all features.",
+  ),
+} as const;
+
+export type FindingId = keyof typeof catalog;
+
+/** One line of evidence. Those with the same `id` make one finding. */
+export interface Symptom {
+  readonly id: FindingId;
+  readonly members: readonly string[];
+  readonly evidence: string;
+}

@@ -1,0 +1,104 @@
+/** Collects the facts for `serf doctor` over an agent's RPC. */
+
+import { untilAborted } from "../async/abort.ts";
+import { KeysError } from "../base/key-report.ts";
+import type { SerfClient } from "../client/client.ts";
+import { type Examination, examinedMax } from "../rpc/examination.ts";
+import type { AgentMember } from "../rpc/views.ts";
+import type { Facts } from "./facts.ts";
+import type { Diagnosis } from "./finding.ts";
+import { judge } from "./judge.ts";
+
+export const sampleSizeDefault = 200;
+/** A second query makes up for a lost packet. Gossip needs longer in large clusters, so the agent chooses its time. */
+const queryTimeoutsMs = [1_000, 0];
+
+export interface DiagnoseOptions {
+  /** The most members to examine. 0 examines all. */
+  readonly sampleSize?: number;
+  readonly signal?: AbortSignal;
+  /** Called before each group of members. */
+  readonly onProgress?: (done: number, total: number) => void;
+}
+
+/**
+ * Examines the agent and its cluster. Other requests of this client wait meanwhile. Rejects if the agent does not
+ * answer, or with the reason of the signal.
+ */
+export function diagnose(client: SerfClient, options: DiagnoseOptions = {}): Promise<Diagnosis> {
+  return untilAborted(options.signal, async () => judge(await collectFacts(client, options)));
+}
+
+async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promise<Facts> {
+  const sections = await client.stats();
+  const agent = sections["agent"]?.["name"] ?? "";
+  const stats = sections["serf"] ?? {};
+  const before = (await client.members()).filter((member) => isPresent(member) || member.name === agent);
+  // An agent closes the connection after an unknown command. Those that report their join also have `examine`.
+  const canExamine = sections["join"] !== undefined;
+  const examinations = canExamine ? await examine(client, chooseSample(before, agent, options), options) : [];
+  const silent = canExamine ? [] : await findSilent(client, before);
+  // A silent member would delay the list of keys until its query ends.
+  const allAnswer = silent.length === 0 && examinations.every(({ path }) => path?.udp !== false);
+  const lacksKeys = !canExamine || examinations.some(({ failure }) => failure !== undefined);
+  const keyCounts = stats["encrypted"] === "true" && lacksKeys && allAnswer ? await countKeys(client) : undefined;
+  // A member that has left meanwhile is not a problem.
+  const listed = new Set(before.map(({ name }) => name));
+  const members = (await client.members()).filter(
+    (one) => listed.has(one.name) && (isPresent(one) || one.name === agent),
+  );
+  const stayed = new Set(members.map(({ name }) => name));
+  return {
+    agent,
+    stats,
+    members,
+    examinations: examinations.filter(({ name }) => stayed.has(name)),
+    silent: silent.filter((name) => stayed.has(name)),
+    keyCounts,
+  };
+}
+
+function isPresent({ status }: AgentMember): boolean {
+  return status === "alive" || status === "failed";
+}
+
+/** The agent comes first, then suspects, then random live members. Failed ones are reported even without a test. */
+function chooseSample(members: readonly AgentMember[], agent: string, options: DiagnoseOptions): string[] {
+  const { sampleSize = sampleSizeDefault } = options;
+  const rankOf = ({ name, status, suspicion }: AgentMember) =>
+    [name === agent, suspicion !== undefined, status === "alive", true].indexOf(true) + Math.random();
+  return members
+    .map((member) => ({ name: member.name, rank: rankOf(member) }))
+    .sort((a, b) => a.rank - b.rank)
+    .slice(0, sampleSize || undefined)
+    .map(({ name }) => name);
+}
+
+async function examine(client: SerfClient, names: readonly string[], { onProgress, signal }: DiagnoseOptions) {
+  const examinations: Examination[] = [];
+  for (let done = 0; done < names.length; done += examinedMax) {
+    signal?.throwIfAborted();
+    onProgress?.(done, names.length);
+    examinations.push(...JSON.parse(await client.examine(names.slice(done, done + examinedMax))));
+  }
+  return examinations;
+}
+
+async function findSilent(client: SerfClient, members: readonly AgentMember[]): Promise<string[]> {
+  const silent = new Set(members.filter(({ status }) => status === "alive").map(({ name }) => name));
+  for (const timeoutMs of queryTimeoutsMs) {
+    for await (const { from } of client.ask("_serf_ping", undefined, { requestAck: true, timeoutMs })) {
+      silent.delete(from);
+      if (silent.size === 0) return [];
+    }
+  }
+  return [...silent];
+}
+
+async function countKeys(client: SerfClient): Promise<Facts["keyCounts"]> {
+  const { keys, responseCount, errorCount } = await client.listKeys().catch((error: unknown) => {
+    if (error instanceof KeysError) return error.report;
+    throw error;
+  });
+  return { answered: responseCount - errorCount, holders: [...keys.values()] };
+}

@@ -1,0 +1,21 @@
+import type { Examination, SelfReport } from "../rpc/examination.ts";
+import type { AgentMember } from "../rpc/views.ts";
+
+/** Everything that the doctor has collected. Findings are pure functions of it. */
+export interface Facts {
+  readonly agent: string;
+  /** The section "serf" of the agent's statistics. */
+  readonly stats: Readonly<Record<string, string>>;
+  /** The members that are alive or failed. */
+  readonly members: readonly AgentMember[];
+  /** Empty if the agent does not have the RPC command `examine`. */
+  readonly examinations: readonly Examination[];
+  /** Only without examinations: the live members that acknowledged no query. */
+  readonly silent: readonly string[];
+  /** Only if some members cannot report their keys: how many members have each key, of those that answered. */
+  readonly keyCounts: { readonly answered: number; readonly holders: readonly number[] } | undefined;
+}
+
+export function reportsOf({ examinations }: Facts): (SelfReport & { readonly name: string })[] {
+  return examinations.flatMap(({ name, report }) => (report === undefined ? [] : { ...report, name }));
+}

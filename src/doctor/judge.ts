@@ -1,0 +1,31 @@
+import { catalog } from "./catalog.ts";
+import { type Facts, reportsOf } from "./facts.ts";
+import type { Diagnosis, Finding } from "./finding.ts";
+import { memberSymptoms } from "./member-symptoms.ts";
+import { sortNames } from "./names.ts";
+import { networkSymptoms } from "./network-symptoms.ts";
+
+/** A pure function from the facts to the findings. */
+export function judge(facts: Facts): Diagnosis {
+  const symptoms = [...networkSymptoms(facts), ...memberSymptoms(facts)];
+  const findings = Object.entries(catalog).flatMap(([id, { severity, title, remedy }]): Finding[] => {
+    const found = symptoms.filter((symptom) => symptom.id === id);
+    if (found.length === 0) return [];
+    const members = sortNames(found.flatMap((symptom) => symptom.members));
+    return [{ id, severity, title, members, evidence: found.map(({ evidence }) => evidence), remedy }];
+  });
+  const memberCount = facts.members.length;
+  const examinedCount = reportsOf(facts).length;
+  const { verdict, result } = conclude(findings);
+  const summary = `${result} Members examined in full: ${examinedCount} of ${memberCount}.`;
+  return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings };
+}
+
+function conclude(findings: readonly Finding[]): { readonly verdict: Diagnosis["verdict"]; readonly result: string } {
+  const problems = findings.filter(({ severity }) => severity === "problem").length;
+  if (problems > 0)
+    return { verdict: "problems", result: `Found ${problems} ${problems === 1 ? "problem" : "problems"}.` };
+  return findings.some(({ severity }) => severity === "unexamined")
+    ? { verdict: "incomplete", result: "The examination is incomplete. The examined parts show no problem." }
+    : { verdict: "healthy", result: "Found no problem." };
+}

@@ -1,0 +1,171 @@
+/** Judges the member list, and the reports of the members about themselves. */
+
+import { formatEndpoint } from "../base/address.ts";
+import { isServing, maintenanceOf, servicesOf } from "../base/services.ts";
+import { catalog, type FindingId, type Symptom } from "./catalog.ts";
+import { type Facts, reportsOf } from "./facts.ts";
+import { groupNames, listNames, sortNames } from "./names.ts";
+
+/** One lost probe can raise the score by 3, and each good one lowers it by 1. */
+const healthScoreMin = 4;
+const queuedMin = 1_024;
+/** One return is an ordinary restart. */
+const flapsMin = 2;
+
+export function memberSymptoms(facts: Facts): Symptom[] {
+  return [failed, faults, keys, lists, flaps, load, checks, versions, gaps].flatMap((find) => find(facts));
+}
+
+/** One line for all members that have the same text. */
+function grouped(id: FindingId, pairs: readonly (readonly [text: string, name: string])[]): Symptom[] {
+  return groupNames(pairs).map(([text, members]) => ({ id, members, evidence: `${listNames(members)}: ${text}` }));
+}
+
+function failed({ members, examinations }: Facts): Symptom[] {
+  const paths = new Map(examinations.map(({ name, path }) => [name, path]));
+  return members
+    .filter(({ status }) => status === "failed")
+    .map((member) => {
+      const path = paths.get(member.name);
+      const state =
+        path?.tcp === "ok"
+          ? "listed as failed, but it answers. Run serf join with its address"
+          : (path?.detail ?? "listed as failed");
+      return {
+        id: "member-failed",
+        members: [member.name],
+        evidence: `${member.name} (${formatEndpoint(member)}): ${state}`,
+      };
+    });
+}
+
+function faults(facts: Facts): Symptom[] {
+  const all = reportsOf(facts).flatMap(({ name, faults }) =>
+    faults.map(({ kind, detail }) => ({
+      id: (Object.hasOwn(catalog, kind) ? kind : "other") as FindingId,
+      detail,
+      name,
+    })),
+  );
+  return [...new Set(all.map(({ id }) => id))].flatMap((id) =>
+    grouped(
+      id,
+      all.filter((fault) => fault.id === id).map(({ detail, name }) => [detail, name]),
+    ),
+  );
+}
+
+function keys(facts: Facts): Symptom[] {
+  if (facts.stats["encrypted"] === "false")
+    return grouped("no-encryption", [["has no key, so any machine that reaches its port can join", facts.agent]]);
+  // Keys are numbered, so that the output can be shared.
+  const reports = reportsOf(facts);
+  const known = [...new Set(reports.flatMap((report) => report.keys))];
+  const describe = (ring: readonly string[]) => {
+    const numbers = ring.map((key) => `#${known.indexOf(key) + 1}`);
+    return `keys ${sortNames(numbers).join(", ")}, of which ${numbers[0]} is in use`;
+  };
+  const rings = grouped(
+    "keyrings-differ",
+    reports.map((report) => [describe(report.keys), report.name]),
+  );
+  if (rings.length > 1) return rings;
+  const { answered = 0, holders = [] } = facts.keyCounts ?? {};
+  return holders
+    .filter((count) => count < answered)
+    .map((count) => ({
+      id: "keyrings-differ",
+      members: [],
+      evidence: `A key is on only ${count} of ${answered} members`,
+    }));
+}
+
+function lists({ agent, examinations }: Facts): Symptom[] {
+  const pairs = examinations.flatMap(({ name, difference: { lacking = [], extra = [] } = {} }) => [
+    ...(lacking.length > 0 ? [[`does not list ${listNames(lacking)} as alive, but ${agent} does`, name] as const] : []),
+    ...(extra.length > 0 ? [[`lists ${listNames(extra)} as alive, but ${agent} does not`, name] as const] : []),
+  ]);
+  return grouped("lists-differ", pairs);
+}
+
+function flaps(facts: Facts): Symptom[] {
+  const seen = reportsOf(facts).flatMap(({ name: witness, flaps }) =>
+    flaps.filter(({ count }) => count >= flapsMin).map(({ name }) => [name, witness] as const),
+  );
+  const text = `came back at least ${flapsMin} times in 10 minutes, as seen by`;
+  return grouped(
+    "flapping",
+    groupNames(seen).map(([name, witnesses]) => [`${text} ${listNames(witnesses)}`, name]),
+  );
+}
+
+function load(facts: Facts): Symptom[] {
+  const { health_score, event_queue, query_queue } = facts.stats;
+  const own = {
+    name: facts.agent,
+    healthScore: Number(health_score),
+    queued: Number(event_queue) + Number(query_queue),
+  };
+  // A node without other members keeps the score of its last probes.
+  if (facts.members.filter(({ status }) => status === "alive").length < 2) return [];
+  const pairs = (facts.examinations.length > 0 ? reportsOf(facts) : [own]).flatMap(({ name, healthScore, queued }) => [
+    ...(healthScore >= healthScoreMin
+      ? [[`misses answers to its probes (health score ${healthScore}, 0 is best)`, name] as const]
+      : []),
+    ...(queued >= queuedMin ? [[`${queued} events and queries wait to be sent`, name] as const] : []),
+  ]);
+  return grouped("overloaded", pairs);
+}
+
+/** Tags show the checks of all members, also of those that did not report them. */
+function checks(facts: Facts): Symptom[] {
+  const reported = new Set(
+    reportsOf(facts).flatMap(({ name, faults }) => (faults.some(({ kind }) => kind === "check-failed") ? name : [])),
+  );
+  const pairs = facts.members
+    .filter((member) => member.status === "alive" && maintenanceOf(member) === undefined && !reported.has(member.name))
+    .flatMap((member): [string, string][] => {
+      if (!isServing(member)) return [["has the tag check=down", member.name]];
+      const down = servicesOf(member).filter(({ health }) => health === "down");
+      return down.map(({ service }) => [`the service ${service} is down`, member.name]);
+    });
+  return grouped("check-failed", pairs);
+}
+
+function versions({ examinations, members }: Facts): Symptom[] {
+  const programs = examinations.flatMap(({ name, report, failure }): [string, string][] => {
+    if (report !== undefined) return [[`serf-ts ${report.version}`, name]];
+    return failure?.kind === "older" ? [["HashiCorp Serf or an older serf-ts", name]] : [];
+  });
+  const protocols = members.map(({ name, versions }) => [`protocol ${versions.delegateCurrent}`, name] as const);
+  return [programs, protocols]
+    .map((pairs) => grouped("mixed-versions", pairs))
+    .flatMap((all) => (all.length > 1 ? all : []));
+}
+
+/** Accounts for every live member without a report. */
+function gaps({ agent, examinations, members, silent }: Facts): Symptom[] {
+  if (examinations.length === 0) {
+    return [
+      ...grouped(
+        "no-answer",
+        silent.map((name) => ["acknowledged none of two queries", name]),
+      ),
+      ...grouped("agent-unsupported", [["HashiCorp Serf or an older serf-ts, whose RPC does not show these", agent]]),
+    ];
+  }
+  const alive = new Set(members.filter(({ status }) => status === "alive").map(({ name }) => name));
+  const missing = examinations.filter(({ name, report }) => report === undefined && alive.has(name));
+  const sample = `${examinations.length} of ${members.length} members were chosen`;
+  return [
+    ...grouped(
+      "no-answer",
+      missing.flatMap(({ name, failure }) => (failure?.kind === "failed" ? [[failure.detail, name] as const] : [])),
+    ),
+    ...grouped(
+      "members-unexamined",
+      missing.map(({ name, failure }) => [failure?.detail ?? "not reached over TCP", name]),
+    ),
+    ...(examinations.length < members.length ? [{ id: "sampled", members: [], evidence: sample } as const] : []),
+  ];
+}

@@ -1,0 +1,20 @@
+export function sortNames(names: Iterable<string>): string[] {
+  return [...new Set(names)].sort();
+}
+
+/** "a, b, c, d, e and 95 more" */
+export function listNames(names: Iterable<string>, shownMax = 5): string {
+  const sorted = sortNames(names);
+  const more = sorted.length > shownMax ? ` and ${sorted.length - shownMax} more` : "";
+  return sorted.slice(0, shownMax).join(", ") + more;
+}
+
+/** Collects the names that have the same key. */
+export function groupNames(pairs: readonly (readonly [key: string, name: string])[]): [string, string[]][] {
+  const groups = new Map<string, string[]>();
+  for (const [key, name] of pairs) {
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)!.push(name);
+  }
+  return [...groups];
+}

@@ -1,7 +1,7 @@
 import type { Endpoint } from "../base/address.ts";
 import type { Memberlist } from "../memberlist/memberlist.ts";
+import type { PeerKinds } from "./acks.ts";
 import type { Broadcasts } from "./broadcasts.ts";
-import type { Coordinates } from "./coordinates.ts";
 import type { SerfEvent } from "./events/events.ts";
 import type { SerfMembership } from "./members/serf-membership.ts";
 import type { SerfOptions } from "./options.ts";
@@ -11,7 +11,7 @@ export interface SerfDeps {
   readonly options: SerfOptions;
   readonly membership: SerfMembership;
   readonly broadcasts: Broadcasts;
-  readonly coordinates: Coordinates | undefined;
+  readonly peerKinds: PeerKinds;
   /** Called only after `start`. */
   memberlist(): Memberlist;
   /** Whether the node is part of its cluster yet: see `Joining`. */

@@ -8,8 +8,8 @@ import type { Delegates } from "../memberlist/delegates.ts";
 import { Memberlist } from "../memberlist/memberlist.ts";
 import type { Directory } from "../memberlist/members/directory.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
+import { Acks } from "./acks.ts";
 import { Broadcasts } from "./broadcasts.ts";
-import { Coordinates } from "./coordinates.ts";
 import type { SerfDeps } from "./deps.ts";
 import { EventPipeline } from "./events/event-pipeline.ts";
 import type { SerfEvent } from "./events/events.ts";
@@ -59,7 +59,7 @@ export class Serf {
 
   private readonly host: Host;
   private readonly pipeline: EventPipeline;
-  private readonly coordinates: Coordinates | undefined;
+  private readonly acks: Acks;
   private readonly broadcasts: Broadcasts;
   private readonly events: UserEvents;
   private readonly queries: Queries;
@@ -85,7 +85,7 @@ export class Serf {
 
     this.pipeline = new EventPipeline(this.options, host, listener);
     this.membership = this.createMembership();
-    this.coordinates = this.createCoordinates();
+    this.acks = new Acks(this.options, (name) => this.membership.member(name) !== undefined, host);
     this.broadcasts = this.createBroadcasts(memberlistOptions.retransmitMult);
     const deps = this.createDeps();
     this.events = new UserEvents(deps, host);
@@ -258,7 +258,7 @@ export class Serf {
    * coordinates are off.
    */
   coordinate(name: string): Coordinate | undefined {
-    return this.coordinates?.find(name);
+    return this.acks.coordinates?.find(name);
   }
 
   get encrypted(): boolean {
@@ -277,8 +277,8 @@ export class Serf {
 
   /** The modules of this node, for statistics and checks. Callers only read from them. */
   inspect(): SerfInside {
-    const { broadcasts, encrypted, memberlist, coordinates } = this;
-    return { ...this.exchangedState, broadcasts, encrypted, memberlist, coordinates };
+    const { broadcasts, encrypted, memberlist, acks } = this;
+    return { ...this.exchangedState, broadcasts, encrypted, memberlist, coordinates: acks.coordinates };
   }
 
   private get exchangedState(): ExchangedState {
@@ -291,17 +291,11 @@ export class Serf {
       name: nodeName,
       isStaying: () => this.currentState === "alive",
       refuteLeave: () => this.announceJoin(),
-      erased: (name: string) => this.coordinates?.forget(name),
+      erased: (name: string) => this.acks.forget(name),
       report: (event: SerfEvent) => this.report(event),
     };
     const times = { flapTimeoutMs, pruneDelayMs: broadcastTimeoutMs + leavePropagateDelayMs };
     return new SerfMembership(node, times, this.host);
-  }
-
-  private createCoordinates(): Coordinates | undefined {
-    if (this.options.disableCoordinates) return undefined;
-    const isMember = (name: string) => this.membership.member(name) !== undefined;
-    return new Coordinates({ name: this.options.nodeName, isMember }, this.host);
   }
 
   private createBroadcasts(retransmitMult: number): Broadcasts {
@@ -317,13 +311,13 @@ export class Serf {
   }
 
   private createDeps(): NodeDeps {
-    const { options, membership, broadcasts, coordinates } = this;
+    const { options, membership, broadcasts, acks } = this;
     const report = (event: SerfEvent) => this.report(event);
     return {
       options,
       membership,
       broadcasts,
-      coordinates,
+      peerKinds: acks,
       memberlist: () => this.memberlist,
       joining: () => this.joining,
       report,
@@ -343,13 +337,13 @@ export class Serf {
 
   /** The parts of Serf that memberlist calls. */
   private createDelegates(userData: GossipDelegate): Delegates {
-    const { options, membership, queries, coordinates, host } = this;
+    const { options, membership, queries, acks, host } = this;
     const resolve = options.resolveNameConflicts && (() => queries.voteOnName());
     return {
       userData,
       members: membership,
       conflict: new NameConflicts(options.nodeName, host, resolve),
-      ...(coordinates && { ping: coordinates }),
+      ping: acks,
       ...(options.validateNodeNames && nodeNameDelegates),
     };
   }

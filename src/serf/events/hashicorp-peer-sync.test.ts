@@ -56,7 +56,7 @@ function createSync(
     {
       events: { clock },
       broadcasts,
-      coordinates: { isHashicorp: (name) => hashicorp.includes(name), supportsPull: (name) => others.includes(name) },
+      peerKinds: { isHashicorp: (name) => hashicorp.includes(name), supportsPull: (name) => others.includes(name) },
       memberlist: () => ({ options: { nodeName: "self" }, members: () => members, exchangeState }),
     },
     host,

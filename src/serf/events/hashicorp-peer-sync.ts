@@ -1,7 +1,7 @@
 import type { Host, Timer } from "../../base/host.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
+import type { PeerKinds } from "../acks.ts";
 import type { Broadcasts } from "../broadcasts.ts";
-import type { Coordinates } from "../coordinates.ts";
 import type { LamportClock } from "../lamport-clock.ts";
 import { encodeSerfMessage, type UserEventMessage } from "../messages.ts";
 import type { EventSource } from "./received-events.ts";
@@ -48,7 +48,7 @@ const newPeer: Peer = { syncedBefore: 0, isBusy: false, awaitedUntilMs: 0, ignor
 
 export interface HashicorpPeerSyncDeps {
   readonly events: { readonly clock: LamportClock };
-  readonly coordinates: Pick<Coordinates, "isHashicorp" | "supportsPull"> | undefined;
+  readonly peerKinds: PeerKinds;
   readonly broadcasts: Broadcasts;
   memberlist(): {
     readonly options: { readonly nodeName: string };
@@ -197,17 +197,16 @@ export class HashicorpPeerSync {
 
   /** All HashiCorp agents, or the share of this node: every serf-ts node divides the sorted names in the same way. */
   private findPeers(): readonly string[] {
-    const { coordinates, memberlist } = this.deps;
-    if (coordinates === undefined) return [];
+    const { peerKinds, memberlist } = this.deps;
     const list = memberlist();
     const self = list.options.nodeName;
     const names = list
       .members()
       .map(({ name }) => name)
       .sort();
-    const peers = names.filter((name) => coordinates.isHashicorp(name));
+    const peers = names.filter((name) => peerKinds.isHashicorp(name));
     if (this.isSending) return peers;
-    const helpers = names.filter((name) => name === self || coordinates.supportsPull(name));
+    const helpers = names.filter((name) => name === self || peerKinds.supportsPull(name));
     return peers.filter((_, index) => helpers[index % helpers.length] === self);
   }
 }

@@ -19,12 +19,12 @@ export class UserEvents {
 
   constructor(deps: SerfDeps, host: Host) {
     this.deps = deps;
-    const { options, broadcasts, coordinates, memberlist, report } = deps;
-    const canPull = (name: string) => coordinates?.supportsPull(name) ?? false;
+    const { options, broadcasts, peerKinds, memberlist, report } = deps;
+    const canPull = (name: string) => peerKinds.supportsPull(name);
     const pull = (done: () => void) => memberlist().exchangeState(canPull, done);
     const accepted = (event: UserEventMessage, source: EventSource) => this.hashicorpPeers.noteReceived(event, source);
     this.received = new ReceivedEvents({ options, pull, accepted, report }, host);
-    this.hashicorpPeers = new HashicorpPeerSync({ events: this.received, coordinates, broadcasts, memberlist }, host);
+    this.hashicorpPeers = new HashicorpPeerSync({ events: this.received, peerKinds, broadcasts, memberlist }, host);
     const { eventsPerSecond, eventBufferLength, eventsWaitingMax } = options;
     const isAlone = () => memberlist().aliveCount <= 1;
     const pace = {

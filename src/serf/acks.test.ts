@@ -2,20 +2,20 @@ import { describe, expect, test } from "vitest";
 import { memberlistMember } from "../../test/support/members.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { SimulatedNetwork } from "../simulator/index.ts";
-import { Coordinates } from "./coordinates.ts";
+import { Acks } from "./acks.ts";
 import { decodePingPayload, encodePingPayload } from "./ping-payload.ts";
 
 const origin: Coordinate = { vec: [0, 0, 0, 0, 0, 0, 0, 0], error: 1.5, adjustment: 0, height: 10e-6 };
 
-function createCoordinates() {
+function createCoordinates(disableCoordinates = false) {
   const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
   const members = new Set(["self", "a", "b"]);
-  const coordinates = new Coordinates({ name: "self", isMember: (name) => members.has(name) }, host);
+  const acks = new Acks({ nodeName: "self", disableCoordinates }, (name) => members.has(name), host);
   const answer = (name: string, roundTripMs: number, payload: Uint8Array) =>
-    coordinates.pingCompleted(memberlistMember(name), roundTripMs, payload);
+    acks.pingCompleted(memberlistMember(name), roundTripMs, payload);
   const counter = (name: string) => host.metrics.counters.get(name);
   const log = () => host.logger.lines.map(({ level, message }) => `${level} ${message}`);
-  return { host, coordinates, answer, counter, log };
+  return { host, acks, coordinates: acks.coordinates!, answer, counter, log };
 }
 
 describe("coordinates", () => {
@@ -68,17 +68,24 @@ describe("coordinates", () => {
   });
 
   test("tell serf-ts members from HashiCorp agents, once an ack has come", () => {
-    const { coordinates, answer } = createCoordinates();
-    const known = (name: string) => [coordinates.supportsPull(name), coordinates.isHashicorp(name)];
+    const { acks, answer } = createCoordinates();
+    const known = (name: string) => [acks.supportsPull(name), acks.isHashicorp(name)];
     expect(known("a")).toEqual([false, false]);
-    answer("a", 50, coordinates.ackPayload());
+    answer("a", 50, acks.ackPayload());
     expect(known("a")).toEqual([true, false]);
     answer("a", 50, encodePingPayload(origin));
     expect(known("a")).toEqual([false, true]);
     answer("b", 50, new Uint8Array(0));
     expect(known("b")).toEqual([false, true]);
-    coordinates.forget("a");
+    acks.forget("a");
     expect(known("a")).toEqual([false, false]);
+  });
+
+  test("a node without coordinates still recognizes HashiCorp agents, and does not mistake its own kind for them", () => {
+    const { acks, answer } = createCoordinates(true);
+    answer("a", 50, encodePingPayload(origin));
+    answer("b", 50, acks.ackPayload());
+    expect([acks.isHashicorp("a"), acks.isHashicorp("b"), acks.ackPayload().length]).toEqual([true, false, 0]);
   });
 
   test("that cannot be read are complained of once a minute", () => {

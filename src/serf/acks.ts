@@ -1,0 +1,77 @@
+import type { Host } from "../base/host.ts";
+import { RateLimitedLog } from "../base/rate-limited-log.ts";
+import { isRejected } from "../base/rejected.ts";
+import type { PingDelegate } from "../memberlist/delegates.ts";
+import type { Member } from "../memberlist/members/member.ts";
+import { Coordinates } from "./coordinates.ts";
+import type { SerfOptions } from "./options.ts";
+import { decodePingPayload } from "./ping-payload.ts";
+
+/** Which implementation a member runs. Both answers are false until its first ack. */
+export interface PeerKinds {
+  /** Whether the member answers digests of user events: see `EventDigest`. */
+  supportsPull(name: string): boolean;
+  /** Whether the member acts like a HashiCorp agent. */
+  isHashicorp(name: string): boolean;
+}
+
+const noPayload = new Uint8Array(0);
+
+/** Serf's part of the acks of probes. They show the kind of their sender, and carry its network coordinate. */
+export class Acks implements PingDelegate, PeerKinds {
+  /** Undefined if they are turned off. */
+  readonly coordinates: Coordinates | undefined;
+  private readonly isMember: (name: string) => boolean;
+  private readonly host: Host;
+  /** Whether a member gets the user events that it missed, by name, from its last ack. */
+  private readonly pulls = new Map<string, boolean>();
+  private readonly rejectionLog: RateLimitedLog;
+
+  constructor(
+    options: Pick<SerfOptions, "nodeName" | "disableCoordinates">,
+    isMember: (name: string) => boolean,
+    host: Host,
+  ) {
+    this.coordinates = options.disableCoordinates ? undefined : new Coordinates(options.nodeName, host);
+    this.isMember = isMember;
+    this.host = host;
+    this.rejectionLog = RateLimitedLog.perMinute(host);
+  }
+
+  supportsPull(name: string): boolean {
+    return this.pulls.get(name) === true;
+  }
+
+  isHashicorp(name: string): boolean {
+    return this.pulls.get(name) === false;
+  }
+
+  /** Removes what is known of a former member. */
+  forget(name: string): void {
+    this.pulls.delete(name);
+    this.coordinates?.forget(name);
+  }
+
+  ackPayload(): Uint8Array {
+    return this.coordinates?.ackPayload() ?? noPayload;
+  }
+
+  pingCompleted({ name }: Member, roundTripMs: number, payload: Uint8Array): void {
+    if (!this.isMember(name)) return;
+    this.pulls.set(name, false);
+    if (payload.length === 0) {
+      // The member has no coordinates. If this node has none either, they probably share a configuration, and
+      // HashiCorp agents ignore that option. Otherwise each node of such a cluster would push/pull with all others.
+      if (this.coordinates === undefined) this.pulls.delete(name);
+      return;
+    }
+    const decoded = decodePingPayload(payload);
+    if (isRejected(decoded)) {
+      this.host.metrics.increment(`serf.rejected.${decoded.reason}`);
+      this.rejectionLog.log("ERR", name, `serf: ${decoded.detail}`);
+      return;
+    }
+    this.pulls.set(name, decoded.supportsPull);
+    this.coordinates?.observe(name, decoded.coordinate, roundTripMs);
+  }
+}

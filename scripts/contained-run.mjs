@@ -50,7 +50,12 @@ export async function contain(work) {
  */
 function environmentFor(folder) {
   const kept = Object.entries(process.env).filter(([name]) => !/^SERF_(?!TS_)|^NODE_EXTRA_CA_CERTS$/.test(name));
-  return { ...Object.fromEntries(kept), TMPDIR: folder, XDG_CACHE_HOME: join(root, "out/cache") };
+  return {
+    ...Object.fromEntries(kept),
+    TMPDIR: folder,
+    CHROME_CONFIG_HOME: folder,
+    XDG_CACHE_HOME: join(root, "out/cache"),
+  };
 }
 
 async function endProcesses(folder) {

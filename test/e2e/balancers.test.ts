@@ -186,16 +186,16 @@ describeBalancer("nginx", ({ version, program }) => {
     const texts = drawTexts(60).flatMap((_, index, all) =>
       index % 6 === 0 ? [all.slice(index, index + 6).join("")] : [],
     );
-    // A user who is not there is named in the complaint.
+    // nginx quotes an invalid value in its error message.
     const config = join(folder, "nginx.conf");
     const shown: string[] = [];
     for (const text of texts) {
-      await writeFile(config, `user ${quoteForNginx(text)};\nevents {}\n`);
+      await writeFile(config, `daemon ${quoteForNginx(text)};\nevents {}\n`);
       const child = spawn(program, ["-t", "-p", folder, "-c", config], { stdio: ["ignore", "ignore", "pipe"] });
       let said = "";
       child.stderr.on("data", (data) => (said += data));
       await once(child, "close");
-      shown.push(/getpwnam\("(.*)"\) failed/.exec(said)?.[1] ?? said);
+      shown.push(/invalid value "(.*)" in "daemon"/.exec(said)?.[1] ?? said);
     }
     expect(shown).toEqual(texts);
   });

@@ -67,11 +67,12 @@ async function openTerminal({ command }: Step, shell: ShellSession, path: string
 /** Repeats commands that only read until the output matches, because a reader is slower than this test. */
 async function follow({ command, shown }: Step, shell: ShellSession): Promise<void> {
   const reads = /^((?:\S+serf|'[^']+') (members|query|keys .*-list)\b|cat [^>]|grep )/.test(command);
-  const wanted = toPattern(comparable(shown).join("\n"));
+  const wanted = comparable(shown).map(toPattern);
   const look = async () => {
     const output = await shell.run(command);
-    const seen = comparable(output.split("\n")).join("\n");
-    if (!wanted.test(seen)) throw new Error(`"${command}" printed\n${output}\ninstead of\n${shown.join("\n")}`);
+    const seen = comparable(output.split("\n"));
+    if (!matchInAnyOrder(wanted, seen))
+      throw new Error(`"${command}" printed\n${output}\ninstead of\n${shown.join("\n")}`);
     return true;
   };
   await (reads ? waitFor(look, { what: `the output of "${command}"`, intervalMs: 500 }) : look());
@@ -85,15 +86,23 @@ function readSteps(page: string): readonly Step[] {
 }
 
 /**
- * Ignores the order of members and tags, and the width of columns. Also ignores the header of `members`, which serf-ts
+ * Ignores the order of tags, and the width of columns. Also ignores the header of `members`, which serf-ts
  * prints only on a terminal, and the shell's message about a killed process.
  */
 function comparable(lines: readonly string[]): readonly string[] {
   const words = lines.map((line) => line.trim().replace(/\S+=\S+$/, (tags) => tags.split(",").sort().join(",")));
   return words
     .filter((line) => line !== "" && !/^NAME |^bash: .* Killed /.test(line))
-    .map((line) => line.replace(/\s+/g, " "))
-    .sort();
+    .map((line) => line.replace(/\s+/g, " "));
+}
+
+/** Whether each pattern matches a line of its own. Sorting cannot pair them, because "…" may begin a line. */
+function matchInAnyOrder(patterns: readonly RegExp[], lines: readonly string[]): boolean {
+  const [first, ...rest] = patterns;
+  if (first === undefined) return lines.length === 0;
+  return [...new Set(lines)].some(
+    (line) => first.test(line) && matchInAnyOrder(rest, lines.toSpliced(lines.indexOf(line), 1)),
+  );
 }
 
 function toPattern(shown: string): RegExp {

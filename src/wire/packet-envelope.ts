@@ -32,6 +32,8 @@ export interface Opening {
   readonly label: Label;
   readonly keys: readonly Uint8Array[];
   readonly verifyIncoming: boolean;
+  /** True for the answer on a stream, which needs no label in front. */
+  readonly isAnswer?: boolean;
 }
 
 /** The most bytes that sealing adds to a packet with one compound. Senders use it to fill packets. */

@@ -126,7 +126,7 @@ export class StreamDecoder {
       this.neededBytes = length;
       return undefined;
     }
-    const problem = checkLabel(head, length, this.opening.label);
+    const problem = length === 0 && this.opening.isAnswer ? undefined : checkLabel(head, length, this.opening.label);
     if (problem !== undefined) return problem;
     queue.take(length);
     return this.proceed(() => this.readOuterType());

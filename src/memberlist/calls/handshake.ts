@@ -30,7 +30,8 @@ export class Handshake implements StreamHandler {
     this.end = end;
     this.service = service;
     this.salt = deps.random.fill(new Uint8Array(saltBytes));
-    this.reader = new StreamReader(deps.envelopes.opening(), deps.timers, (answer) => this.receiveAnswer(answer));
+    const opening = { ...deps.envelopes.opening(), isAnswer: true };
+    this.reader = new StreamReader(opening, deps.timers, (answer) => this.receiveAnswer(answer));
     const { address, port } = end.peer;
     this.stream = deps.transport.openStream({ address, port }, deps.options.streamTimeoutMs, this);
     end.own(this.stream);

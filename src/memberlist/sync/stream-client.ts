@@ -1,7 +1,7 @@
 import type { Endpoint } from "../../base/address.ts";
 import type { Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
 import { isRejected, type Rejected } from "../../base/rejected.ts";
-import type { StreamMessage } from "../../wire/messages.ts";
+import { messageTypes, type StreamMessage } from "../../wire/messages.ts";
 import { sealStreamMessage } from "../../wire/stream-envelope.ts";
 import type { Deps } from "../deps.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -48,6 +48,8 @@ export interface StreamRequest {
 
 /** A stream that this node opens, for one message and at most one answer. */
 export class StreamConversation implements StreamHandler {
+  /** Whether the answer began with a label. */
+  isAnswerLabelled = false;
   private readonly deps: Deps;
   private readonly request: StreamRequest;
   private readonly reader: StreamReader;
@@ -61,7 +63,8 @@ export class StreamConversation implements StreamHandler {
   constructor(deps: Deps, request: StreamRequest) {
     this.deps = deps;
     this.request = request;
-    this.reader = new StreamReader(deps.envelopes.opening(), deps.timers, (message) => this.receiveAnswer(message));
+    const opening = { ...deps.envelopes.opening(), isAnswer: true };
+    this.reader = new StreamReader(opening, deps.timers, (message) => this.receiveAnswer(message));
     this.stream = deps.transport.openStream(request.to, request.limitMs, this);
   }
 
@@ -92,6 +95,7 @@ export class StreamConversation implements StreamHandler {
 
   received(bytes: Uint8Array): void {
     if (this.finished || !this.request.answered) return;
+    if (this.reader.receivedBytes === 0) this.isAnswerLabelled = bytes[0] === messageTypes.label;
     if (this.isIdle) this.finish({ kind: "closed" });
     else this.reader.push(bytes);
   }

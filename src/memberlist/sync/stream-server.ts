@@ -9,7 +9,9 @@ import { sealStreamMessage } from "../../wire/stream-envelope.ts";
 import { HeldStreams } from "../crash/held-streams.ts";
 import { heldPayload } from "../crash/watched-peer.ts";
 import type { Deps } from "../deps.ts";
+import { decideAnswerLabel } from "./answer-label.ts";
 import type { PushPull } from "./push-pull.ts";
+import type { StreamConversation } from "./stream-client.ts";
 import { StreamReader } from "./stream-reader.ts";
 
 /** The limit for open streams of all kinds. Further ones are closed at once. */
@@ -91,6 +93,7 @@ class IncomingStream implements StreamHandler {
   private watcher: string | undefined;
   /** Gets the rest of the stream after a ping that opens a channel. */
   private channel: StreamHandler | undefined;
+  private labelCheck: StreamConversation | undefined;
 
   constructor(server: StreamServer, stream: Stream) {
     this.server = server;
@@ -136,6 +139,7 @@ class IncomingStream implements StreamHandler {
     this.answered = true;
     this.reader.stop();
     this.timer.cancel();
+    this.labelCheck?.abandon();
     this.server.forget(this, this.isPushPull, this.watcher);
   }
 
@@ -190,10 +194,10 @@ class IncomingStream implements StreamHandler {
     } else if (ping.hold === true && this.server.hold(this, sourceNode)) {
       this.watcher = sourceNode;
       this.timer.cancel();
-      this.write(encodeMessage({ kind: "ack", sequence, payload: heldPayload }));
+      this.write(encodeMessage({ kind: "ack", sequence, payload: heldPayload }), true);
       this.stream.stayIdle();
     } else {
-      this.reply(encodeMessage({ kind: "ack", sequence, payload: emptyBytes }));
+      this.answer(ping, encodeMessage({ kind: "ack", sequence, payload: emptyBytes }));
     }
   }
 
@@ -207,7 +211,7 @@ class IncomingStream implements StreamHandler {
       return;
     }
     this.isPushPull = true;
-    this.reply(pushPull.encodeLocalState(exchange.join, exchange.userState));
+    this.answer(exchange, pushPull.encodeLocalState(exchange.join, exchange.userState));
     pushPull.merge(exchange, (problem) => {
       if (problem !== undefined) this.complain("ERR", "merge", `Failed push/pull merge: ${problem} ${this.from}`);
     });
@@ -220,14 +224,19 @@ class IncomingStream implements StreamHandler {
     else this.reply(encodeMessage({ kind: "error", error: problem.detail }));
   }
 
-  private reply(message: Uint8Array): void {
-    this.write(message);
+  private answer(request: Ping | StateExchange, message: Uint8Array): void {
+    this.labelCheck = decideAnswerLabel(this.server.deps, request, (isLabelled) => this.reply(message, isLabelled));
+  }
+
+  private reply(message: Uint8Array, isLabelled = false): void {
+    this.write(message, isLabelled);
     this.stream.end();
   }
 
-  private write(message: Uint8Array): void {
+  private write(message: Uint8Array, isLabelled = false): void {
     const { envelopes, metrics } = this.server.deps;
-    const bytes = sealStreamMessage(message, envelopes.sealing());
+    const sealing = envelopes.sealing();
+    const bytes = sealStreamMessage(message, sealing).subarray(isLabelled ? 0 : sealing.label.header.length);
     metrics.increment("memberlist.tcp.sent", bytes.length);
     this.stream.write(bytes);
   }

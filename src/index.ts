@@ -32,6 +32,14 @@ export type { JoinState, JoinStatus } from "./base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "./base/key-report.ts";
 export { type Coordinate, distanceSeconds } from "./coordinate/coordinate.ts";
 export type { Answer, Answerer } from "./embed/answerers.ts";
+export type {
+  CallHandler,
+  CallOptions,
+  MemberStream,
+  ReceivedCall,
+  ReceivedStream,
+  StreamHandler,
+} from "./embed/calls/types.ts";
 export type { NodeEmitter } from "./embed/node-emitter.ts";
 export type {
   EventOf,
@@ -41,6 +49,7 @@ export type {
   ReceivedUserEvent,
   RespondResult,
 } from "./embed/node-events.ts";
+export { ownersOf } from "./embed/owners.ts";
 export type { QueryOptions, QueryResults } from "./embed/query-results.ts";
 export type { SerfNode } from "./embed/serf-node.ts";
 export { createLogger, type MethodLogger } from "./host/loggers.ts";

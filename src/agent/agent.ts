@@ -72,7 +72,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** Use `startAgent` instead. Throws the same errors as `Serf`. */
   constructor(config: AgentConfig, restored: RestoredState, advertised: Endpoint, deps: AgentDeps) {
     const { host, logs, telemetry, shared } = deps;
-    super(logs);
+    super(logs, host.timers);
     this.config = config;
     this.advertised = advertised;
     this.tags = restored.tags;
@@ -279,7 +279,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   leaveCluster(): Promise<void> {
     this.log("INFO", "requesting graceful leave from Serf");
     void this.discovery?.stop();
-    return completed((done) => this.serf.leave(done));
+    return this.leaveAndFinishCalls();
   }
 
   /** Closes everything. Without a previous leave, the other members mark this one as failed. */

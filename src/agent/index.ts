@@ -14,6 +14,14 @@ export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type { JoinState, JoinStatus } from "../base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
+export type {
+  CallHandler,
+  CallOptions,
+  MemberStream,
+  ReceivedCall,
+  ReceivedStream,
+  StreamHandler,
+} from "../embed/calls/types.ts";
 export type { JoinOptions } from "../embed/cluster-node.ts";
 export type { NodeEnd, NodeEvent, ReceivedQuery, ReceivedUserEvent, RespondResult } from "../embed/node-events.ts";
 export type { QueryOptions, QueryResults } from "../embed/query-results.ts";

@@ -7,9 +7,14 @@ import { SerfError } from "../base/errors.ts";
 
 /** Returns the bytes of a payload as a copy, so that the caller can reuse its buffer. An undefined payload is empty. */
 export function payloadBytes(payload: Uint8Array | string | undefined): Uint8Array {
+  return isBytes(payload) ? copyBytes(payload) : viewOfPayload(payload);
+}
+
+/** Does the same without the copy, for callers that encode the bytes at once. */
+export function viewOfPayload(payload: Uint8Array | string | undefined): Uint8Array {
   if (payload === undefined) return emptyBytes;
   if (typeof payload === "string") return utf8Encode(payload);
-  if (isBytes(payload)) return copyBytes(payload);
+  if (isBytes(payload)) return payload;
   throw new SerfError(
     "INVALID_OPTION",
     `payload must be a string or a Uint8Array, is ${kindOf(payload)}. For an object, use JSON.stringify`,

@@ -30,7 +30,12 @@ export const errorCodes = {
     "An encoded response to a query exceeds the limit. Respond with a reference to the data, or raise queryResponseBytesMax. If the message mentions a relayed response, the direct response was sent.",
   QUERY_CLOSED: "The node has already responded to the query, or the query has timed out.",
   TOO_MANY_QUERIES: "This node has too many open queries. Wait until some end, or use shorter timeouts.",
-  NOT_SUPPORTED: "The protocol version of this node does not support the operation.",
+  NOT_SUPPORTED:
+    "The protocol version of this node does not support the operation. For a call or stream: the member does not serve the name, or runs HashiCorp Serf or an older serf-ts.",
+  CALL_NOT_SENT: "A call or stream did not reach its handler. It is safe to try again.",
+  CALL_FAILED: "The handler of a call or stream failed. The message contains its error.",
+  CALL_RESULT_UNKNOWN: "The connection or the member failed during a call or stream. The handler may have run.",
+  CALL_TOO_LARGE: "The payload of a call exceeds callBytesMax. Use a stream.",
   TAGS_TOO_LARGE: "The encoded tags exceed 512 bytes. Use fewer or shorter tags.",
   SEND_FAILED: "A message could not be sent over a TCP connection. The message of the error contains the reason.",
   UNKNOWN_MEMBER: "The cluster has no member with this name.",

@@ -2,7 +2,7 @@ import { untilAborted } from "../async/abort.ts";
 import { expectList, expectText, expectWaitingMax, keyText, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { type MissedEvents, Subscription } from "../async/subscription.ts";
-import type { Logger } from "../base/host.ts";
+import type { Logger, Timers } from "../base/host.ts";
 import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
@@ -10,10 +10,9 @@ import type { SerfEvent } from "../serf/events/events.ts";
 import type { Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
-import type { Serf } from "../serf/serf.ts";
 import { type Answerer, Answerers } from "./answerers.ts";
 import { expectQueryParams } from "./arguments.ts";
-import { NodeEmitter } from "./node-emitter.ts";
+import { CallingNode } from "./calls/calling-node.ts";
 import { type NodeEvent, toNodeEvent } from "./node-events.ts";
 import { type QueryOptions, QueryResults } from "./query-results.ts";
 
@@ -28,16 +27,13 @@ export interface JoinOptions {
 }
 
 /** `Serf` with promises, for an embedded node and an agent. They differ in their logs and in how they report failure. */
-export abstract class ClusterNode extends NodeEmitter {
-  protected abstract readonly serf: Serf;
-  protected readonly logger: Logger;
+export abstract class ClusterNode extends CallingNode {
   private readonly answerers: Answerers;
   private settled: Promise<void> | undefined;
   private readonly streams = new Set<Subscription<NodeEvent | MissedEvents>>();
 
-  constructor(logger: Logger) {
-    super();
-    this.logger = logger;
+  constructor(logger: Logger, timers: Timers) {
+    super(logger, timers);
     this.answerers = new Answerers(logger);
   }
 
@@ -193,8 +189,9 @@ export abstract class ClusterNode extends NodeEmitter {
     if (received.kind === "query") void this.answerers.answer(received);
   }
 
-  /** Ends all loops over `events`. */
+  /** Ends all loops over `events`, and all calls. */
   protected endStreams(): void {
+    this.stopCalls();
     for (const stream of this.streams) stream.end(undefined);
     this.streams.clear();
   }

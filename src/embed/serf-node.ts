@@ -46,7 +46,7 @@ export class SerfNode extends ClusterNode {
 
   /** Starts the node and tries to join the `seeds`. Throws the same errors as `Serf`. */
   constructor(options: Partial<SerfOptions>, host: Host, lifeline: Lifeline, seeds: readonly string[] = []) {
-    super(host.logger);
+    super(host.logger, host.timers);
     this.lifeline = lifeline;
     this.ended = new Promise<NodeEnd>((resolve) => {
       this.resolveEnded = resolve;
@@ -269,7 +269,7 @@ export class SerfNode extends ClusterNode {
   }
 
   /** Keeps the process alive until `work` is done. */
-  private async keepingAlive<T>(work: Promise<T>): Promise<T> {
+  protected override async keepingAlive<T>(work: Promise<T>): Promise<T> {
     this.pending += 1;
     this.lifeline.ref();
     try {
@@ -295,7 +295,7 @@ export class SerfNode extends ClusterNode {
   }
 
   private async leaveAndShutDown(): Promise<void> {
-    await this.keepingAlive(completed((done) => this.serf.leave(done)));
+    await this.keepingAlive(this.leaveAndFinishCalls());
     await this.shutdown();
   }
 

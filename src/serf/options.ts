@@ -46,6 +46,16 @@ export const serfOptions = {
     secondMs,
     "How long a node that left keeps answering probes, so that no member marks it as failed before it has received the leave.",
   ),
+  leaveCallsTimeoutMs: option(
+    durationMs(0, 10 * minuteMs),
+    5 * secondMs,
+    "How long a node that left waits for running calls before it shuts down.",
+  ),
+  callBytesMax: option(
+    integer(4_096, 1024 ** 3),
+    16 * 1024 * 1024,
+    "Largest payload and largest answer of a call, in bytes. Use the same value on all members.",
+  ),
   coalesce: option(
     choice("leading", "trailing"),
     "leading",

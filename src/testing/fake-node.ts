@@ -1,6 +1,9 @@
 import { SerfError } from "../base/errors.ts";
+import { findPeer, noHandler, toError } from "../embed/calls/failures.ts";
+import type { CallHandler, CallOptions, MemberStream } from "../embed/calls/types.ts";
 import { type QueryOptions, QueryResults } from "../embed/query-results.ts";
 import { SerfNode } from "../embed/serf-node.ts";
+import type { Payload } from "../index.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { MemberEventKind, SerfEvent } from "../serf/events/events.ts";
 import type { MemberStatus, SerfMember, Tags } from "../serf/members/member.ts";
@@ -20,6 +23,14 @@ export interface FakeNodeOptions {
   readonly members?: readonly FakeMember[];
   /** Returns the answers to a query of this node, by member name. By default, no member answers. */
   readonly answer?: (name: string, payload: string, options: QueryOptions) => Readonly<Record<string, string>>;
+  /** Returns the answer of another member to a call of this node. By default, no member serves calls. */
+  readonly call?: (
+    member: string,
+    name: string,
+    payload: Payload,
+  ) => Uint8Array | string | Promise<Uint8Array | string>;
+  /** Acts as the handler of another member for a stream of this node. By default, no member serves streams. */
+  readonly openStream?: (member: string, name: string, stream: MemberStream) => unknown;
 }
 
 /** The event that follows a change to each status. */
@@ -45,6 +56,8 @@ export class FakeNode extends SerfNode {
   private readonly host: SimulatedHost;
   private readonly pace: Pace;
   private readonly others = new Map<string, SerfMember>();
+  private readonly callHandlers = new Map<string, CallHandler>();
+  private standIns = 0;
   private lamportTime = 0;
 
   constructor(options: FakeNodeOptions, host: SimulatedHost, pace: Pace) {
@@ -80,6 +93,42 @@ export class FakeNode extends SerfNode {
       return { timeoutMs: queryMsMax, stop: () => undefined };
     };
     return new QueryResults(send, this.host.logger, options.signal);
+  }
+
+  override serve(name: string, handler: CallHandler): () => void {
+    const remove = super.serve(name, handler);
+    this.callHandlers.set(name, handler);
+    return () => {
+      remove();
+      if (this.callHandlers.get(name) === handler) this.callHandlers.delete(name);
+    };
+  }
+
+  /** The other members answer as the option `call` defines. */
+  override async call(
+    member: string,
+    name: string,
+    payload?: Uint8Array | string,
+    options?: CallOptions,
+  ): Promise<Payload> {
+    if (!this.others.has(member)) return super.call(member, name, payload, options);
+    const answer = this.expectServed(`the call "${name}"`, member, this.options.call);
+    return this.callStandIn(name, (call) => answer(member, name, call.payload), payload, options);
+  }
+
+  /** The other members act as the option `openStream` defines. */
+  override async openStream(member: string, name: string, options?: CallOptions): Promise<MemberStream> {
+    if (!this.others.has(member)) return super.openStream(member, name, options);
+    const handler = this.expectServed(`the stream "${name}"`, member, this.options.openStream);
+    const standIn = `${name}#${++this.standIns}`;
+    const remove = this.serveStream(standIn, ({ stream }) => handler(member, name, stream));
+    return super.openStream(this.localMember.name, standIn, options).finally(remove);
+  }
+
+  /** Delivers a call from another member. Resolves with the answer as a string, and rejects as `call` does. */
+  async receiveCall(name: string, payload: Uint8Array | string = "", sourceNode = "other"): Promise<string> {
+    const handler = this.expectServed(`the call "${name}"`, this.localMember.name, this.callHandlers.get(name));
+    return String(await this.callStandIn(name, (call) => handler({ ...call, sourceNode }), payload));
   }
 
   /**
@@ -129,6 +178,20 @@ export class FakeNode extends SerfNode {
   /** Delivers the event to all listeners, as the protocol does. */
   private receive(event: SerfEvent): void {
     this.deliver(event);
+  }
+
+  /** Runs `handler` by a real call to this node, so that limits, signals and errors are real. */
+  private callStandIn(name: string, handler: CallHandler, payload?: Uint8Array | string, options?: CallOptions) {
+    const standIn = `${name}#${++this.standIns}`;
+    const remove = super.serve(standIn, handler);
+    return super.call(this.localMember.name, standIn, payload, options).finally(remove);
+  }
+
+  private expectServed<T>(subject: string, member: string, handler: T | undefined): T {
+    const peer = findPeer(this, member);
+    if ("code" in peer || handler === undefined)
+      throw toError(`${subject} to ${member}`, "code" in peer ? peer : noHandler);
+    return handler;
   }
 
   private complete(member: FakeMember): SerfMember {

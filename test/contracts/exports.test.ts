@@ -14,27 +14,27 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 /** Names as they are exported: "type X" for what exists in TypeScript alone. */
 const promised: Readonly<Record<string, string>> = {
   ".": `
-    type Accuser, type Answer, type Answerer, type Coordinate, type CreateSerfOptions, type Endpoint, type ErrorCode, type EventOf, type Host, type JoinFailure,
+    type Accuser, type Answer, type Answerer, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type Endpoint, type ErrorCode, type EventOf, type Host, type JoinFailure,
     type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
-    type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
+    type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
     type NodeHost, type NodeHostOptions, type Payload, type QueryAnswer, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
-    type ReceivedAnswer, type ReceivedQuery, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
-    SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type Subscription, type SuspectedMember, type Tags, type UserEvent,
-    type VersionVector, createLogger, createNodeHost, createSerf, distanceSeconds, errorCodes, memberlistProfiles,
+    type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
+    SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type StreamHandler, type Subscription, type SuspectedMember, type Tags, type UserEvent,
+    type VersionVector, createLogger, createNodeHost, createSerf, distanceSeconds, errorCodes, memberlistProfiles, ownersOf,
   `,
   "./memberlist": `
     type Accuser, type AliveDelegate, type AnnouncementDone, type Broadcast, BroadcastQueue, type BroadcastQueueOptions,
-    type ConflictDelegate, type Delegates, Directory, type Endpoint, type ErrorCode, type Host, type JoinFailure,
+    type Channel, type ChannelFailure, type ChannelHandler, type ChannelPeer, type ChannelService, type Channels, type ConflictDelegate, type Delegates, Directory, type Endpoint, type ErrorCode, type Host, type JoinFailure,
     type JoinResult, Keyring, type Member, type MemberDelegate, Memberlist, type MemberlistOptions,
     type MemberlistProfile, type MergeDelegate, type NodeState, type PingDelegate, type SendDone, SerfError,
     type SuspectedMember, type UserDataDelegate, type VersionVector, memberlistProfiles,
   `,
   "./agent": `
-    type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CreateAgentSurroundings, type ErrorCode,
+    type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CallHandler, type CallOptions, type CreateAgentSurroundings, type ErrorCode,
     type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type LogBuffer,
-    type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
-    type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedQuery, type ReceivedUserEvent, type RespondResult,
-    SerfError, type SerfEvent, type SerfMember, type Subscription, type Tags, type UserEvent, createAgent,
+    type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MemberStream, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
+    type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type RespondResult,
+    SerfError, type SerfEvent, type SerfMember, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
   `,
   "./client": `
     type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type ClientEvent, type ClientEventOf,

@@ -31,6 +31,7 @@ import { openPacket } from "../../src/wire/packet-envelope.ts";
 import { encodeStateExchange } from "../../src/wire/state-exchange.ts";
 import { StreamDecoder } from "../../src/wire/stream-decoder.ts";
 import { anyExchange, anyMessage } from "../properties/wire-arbitraries.ts";
+import { channelTargets } from "./channel-targets.ts";
 import { fileTargets } from "./file-targets.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 import { asPacket, asStream, nodeTarget } from "./node-targets.ts";
@@ -115,6 +116,7 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
     isRefusal: (result) => typeof result === "object",
     resultBytesMax: (bytes) => 1000 + 20 * bytes,
   },
+  ...channelTargets,
   ...fileTargets,
   "rpc-frame": {
     inputBytesMax: 16_384,

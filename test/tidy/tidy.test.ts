@@ -18,6 +18,8 @@ const longFiles: Readonly<Record<string, number>> = {};
 const suppressionsMax: Readonly<Record<string, number>> = {
   // Options of all types in one table; functions that one plugin offers another.
   "lint/suspicious/noExplicitAny": 2,
+  // The type of a stream, which must not fail in programs without the types of Node.
+  "lint/suspicious/noTsIgnore": 1,
 };
 
 /** What each room of `src` may import. A room may always import itself. */

@@ -22,6 +22,7 @@ export interface Channel {
   end(): void;
   /** Stops `received` and `ended` until `resume`. The peer soon has to wait. */
   pause(): void;
+  /** Ends a pause. */
   resume(): void;
   /** From now on, the channel does not keep the process running. */
   stayIdle(): void;

@@ -28,7 +28,6 @@ export class Channels {
   private readonly accepted = new Map<ChannelEnd, string>();
   private isStopped = false;
 
-  /** @internal */
   constructor(deps: ChannelsDeps) {
     this.deps = deps;
   }
@@ -87,7 +86,7 @@ export class Channels {
     }
   }
 
-  /** @internal */
+  /** Closes all channels at the shutdown of the node. */
   stop(): void {
     this.isStopped = true;
     for (const end of [...this.ends]) end.fail(shutDown);

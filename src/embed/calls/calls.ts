@@ -1,0 +1,150 @@
+import { onAbort, untilAborted } from "../../async/abort.ts";
+import { expectFunction, expectText, viewOfPayload } from "../../async/arguments.ts";
+import { type Payload, toBuffer } from "../../async/payload.ts";
+import { utf8Length } from "../../base/bytes.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { Channel } from "../../memberlist/calls/channel.ts";
+import { callNameBytesMax, encodeCallRequest } from "../../wire/call-messages.ts";
+import { CallClient } from "./call-client.ts";
+import { CallServer } from "./call-server.ts";
+import { ChannelDuplex } from "./channel-duplex.ts";
+import type { CallDeps } from "./deps.ts";
+import { type Failure, findPeer, toError } from "./failures.ts";
+import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./types.ts";
+
+/** Separates the names of programs from the services of serf-ts itself. */
+const streamPrefix = "stream:";
+/** For all names together. */
+const acceptedStreamsMax = 128;
+const drainCheckMs = 20;
+
+/** The calls and streams of one node, in both directions. `CallingNode` documents the methods. */
+export class Calls {
+  private readonly deps: CallDeps;
+  private readonly client: CallClient;
+  /** A node that has never served a call accepts none of their bytes. */
+  private server: CallServer | undefined;
+  private readonly drainers: (() => void)[] = [];
+  private pendingCalls = 0;
+  private acceptedStreams = 0;
+
+  constructor(deps: CallDeps) {
+    this.deps = deps;
+    this.client = new CallClient(deps);
+  }
+
+  serve(name: string, handler: CallHandler): () => void {
+    expectName(name);
+    expectFunction("handler", handler);
+    this.server ??= new CallServer(this.deps);
+    return this.server.add(name, handler);
+  }
+
+  async call(member: string, name: string, given: Uint8Array | string, options: CallOptions): Promise<Payload> {
+    const signal = this.check(member, name, options);
+    const payload = viewOfPayload(given);
+    const { callBytesMax } = this.deps.serf.options;
+    if (payload.length > callBytesMax)
+      throw new SerfError(
+        "CALL_TOO_LARGE",
+        `the payload has ${payload.length} bytes, and callBytesMax is ${callBytesMax}. Use openStream`,
+      );
+    const request = encodeCallRequest({ name, payload });
+    let stopListening = (): void => undefined;
+    this.pendingCalls += 1;
+    try {
+      if (this.deps.serf.member(member) === undefined) await this.untilJoinTried(signal);
+      signal?.throwIfAborted();
+      const outcome = await new Promise<Uint8Array | Failure>((done, reject) => {
+        const giveUp = this.client.send(member, { request, done });
+        stopListening = onAbort(signal, () => {
+          reject(signal?.reason);
+          giveUp();
+          this.deps.used();
+        });
+      });
+      if ("code" in outcome) throw toError(`the call "${name}" to ${member}`, outcome);
+      return toBuffer(outcome);
+    } finally {
+      this.pendingCalls -= 1;
+      stopListening();
+    }
+  }
+
+  serveStream(name: string, handler: StreamHandler): () => void {
+    expectName(name);
+    expectFunction("handler", handler);
+    const accept = (channel: Channel) => {
+      if (this.acceptedStreams >= acceptedStreamsMax)
+        return `the member already has ${acceptedStreamsMax} open streams`;
+      const sourceNode = channel.peer.name;
+      const stream = new ChannelDuplex(this.deps, channel, "acceptor", `the stream "${name}" from ${sourceNode}`);
+      this.acceptedStreams += 1;
+      stream.once("close", () => this.acceptedStreams--);
+      void stream.serve(() => handler({ stream, sourceNode }));
+      return ChannelDuplex.handlerOf(() => stream);
+    };
+    return this.deps.serf.memberlist.channels.serve(streamPrefix + name, { channelsMax: acceptedStreamsMax, accept });
+  }
+
+  async openStream(member: string, name: string, options: CallOptions): Promise<MemberStream> {
+    const { serf } = this.deps;
+    const signal = this.check(member, name, options);
+    const subject = `the stream "${name}" to ${member}`;
+    if (serf.member(member) === undefined) await this.untilJoinTried(signal);
+    signal?.throwIfAborted();
+    const peer = findPeer(serf, member);
+    if ("code" in peer) throw toError(subject, peer);
+    return new Promise((resolve, reject) => {
+      const opened = (): void => resolve(stream.off("error", reject));
+      const handler = { ...ChannelDuplex.handlerOf(() => stream), opened };
+      const channel = serf.memberlist.channels.open(peer, streamPrefix + name, handler);
+      const stream: ChannelDuplex = new ChannelDuplex(this.deps, channel, "opener", subject);
+      const stopListening = onAbort(signal, () => stream.destroy(signal?.reason || new Error("aborted")));
+      stream.on("error", reject).once("close", stopListening);
+    });
+  }
+
+  /** Accepts no more calls. Resolves when those in both directions are over, or after `leaveCallsTimeoutMs`. */
+  async drain(): Promise<void> {
+    const { logger, serf, timers } = this.deps;
+    this.server?.drain();
+    const isBusy = () => serf.state !== "shutdown" && (this.pendingCalls > 0 || this.server?.isIdle === false);
+    for (let leftMs = serf.options.leaveCallsTimeoutMs; leftMs > 0 && isBusy(); leftMs -= drainCheckMs) {
+      await new Promise<void>((resolve) => {
+        this.drainers.push(resolve);
+        timers.after(drainCheckMs, resolve);
+      });
+    }
+    if (isBusy()) logger.log("WARN", "serf: timeout while waiting for running calls");
+  }
+
+  /** Called after the shutdown of the node, when timers may no longer fire. */
+  stop(): void {
+    this.client.stop();
+    for (const wake of this.drainers) wake();
+  }
+
+  private check(member: string, name: string, { signal, ...others }: CallOptions): AbortSignal | undefined {
+    expectText("the name of a member", member);
+    expectName(name);
+    for (const other in others)
+      throw new SerfError(
+        "INVALID_OPTION",
+        `unknown option "${other}". For a time limit, use { signal: AbortSignal.timeout(ms) }`,
+      );
+    if (this.deps.serf.state === "shutdown") throw new SerfError("NOT_RUNNING", "the node was shut down");
+    return signal;
+  }
+
+  /** A node that has just started does not know the members yet. */
+  private untilJoinTried(signal: AbortSignal | undefined): Promise<void> {
+    return untilAborted(signal, () => new Promise((resolve) => this.deps.serf.joining.whenTried(() => resolve())));
+  }
+}
+
+function expectName(name: string): void {
+  expectText("name", name);
+  if (name === "" || utf8Length(name) > callNameBytesMax)
+    throw new SerfError("INVALID_OPTION", `name must have 1 to ${callNameBytesMax} bytes, has ${utf8Length(name)}`);
+}

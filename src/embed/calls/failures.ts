@@ -1,0 +1,40 @@
+/** The errors of calls and streams. Each says whether the handler can have run. */
+
+import { SerfError } from "../../base/errors.ts";
+import type { ChannelFailure, ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { Serf } from "../../serf/serf.ts";
+
+const verdicts = {
+  UNKNOWN_MEMBER: "was not sent",
+  CALL_NOT_SENT: "was not sent",
+  NOT_SUPPORTED: "is not supported",
+  CALL_FAILED: "failed",
+  CALL_RESULT_UNKNOWN: "has an unknown result",
+} as const;
+
+export interface Failure {
+  readonly code: keyof typeof verdicts;
+  readonly reason: string;
+}
+
+export const noHandler: Failure = { code: "NOT_SUPPORTED", reason: "the member does not serve this name" };
+
+/** `subject` names the call or the stream, and its member. */
+export function toError(subject: string, { code, reason }: Failure): SerfError {
+  return new SerfError(code, `${subject} ${verdicts[code]}: ${reason}`);
+}
+
+export function failureOf({ kind, detail: reason }: ChannelFailure): Failure {
+  if (kind === "no-service") return noHandler;
+  if (kind === "unsupported") return { code: "NOT_SUPPORTED", reason };
+  return { code: kind === "aborted" || kind === "lost" ? "CALL_RESULT_UNKNOWN" : "CALL_NOT_SENT", reason };
+}
+
+/** Returns the member, or the reason why nothing can be sent to it. */
+export function findPeer(serf: Pick<Serf, "member" | "state">, name: string): ChannelPeer | Failure {
+  if (serf.state === "shutdown") return { code: "CALL_NOT_SENT", reason: "this node was shut down" };
+  const member = serf.member(name);
+  if (member === undefined) return { code: "UNKNOWN_MEMBER", reason: "this node knows no member with this name" };
+  const isGone = member.status === "failed" || member.status === "left";
+  return isGone ? { code: "CALL_NOT_SENT", reason: `the member has ${member.status}` } : member;
+}

@@ -1,0 +1,43 @@
+import type { Payload } from "../../async/payload.ts";
+
+/** A call that a member has made to this node. */
+export interface ReceivedCall {
+  /** The bytes of the caller. They belong to the handler. */
+  readonly payload: Payload;
+  /** The name that the caller claims. Any holder of the cluster's key can claim any name. */
+  readonly sourceNode: string;
+  /** Fires when the answer can no longer arrive: the caller gave up or failed, or this node shut down. */
+  readonly signal: AbortSignal;
+}
+
+/** Returns the answer to a call. No result is an empty answer. If it throws, the caller gets the error's message. */
+export type CallHandler = (call: ReceivedCall) => BytesOr<void> | Promise<BytesOr<void>>;
+
+type BytesOr<Nothing> = Uint8Array | string | Nothing;
+
+/** The options of `call` and `openStream`. */
+export interface CallOptions {
+  /** Gives up the call, or destroys the stream. For a time limit, use `AbortSignal.timeout(ms)`. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+// biome-ignore lint/suspicious/noTsIgnore: the error occurs only in the programs of users.
+/** @ts-ignore Programs without Node's types must compile too. Declaration files keep this form of comment. */
+type Duplex = import("node:stream").Duplex;
+
+/** A `Duplex` of bytes between two members. It emits "finish" only when the other side has read everything. */
+export type MemberStream = Duplex;
+
+/** A stream that a member has opened to this node. */
+export interface ReceivedStream {
+  /** Reads from the opener, and writes to it. */
+  readonly stream: MemberStream;
+  /** The name that the opener claims. */
+  readonly sourceNode: string;
+}
+
+/**
+ * Uses a stream, and ends it. If its promise resolves after it has read to the end, the stream is ended for it. If it
+ * throws or rejects, the opener's stream fails with the error's message.
+ */
+export type StreamHandler = (received: ReceivedStream) => unknown;

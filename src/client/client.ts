@@ -6,6 +6,7 @@ import { expectList, expectNumber, expectText, expectTexts, keyText, payloadByte
 import type { MissedEvents, Subscription } from "../async/subscription.ts";
 import { SerfError } from "../base/errors.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport, keyCommands } from "../base/key-report.ts";
+import type { MemberFailure } from "../base/member-failure.ts";
 import { orList } from "../base/or-list.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";
@@ -223,6 +224,11 @@ export class SerfClient {
   /** @internal The facts for `serf doctor`, as JSON. */
   async examine(names: string[]): Promise<string> {
     return (await this.link.call("examine", { Nodes: names })).Output;
+  }
+
+  /** @internal The last failure of a member, for the dashboard. */
+  async failure(name: string): Promise<MemberFailure | undefined> {
+    return JSON.parse((await this.link.call("failure", { Node: name })).Output) ?? undefined;
   }
 
   /** Returns the agent's statistics by section. */

@@ -83,6 +83,13 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     }
   },
 
+  async failure({ agent: { serf } }, { Node }) {
+    const failure = await new Promise((resolve) =>
+      serf.memberlist.explainFailure ? serf.memberlist.explainFailure(Node, resolve) : resolve(undefined),
+    );
+    return { error: "", body: { Output: JSON.stringify(failure ?? null) } };
+  },
+
   "force-leave"({ agent }, { Node, Prune }) {
     return answer(() => agent.forceLeave(Node, Prune));
   },

@@ -1,6 +1,7 @@
 /** The part of an agent that its RPC server uses. Rejections have the messages of HashiCorp Serf. */
 
 import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
+import type { MemberFailure } from "../../base/member-failure.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
@@ -27,7 +28,10 @@ export interface ServedAgent {
   readonly serf: {
     members(): readonly SerfMember[];
     coordinate(name: string): Coordinate | undefined;
-    readonly memberlist: { suspects(): readonly SuspectedMember[] };
+    readonly memberlist: {
+      suspects(): readonly SuspectedMember[];
+      explainFailure?(name: string, done: (failure: MemberFailure | undefined) => void): void;
+    };
   };
   readonly logs: LogBuffer;
   /** @internal */

@@ -2,6 +2,7 @@
 #   docker build -t serf-ts:0.1.0 .
 # The same agent as one executable on Bun, without Node:
 #   docker build -t serf-ts:0.1.0-standalone --target standalone .
+# Without BuildKit, that one also needs --build-arg BUILDPLATFORM=linux.
 
 FROM node:22-bookworm-slim AS build
 WORKDIR /src
@@ -10,7 +11,10 @@ COPY . .
 RUN node scripts/prepare.mjs --package
 
 FROM build AS build-standalone
-RUN node scripts/build-bin.mjs
+# Docker's legacy builder runs every stage, also for the default image. Only the other builders set this variable.
+ARG BUILDPLATFORM
+COPY deploy/docker/not-built out/serf
+RUN [ -z "$BUILDPLATFORM" ] || node scripts/build-bin.mjs
 
 FROM debian:bookworm-slim AS base
 # Event handlers leave processes behind, and neither Node nor Bun reaps them. tini does. With -s it also does so below

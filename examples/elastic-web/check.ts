@@ -32,6 +32,8 @@ try {
   const statuses = await load?.end();
   console.log(`meanwhile, requests by HTTP status: ${JSON.stringify(statuses)}`);
   assert.deepEqual(Object.keys(statuses ?? {}), ["200"]);
+  await session.type("docker stop dnsserver");
+  if (machine.hasRegistry) assert.match(await session.type("docker logs dnsserver"), /requesting graceful leave/);
   if (withCompose) for (const step of steps.slice(end)) await follow(step, session);
 } finally {
   await close();
@@ -50,16 +52,16 @@ async function follow({ command, shown }: Step, session: Session): Promise<void>
   else
     await eventually(
       `the output of ${command}`,
-      async () => assert.match(comparable(await session.type(command)), toPattern(comparable(shown))),
+      async () => assert.match(comparable(command, await session.type(command)), toPattern(comparable(command, shown))),
       patienceMs,
     );
   console.log(`${((performance.now() - startedMs) / 1000).toFixed(1).padStart(5)} s  ${command}`);
 }
 
 /** Of tables, only the names of the page's images and containers, because all else differs each time, like addresses. */
-function comparable(output: string): string {
+function comparable(command: string, output: string): string {
   if (/^[\d.]+$/.test(output)) return "an address";
-  if (!/^(CONTAINER ID|REPOSITORY)/.test(output)) return output.trim();
+  if (!/^docker (ps|images)$/.test(command)) return output.trim();
   const rows = output.replaceAll(":latest", "").split("\n");
   const pattern = machine.hasRegistry ? /\S*server\S*|\bregistry\b/g : /\S*server\S*/g;
   const names = rows.map((row) => [...new Set(row.match(pattern))].sort().join(" "));

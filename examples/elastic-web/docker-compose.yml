@@ -1,6 +1,4 @@
 # The same site by one command; the images are those of the README.
-version: "3.8"
-
 services:
   dnsserver:
     image: localhost:5000/dnsserver

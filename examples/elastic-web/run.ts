@@ -13,12 +13,13 @@ try {
   for (const { section, command, shown } of readSteps(machine)) {
     if (section === "Scale up") break;
     console.log(`$ ${command}`);
-    // The first word, because the proxy answers with an error until the others are ready.
+    // Servers need a moment, and the proxy answers with an error until the others are ready.
     const answer = async () => {
       const output = await session.type(command);
       return output.startsWith(shown.split(" ")[0] ?? "") ? output : false;
     };
-    console.log(await eventually(`the output of ${command}`, answer));
+    const isRequest = command.startsWith("curl ");
+    console.log(await (isRequest ? eventually(`the output of ${command}`, answer) : session.type(command)));
   }
   console.log("This shell knows $dns_server_ip. The containers end with it.");
   await session.shell();

@@ -1,13 +1,14 @@
 /**
- * The container engine of examples and tests: the machine's own Docker or Podman if the docker command reaches one,
- * otherwise a Podman in namespaces of its own, which takes root. The scripts of both are in `engine`.
+ * The container engine of examples and tests: a Podman in namespaces and temporary folders of its own, which takes root.
+ * With SERF_TS_USE_DOCKER=1, it is the machine's engine if the docker command reaches one.
+ * The scripts of both are in `engine`.
  */
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
-import { homedir, tmpdir } from "node:os";
+import { lstat, mkdir, mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -28,13 +29,14 @@ export interface ContainerEngine {
   run(program: string, ...args: readonly string[]): Promise<string>;
   /** Opens a shell there in this terminal, or runs one command in it. */
   shell(command?: string): Promise<void>;
-  /** Removes the containers that `docker run` made here, and no others. An engine of its own ends. */
+  /** Removes the containers and images that were made here, and no others. An engine of its own ends. */
   close(): Promise<void>;
 }
 
 /** Undefined if the machine has no engine and cannot run one. */
 export async function openEngine(): Promise<ContainerEngine | undefined> {
-  return (await openMachineEngine()) ?? (await openOwnEngine());
+  const machineEngine = process.env["SERF_TS_USE_DOCKER"] === "1" ? await openMachineEngine() : undefined;
+  return machineEngine ?? (await openOwnEngine());
 }
 
 async function openMachineEngine(): Promise<ContainerEngine | undefined> {
@@ -45,6 +47,7 @@ async function openMachineEngine(): Promise<ContainerEngine | undefined> {
   const engine = createEngine(`Docker ${version}`, env, [], async () => {
     const ids = await engine.docker("ps", "--all", "--quiet", "--filter", `label=${label}`);
     if (ids !== "") await engine.docker("rm", "--force", "--volumes", ...ids.split("\n"));
+    await engine.docker("image", "prune", "--all", "--force", "--filter", `label=${label}`);
   });
   return engine;
 }
@@ -60,7 +63,7 @@ async function openOwnEngine(): Promise<ContainerEngine | undefined> {
 
   const shared = {
     ...withPath(scripts),
-    SERF_TS_IMAGES: join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "serf-ts/images"),
+    SERF_TS_IMAGES: join(await openCacheFolder(), "images"),
     SERF_TS_NETWORK: `/proc/${process.pid}/ns/net`,
   };
   await output([join(scripts, "make-base-images")], shared);
@@ -87,6 +90,14 @@ async function openOwnEngine(): Promise<ContainerEngine | undefined> {
     await close();
     throw error;
   }
+}
+
+/** The name is fixed, so that the next run finds the images. Root runs them, so no other user may have made the folder. */
+async function openCacheFolder(): Promise<string> {
+  const folder = join(tmpdir(), "serf-ts-containers");
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  if ((await lstat(folder)).uid !== 0) throw new Error(`${folder} belongs to another user. Delete it.`);
+  return folder;
 }
 
 /** `inside` are the words that run a program where published ports are on localhost. */

@@ -1,11 +1,11 @@
 /** The image of the Dockerfile, in real containers of the engine in examples/shared/containers.ts. */
 
-import { mkdtemp, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFile } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { openEngine } from "../../examples/shared/containers.ts";
+import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -15,6 +15,7 @@ if (engine === undefined) process.stderr.write("SKIPPED: no container engine; th
 
 describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 }, () => {
   const docker = (...words: string[]) => engine!.docker(...words);
+  const sandbox = useSandbox();
   const started = new Set<string>();
   const volumeOf = (name: string) => `serf-test-${name}`;
 
@@ -24,7 +25,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
   }, 600_000);
 
   afterAll(async () => {
-    await docker("network", "rm", "--force", "serf-test");
+    await docker("network", "rm", "serf-test");
     await engine!.close();
   }, 60_000);
 
@@ -94,23 +95,47 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
     expect(await addressOf("a1", "a2")).not.toBe(oldAddress);
   });
 
-  test("is replaced one by one, under the same names", async () => {
+  test("is replaced one by one, under the same names, and keeps rotated keys and installed plugins", async () => {
     const names = ["b1", "b2", "b3"];
-    for (const name of names) await start(name, "b1");
+    const [oldKey, newKey] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString("base64"));
+    const options = ["--read-only", "--env", `SERF_ENCRYPT_KEY=${oldKey}`];
+    for (const name of names) await start(name, "b1", options);
     const all = { b1: "alive", b2: "alive", b3: "alive" };
     await sees("b3", all);
+    for (const step of [`-install=${newKey}`, `-use=${newKey}`, `-remove=${oldKey}`])
+      await docker("exec", "b3", "serf", "keys", step);
+    await docker("exec", "b1", "serf", "plugin", "install", "hosts", "file=/var/lib/serf/hosts");
     for (const name of names) {
       await docker("stop", name);
       await docker("rm", name);
-      await start(name, name === "b1" ? "b2" : "b1", ["--env", "SERF_TAGS=version=2"]);
+      await start(name, name === "b1" ? "b2" : "b1", [...options, "--env", "SERF_TAGS=version=2"]);
       await sees(name, all);
     }
     await sees("b1", all);
     expect((await members("b1")).map(({ tags }) => tags)).toEqual(names.map(() => ({ version: "2" })));
+    expect(await docker("exec", "b1", "serf", "plugin", "list")).toMatch(/^hosts /m);
+  });
+
+  test("reads plugins in /etc/serf, and passes its health check with rpc_auth and rpc_addr in a file", async () => {
+    const folder = await sandbox.folder();
+    const mount = async (path: string, content: object) => {
+      const source = join(folder, basename(path));
+      await writeFile(source, JSON.stringify(content), { mode: 0o644 });
+      return `--volume=${source}:/etc/serf/${path}:ro`;
+    };
+    await start("e1", "e1", [
+      await mount("rpc.json", { rpc_auth: "secret", rpc_addr: "unix:///var/lib/serf/rpc" }),
+      await mount("plugins/hosts.json", { plugin: "hosts", options: { file: "/var/lib/serf/hosts" } }),
+    ]);
+    const [, ...check] = JSON.parse(await docker("inspect", "--format", "{{json .Config.Healthcheck.Test}}", "e1"));
+    await waitFor(() => docker("exec", "e1", ...check), { what: "the health check to pass", intervalMs: 500 });
+    await waitFor(() => docker("exec", "e1", "grep", "e1", "/var/lib/serf/hosts"), { what: "the plugin's file" });
+    await docker("exec", "e1", "rm", "/var/lib/serf/rpc");
+    await expect(docker("exec", "e1", ...check)).rejects.toMatchObject({ code: 1 });
   });
 
   test("takes a configuration file, below another init process and with a read-only root", async () => {
-    const folder = await mkdtemp(join(tmpdir(), "serf-ts-image-"));
+    const folder = await sandbox.folder();
     await writeFile(join(folder, "site.json"), '{"tags": {"site": "north"}}', { mode: 0o644 });
     const file = ["--volume", `${join(folder, "site.json")}:/etc/serf/site.json:ro`];
     await start("c1", "c1", [...file, "--read-only", "--init"]);
@@ -131,7 +156,8 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
       await engine.shell("docker run --detach --name d2 ${image}");
       console.log(await engine.docker("ps", "--format", "{{.Names}}"));
       await engine.close();`;
-    const output = await engine!.run("node", "--import", "tsx", "--input-type=module", "--eval", example);
+    const node = ["node", "--import", "tsx", "--input-type=module"];
+    const output = await engine!.run("env", "SERF_TS_USE_DOCKER=1", ...node, "--eval", example);
     expect(output.split("\n")).toEqual(expect.arrayContaining(["d1", "d2"]));
     expect(await docker("ps", "--all", "--format", "{{.Names}}")).toBe("d1");
   });

@@ -10,7 +10,7 @@ import { Pipeline, roles } from "./pipeline.ts";
 
 const hello = "git://git/hello.git";
 const engine = await openEngine();
-if (engine === undefined || process.argv.includes("--all")) await skipUnless("git", "tar", "curl");
+if (engine === undefined || process.argv.includes("--all")) await skipUnless("git", "tar", "curl", "openssl");
 let pipeline = await Pipeline.create(engine);
 for (const signal of ["SIGINT", "SIGTERM"] as const)
   process.once(signal, () => void pipeline.close().finally(() => process.exit(1)));
@@ -61,7 +61,9 @@ async function deploys(): Promise<void> {
     assert.ok(messages.includes("bot: on it: hello"));
     assert.ok(messages.some((line) => /^serf: event serving: hello\|sha256:[0-9a-f]{64}$/.test(line)));
   });
-  assert.equal(await statusOf("--request", "POST", "http://master:7380/event/compile"), "401");
+  const post = ["--request", "POST", "--cacert", `${pipeline.folder}/cert.pem`];
+  assert.equal(await statusOf(...post, "https://master:7380/event/compile"), "401");
+  await assert.rejects(statusOf(...post, "http://master:7380/event/compile"));
   report('a chat message sends compile "name|git-url", and the next version replaces the first');
 }
 

@@ -45,6 +45,7 @@ export class Pipeline {
       KEY: (await promisify(execFile)(process.execPath, [serf, "keygen"])).stdout.trim(),
       REGISTRY_TOKEN: registryToken,
       WEBHOOK_TOKEN: secret(),
+      ...(await createCertificate(folder)),
       CHAT_URL: "http://chat/serf",
       CHAT_SECRET: secret(),
     };
@@ -57,7 +58,8 @@ export class Pipeline {
     const repositories = join(this.folder, "git");
     // Its user is not always the owner of the repositories.
     const daemon = ["git", "-c", "safe.directory=*", "daemon", "--export-all", `--base-path=${repositories}`];
-    await Promise.all([this.boot("git", daemon), this.boot("chat", ["node", join(here, "outside/chat.mjs")])]);
+    const chat = ["env", `NODE_EXTRA_CA_CERTS=${this.folder}/cert.pem`, "node", join(here, "outside/chat.mjs")];
+    await Promise.all([this.boot("git", daemon), this.boot("chat", chat)]);
     await this.until("git", "git ls-remote git://git/handlers.git");
     await Promise.all(roles.map((role) => this.boot(role, ["sh", join(root, "deploy/cloud-init", role)])));
     // The nodes with role store and serve have the tag "ready" while their service answers.
@@ -114,4 +116,13 @@ export class Pipeline {
     const log = join(this.folder, "logs", machine);
     return this.machines.start(machine, ["sh", "-c", 'exec "$@" >"$0" 2>&1', log, ...command]);
   }
+}
+
+/** Returns the master's settings for TLS. Its clients trust `cert.pem` in the folder. */
+async function createCertificate(folder: string): Promise<Record<string, string>> {
+  const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  const kind = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+  const subject = ["-subj", "/CN=master", "-addext", `subjectAltName=DNS:master,IP:${addressOf("master")}`];
+  await promisify(execFile)("openssl", ["req", ...kind, ...subject, "-keyout", key, "-out", cert]);
+  return { TLS_CERT: await readFile(cert, "utf8"), TLS_KEY: await readFile(key, "utf8") };
 }

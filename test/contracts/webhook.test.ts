@@ -191,6 +191,10 @@ describe("webhook, inward", () => {
     expect(bench.log.join("\n")).not.toContain(token);
   });
 
+  test("refuses to listen if only one of tls_cert and tls_key is set", async () => {
+    await expect(startListening({ tls_key: "/etc/serf/key.pem" })).rejects.toThrow("set both tls_cert and tls_key");
+  });
+
   test("posts the result of such a query to the URLs as well", async () => {
     const { url, received } = await startHook();
     const { post } = await startListening({ urls: [{ url, events: ["query"] }] });

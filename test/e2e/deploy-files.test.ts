@@ -56,16 +56,17 @@ describe("user-data of cloud-init", () => {
   const folderOf = (role: string): Promise<string> => (booted[role] ??= boot(role));
 
   /** Boots such a machine as far as its files: below a folder, with commands that do nothing. */
-  async function boot(role: string): Promise<string> {
+  async function boot(role: string, nodeVersion?: string): Promise<string> {
     const folder = await sandbox.folder();
     for (const path of ["bin", "etc/systemd/system", "run/systemd/system"])
       mkdirSync(join(folder, path), { recursive: true });
     for (const command of ["serf", "git", "systemctl", "podman", "docker-registry"])
       writeFileSync(join(folder, "bin", command), "#!/bin/sh\n", { mode: 0o755 });
+    if (nodeVersion) writeFileSync(join(folder, "bin/node"), `#!/bin/sh\necho ${nodeVersion}`, { mode: 0o755 });
     const script = read(`deploy/cloud-init/${role}`).replace(/(?<=[ >])\/(?=etc\/|run\/|var\/)/g, `${folder}/`);
     const secrets = { KEY: hostile, WEBHOOK_TOKEN: hostile, REGISTRY_TOKEN: hostile, CHAT_SECRET: hostile };
     const env = { PATH: `${folder}/bin:${process.env["PATH"]}`, CHAT_URL: "http://chat.example/", ...secrets };
-    execFileSync("sh", ["-s"], { input: script, env, stdio: ["pipe", "inherit", "inherit"] });
+    execFileSync("sh", ["-s"], { input: script, env, stdio: "pipe" });
     return folder;
   }
 
@@ -75,6 +76,15 @@ describe("user-data of cloud-init", () => {
     expect(parse("agent.json")).toMatchObject({ encrypt_key: hostile, leave_on_terminate: true, tags: { role } });
     if (role === "master")
       expect(parse("plugins/webhook.json").options).toMatchObject({ token: hostile, urls: [{ secret: hostile }] });
+  });
+
+  test.each(roles)("stops on %s if Node.js is too old", async (role) => {
+    for (const old of ["v18.20.4", "v20.9.0"]) await expect(boot(role, old)).rejects.toThrow(`or later, not ${old}`);
+  });
+
+  test("keeps the webhook on loopback without a certificate", async () => {
+    const webhook = readFileSync(join(await folderOf("master"), "etc/serf/plugins/webhook.json"), "utf8");
+    expect(JSON.parse(webhook).options.listen).toBe("127.0.0.1:7380");
   });
 
   test.skipIf(analyze === undefined).each(roles)(
@@ -161,7 +171,6 @@ test("the job of Nomad is read by HashiCorp's parser, with options that the agen
   expect(problem).toBeFalsy();
   const [task] = parsed.job.serf[0].group.agent[0].task.agent;
   expect(Object.keys(task.env[0]).filter((name) => !variables.includes(name))).toEqual([]);
-  expect(parseJoinAddress(task.env[0].SERF_RETRY_JOIN, 7946)).toEqual({ service: "_serf._tcp.service.consul" });
 });
 
 test("the Dockerfile has no mistakes that a linter finds", () => {

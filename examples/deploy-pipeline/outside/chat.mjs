@@ -25,7 +25,7 @@ createServer(async (request, response) => {
 async function obey(text) {
   const [, name, url] = /^deploy (\S+) (\S+)$/.exec(text) ?? [];
   if (name === undefined) return;
-  const answer = await fetch(`http://${MASTER}:7380/event/compile`, {
+  const answer = await fetch(`https://${MASTER}:7380/event/compile`, {
     method: "POST",
     headers: { Authorization: `Bearer ${WEBHOOK_TOKEN}`, "Content-Type": "application/json" },
     body: JSON.stringify({ payload: `${name}|${url}`, coalesce: false }),

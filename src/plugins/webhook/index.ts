@@ -107,7 +107,7 @@ async function startReceiving(
       publish({ kind: "query", name, payload, result }),
   });
   const log = (line: string): void => (options.trace ? logger.info(line) : logger.debug(line));
-  return listenByHttp(endpoint, receiver, options.bodyBytesMax, log);
+  return listenByHttp(endpoint, receiver, options, log);
 }
 
 function reportState(

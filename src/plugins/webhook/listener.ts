@@ -1,10 +1,13 @@
 /** The HTTP server in front of the receiver. */
 
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createServer as createTlsServer } from "node:https";
+import type { AddressInfo, Socket } from "node:net";
 import { formatEndpoint } from "../../base/address.ts";
 import type { Endpoint } from "../shared/endpoint.ts";
+import type { WebhookOptions } from "./options.ts";
 import { failure, type Receiver, type Reply } from "./receiver.ts";
 
 export interface HttpListener {
@@ -30,10 +33,15 @@ const limits = {
 export async function listenByHttp(
   { host, port }: Endpoint,
   receiver: Receiver,
-  bodyBytesMax: number,
+  { bodyBytesMax, tlsCert, tlsKey }: WebhookOptions,
   log: (line: string) => void,
 ): Promise<HttpListener> {
-  const server = createServer(limits, (request, response) => {
+  const tls = tlsCert === "" ? undefined : { cert: readFileSync(tlsCert), key: readFileSync(tlsKey) };
+  const server = tls ? createTlsServer({ ...limits, ...tls, handshakeTimeout: requestMsMax }) : createServer(limits);
+  // `closeAllConnections` would miss those that are still in the TLS handshake.
+  const sockets = new Set<Socket>();
+  server.on("connection", (socket: Socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
+  server.on("request", (request, response) => {
     void serve(receiver, request, bodyBytesMax)
       .then((reply) => {
         log(`${request.socket.remoteAddress} ${request.method} ${JSON.stringify(request.url)}: ${reply.status}`);
@@ -50,7 +58,7 @@ export async function listenByHttp(
     address: formatEndpoint(bound),
     close: async () => {
       server.close();
-      server.closeAllConnections();
+      for (const socket of sockets) socket.destroy();
       await once(server, "close");
     },
   };

@@ -1,5 +1,6 @@
 /** The options of the webhook plugin and their checks. */
 
+import { isAbsolute } from "node:path";
 import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { records, secret } from "../shared/option-types.ts";
@@ -76,8 +77,10 @@ export const webhookOptions = {
   listen: {
     type: text(64),
     default: "",
-    doc: "Port on 127.0.0.1, or address:port, for `POST /event/NAME` and `POST /query/NAME`. Empty: off. This is plain HTTP. For requests from other machines, use a proxy with TLS.",
+    doc: "Port on 127.0.0.1, or address:port, for `POST /event/NAME` and `POST /query/NAME`. Empty: off. For requests from other machines, set `tls_cert` or use a proxy with TLS.",
   },
+  tlsCert: { type: text(4096), default: "", doc: "Absolute path of a certificate in PEM, to listen with HTTPS." },
+  tlsKey: { type: text(4096), default: "", doc: "Absolute path of its private key." },
   token: {
     type: secret(text(1024)),
     default: "",
@@ -101,7 +104,7 @@ const tokenLengthMin = 16;
 
 /** Returns the mistake in the options, or undefined. */
 export function checkWebhookOptions(options: WebhookOptions): string | undefined {
-  const { urls, ask, listen, token } = options;
+  const { urls, ask, listen, token, tlsCert, tlsKey } = options;
   if (urls.length === 0 && listen === "") return "one of urls and listen is needed: there is nothing to do otherwise";
   for (const [index, target] of urls.entries()) {
     const problem = checkTarget(target);
@@ -111,6 +114,8 @@ export function checkWebhookOptions(options: WebhookOptions): string | undefined
   if (listen === "") return undefined;
   const endpoint = readEndpoint(listen);
   if ("problem" in endpoint) return `listen: ${endpoint.problem}`;
+  if ((tlsCert !== "" || tlsKey !== "") && !(isAbsolute(tlsCert) && isAbsolute(tlsKey)))
+    return "set both tls_cert and tls_key to absolute paths, or neither";
   if (token.length < tokenLengthMin) return `listen needs a token of at least ${tokenLengthMin} characters`;
   if (!/^[\x21-\x7e]+$/.test(token)) return "token: must be printable ASCII without spaces, as it goes into a header";
   return undefined;

@@ -7,8 +7,8 @@
 FROM node:22-bookworm-slim AS build
 WORKDIR /src
 COPY . .
-# This does nothing if the clone has an up-to-date dist.
-RUN node scripts/prepare.mjs --package
+# This does nothing if the clone has an up-to-date dist. BuildKit gives folders the time of the copy, as if they changed.
+RUN find src -type d -exec touch --date=@0 {} + && node scripts/prepare.mjs --package
 
 FROM build AS build-standalone
 # Docker's legacy builder runs every stage, also for the default image. Only the other builders set this variable.

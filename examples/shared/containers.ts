@@ -1,5 +1,5 @@
 /**
- * The container engine of examples and tests: a Podman in namespaces and temporary folders of its own, which takes root.
+ * The container engine of examples and tests: a Podman in namespaces and folders of its own, which takes root.
  * With SERF_TS_USE_DOCKER=1, it is the machine's engine if the docker command reaches one.
  * The scripts of both are in `engine`.
  */
@@ -7,7 +7,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { lstat, mkdir, mkdtemp } from "node:fs/promises";
+import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,6 +15,7 @@ import { promisify } from "node:util";
 import { eventually } from "./hosts.ts";
 
 const scripts = fileURLToPath(new URL("engine", import.meta.url));
+const images = fileURLToPath(new URL("../../out/cache/serf-ts/images", import.meta.url));
 const programs = ["podman", "runc", "netavark", "iptables", "apt-get", "unshare", "nsenter"];
 const outputBytesMax = 64 * 1024 * 1024;
 
@@ -63,7 +64,7 @@ async function openOwnEngine(): Promise<ContainerEngine | undefined> {
 
   const shared = {
     ...withPath(scripts),
-    SERF_TS_IMAGES: join(await openCacheFolder(), "images"),
+    SERF_TS_IMAGES: images,
     SERF_TS_NETWORK: `/proc/${process.pid}/ns/net`,
   };
   await output([join(scripts, "make-base-images")], shared);
@@ -90,14 +91,6 @@ async function openOwnEngine(): Promise<ContainerEngine | undefined> {
     await close();
     throw error;
   }
-}
-
-/** The name is fixed, so that the next run finds the images. Root runs them, so no other user may have made the folder. */
-async function openCacheFolder(): Promise<string> {
-  const folder = join(tmpdir(), "serf-ts-containers");
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  if ((await lstat(folder)).uid !== 0) throw new Error(`${folder} belongs to another user. Delete it.`);
-  return folder;
 }
 
 /** `inside` are the words that run a program where published ports are on localhost. */

@@ -70,8 +70,8 @@ const pluginsApart = {
  * Unicode tables. The build fails if the code imports another function of these modules.
  */
 const lateFunctions = {
-  "node:child_process": ["spawn", "spawnSync"],
-  "node:fs/promises": ["open", "rename", "rm"],
+  "node:child_process": ["execFile", "spawn", "spawnSync"],
+  "node:fs/promises": ["access", "open", "rename", "rm", "stat"],
   "node:readline": ["createInterface"],
   "node:timers/promises": ["setTimeout"],
   "node:vm": ["runInNewContext"],

@@ -1,7 +1,8 @@
 /** Examines event handlers without running them. Results name only the program, because arguments can be secrets. */
 
 import { execFile } from "node:child_process";
-import { access, constants, stat } from "node:fs/promises";
+import { constants } from "node:fs";
+import { access, stat } from "node:fs/promises";
 import type { Fault } from "../../rpc/examination.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 

@@ -6,6 +6,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   completion: async () => (await import("./completion.ts")).completionCommand,
   dashboard: async () => (await import("./dashboard.ts")).dashboardCommand,
   dev: async () => (await import("./agent-bundle.ts")).devCommand,
+  doctor: async () => (await import("./doctor.ts")).doctorCommand,
   event: async () => (await import("./event.ts")).eventCommand,
   "force-leave": async () => (await import("./force-leave.ts")).forceLeaveCommand,
   healthcheck: async () => (await import("./healthcheck.ts")).healthcheckCommand,

@@ -1,0 +1,72 @@
+import { choice, integer } from "../../base/options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { diagnose, sampleSizeDefault } from "../../doctor/doctor.ts";
+import type { Diagnosis, Finding } from "../../doctor/finding.ts";
+import { listNames } from "../../doctor/names.ts";
+import { examinedMax } from "../../rpc/examination.ts";
+import { defineCommand, takesColour } from "../command.ts";
+import { printableJson } from "../output.ts";
+import { rpcOptions } from "../rpc-options.ts";
+import { withAgent } from "../with-agent.ts";
+
+/** The limit on names and on lines of evidence for each finding in the text. */
+const shownMax = 10;
+const headings = {
+  problem: { word: "Problem", colour: 31 },
+  unexamined: { word: "Not examined", colour: 33 },
+  note: { word: "Note", colour: 36 },
+} as const;
+
+export const doctorCommand = defineCommand({
+  name: "doctor",
+  usage: "[options]",
+  synopsis: "Find problems of the agent and its cluster",
+  description: [
+    "Examine the network, seeds, keys, members, handlers, plugins and checks, and print each problem with its remedy.",
+    "Exits with code 1 if it finds a problem. Notes and parts that it could not examine do not count.",
+  ],
+  example: "doctor -format=json",
+  options: {
+    format: { type: choice("text", "json"), default: "text", doc: "Output format.", flag: "format" },
+    sampleSize: {
+      type: integer(0, 1_000_000),
+      default: sampleSizeDefault,
+      doc: "Examine at most this many members. 0 examines all.",
+      flag: "sample",
+      valueName: "number",
+    },
+    ...rpcOptions,
+  },
+  async run({ options }, terminal) {
+    const onProgress = (done: number, total: number) => {
+      if (total > examinedMax || terminal.screen !== undefined)
+        terminal.printError(`Examining members ${done + 1} to ${Math.min(total, done + examinedMax)} of ${total}...`);
+    };
+    return withAgent(options, terminal, "Error examining the cluster", async (client) => {
+      const diagnosis = await diagnose(client, { sampleSize: options.sampleSize, onProgress });
+      terminal.print(options.format === "json" ? renderJson(diagnosis) : renderText(diagnosis, takesColour(terminal)));
+      return diagnosis.verdict === "problems" ? 1 : 0;
+    });
+  },
+});
+
+function renderJson({ memberCount, examinedCount, findings, ...rest }: Diagnosis): string {
+  return printableJson({ ...rest, members: memberCount, examined: examinedCount, findings });
+}
+
+function renderText({ findings, summary }: Diagnosis, hasColour: boolean): string {
+  return [...findings.map((finding) => renderFinding(finding, hasColour)), summary].join("\n\n");
+}
+
+function renderFinding({ severity, title, members, evidence, remedy }: Finding, hasColour: boolean): string {
+  const { word, colour } = headings[severity];
+  const more = evidence.length > shownMax ? [`${evidence.length - shownMax} more lines are in -format=json`] : [];
+  const field = (label: string, lines: readonly string[]) =>
+    lines.map((line, index) => `  ${(index === 0 ? label : "").padEnd(10)}${escapeUnprintable(line)}`);
+  return [
+    `${hasColour ? `\x1b[1;${colour}m${word}\x1b[0m` : word}: ${title}`,
+    ...field("Members:", members.length > 0 ? [listNames(members, shownMax)] : []),
+    ...field("Evidence:", [...evidence.slice(0, shownMax), ...more]),
+    ...field("Remedy:", [remedy]),
+  ].join("\n");
+}

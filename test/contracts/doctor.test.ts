@@ -1,0 +1,191 @@
+/** `serf doctor` with agents in this process. Faults of the network are in test/interop/doctor.test.ts. */
+
+import { chmod, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import type { Agent } from "../../src/agent/agent.ts";
+import { createAgent } from "../../src/agent/create-agent.ts";
+import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
+import { formatEndpoint } from "../../src/base/address.ts";
+import { createSerf } from "../../src/index.ts";
+import { commandHere } from "../support/command-here.ts";
+import { expectFinding, runDoctor } from "../support/doctor.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const sandbox = useSandbox();
+const [key, otherKey] = [1, 2].map((byte) => Buffer.alloc(16, byte).toString("base64")) as [string, string];
+const addressOf = (agent: Agent) => formatEndpoint(agent.bound);
+const countAlive = (agent: Agent) => agent.members().filter(({ status }) => status === "alive").length;
+
+async function start(nodeName: string, options: Partial<AgentOptions> = {}): Promise<Agent> {
+  const agent = await createAgent({
+    nodeName,
+    bind: "127.0.0.1:0",
+    rpcAddress: "127.0.0.1:0",
+    encryptKey: key,
+    ...options,
+  });
+  sandbox.onClose(() => agent.shutdown());
+  return agent;
+}
+
+/** The doctor asks "a", so the faults of "b" must travel. */
+async function startPair(options: Partial<AgentOptions> = {}, ofFirst: Partial<AgentOptions> = {}) {
+  const a = await start("a", ofFirst);
+  const b = await start("b", { startJoin: [addressOf(a)], ...options });
+  await waitFor(() => countAlive(a) === 2, { what: "b to join" });
+  return { a, b, rpc: a.rpcAddress };
+}
+
+describe("serf doctor", { timeout: 60_000 }, () => {
+  test("a healthy cluster has no finding", async () => {
+    const eventHandlers = [
+      "echo hi",
+      "user=if true; then :; fi",
+      "user=A=1 exec '/bin/sh' -c :",
+      "user=$HOME/x",
+      "user=cd / && ./x",
+    ];
+    const { rpc } = await startPair({ eventHandlers });
+    expect(await commandHere(["doctor", `-rpc-addr=${rpc}`])).toEqual({
+      code: 0,
+      stdout: "Found no problem. Members examined in full: 2 of 2.\n",
+      stderr: "",
+    });
+  });
+
+  test("a missing agent is an error, not a healthy cluster", async () => {
+    expect((await commandHere(["doctor", `-rpc-addr=127.0.0.1:${await sandbox.port()}`])).code).toBe(1);
+  });
+
+  test("missing encryption is a note, which does not change the exit code", async () => {
+    const { rpcAddress } = await start("a", { encryptKey: "" });
+    expect(await runDoctor(rpcAddress)).toMatchObject({ code: 0, verdict: "healthy", ids: ["no-encryption"] });
+  });
+
+  test("a sample and an embedded node make the examination incomplete", async () => {
+    const { a, rpc } = await startPair();
+    expect(await runDoctor(rpc, "-sample=1")).toMatchObject({ code: 0, verdict: "incomplete", ids: ["sampled"] });
+    const node = await createSerf({
+      nodeName: "lib",
+      bind: "127.0.0.1:0",
+      memberlist: { keys: [Buffer.from(key, "base64")] },
+      join: [addressOf(a)],
+    });
+    sandbox.onClose(async () => node.shutdown());
+    expect(await expectFinding(rpc, "members-unexamined", ["lib"], "embedded")).toMatchObject({
+      verdict: "incomplete",
+    });
+  });
+
+  test("seeds that are down, have another key or have another label are told apart", async () => {
+    const down = `127.0.0.1:${await sandbox.port()}`;
+    const keyed = addressOf(await start("keyed", { encryptKey: otherKey }));
+    const labelled = addressOf(await start("labelled", { label: "blue" }));
+    const { rpcAddress: rpc } = await start("a", { retryJoin: [down, keyed, labelled] });
+    await expectFinding(rpc, "seed-silent", ["a"], down);
+    await expectFinding(rpc, "seed-key", ["a"], keyed);
+    await expectFinding(rpc, "seed-label", ["a"], labelled);
+    await expectFinding(rpc, "not-joined", ["a"], "has not joined");
+  });
+
+  test("keyrings that differ and keys that a restart would lose are found without printing a key", async () => {
+    const keyringFile = join(await sandbox.folder(), "keyring");
+    await writeFile(keyringFile, JSON.stringify([key, otherKey]));
+    const { a, rpc } = await startPair({ encryptKey: "", keyringFile });
+    const result = await expectFinding(rpc, "keyrings-differ", ["a", "b"], "b: keys #1, #2, of which #1 is in use");
+    expect(JSON.stringify(result)).not.toContain(otherKey);
+    await a.installKey(otherKey);
+    expect((await expectFinding(rpc, "keys-unsaved", ["a"], "without 1 of its 2 keys")).ids).toEqual(["keys-unsaved"]);
+    await rm(keyringFile);
+    await expectFinding(rpc, "keys-unsaved", ["a", "b"], "b: could not load its keys");
+  });
+
+  test("handlers that are missing, not executable or failing are found until they are mended", async () => {
+    const script = join(await sandbox.folder(), "deploy.sh");
+    const { a, rpc } = await startPair({ eventHandlers: [`user=${script} --token secret`] });
+    await expectFinding(rpc, "handler-missing", ["b"], `${script} does not exist`);
+    await writeFile(script, '#!/bin/sh\nexit "$SERF_USER_EVENT"\n');
+    await expectFinding(rpc, "handler-not-executable", ["b"], script);
+    await chmod(script, 0o755);
+    await a.userEvent("3", "", false);
+    await expectFinding(rpc, "handler-failing", ["b"], `b: ${script}: exit status 3`);
+    await a.userEvent("0", "", false);
+    await waitFor(async () => (await runDoctor(rpc)).verdict === "healthy", { what: "the handler to succeed" });
+  });
+
+  test.each([
+    ["deploy.sh", "deploy.sh is not in the agent's PATH"],
+    ["sh '/no such/deploy.sh'", "/no such/deploy.sh does not exist"],
+  ])("the handler %s is found missing before it runs", async (script, evidence) => {
+    const { rpcAddress } = await start("a", { eventHandlers: [`user=${script}`] });
+    await expectFinding(rpcAddress, "handler-missing", ["a"], evidence);
+  });
+
+  test("events that wait behind a slow handler are found", async () => {
+    const folder = await sandbox.folder();
+    const a = await start("a", { eventHandlers: [`user=while test -d ${folder}; do sleep 0.5; done`] });
+    for (let sent = 0; sent < 101; sent++) await a.userEvent("e", "", false);
+    await expectFinding(a.rpcAddress, "handler-backed-up", ["a"], "length 100");
+  });
+
+  test("a service that is down is a problem, and maintenance is not", async () => {
+    const { b, rpc } = await startPair({ tags: { "svc.api": "9000:down" } });
+    await expectFinding(rpc, "check-failed", ["b"], "api");
+    await b.updateTags({ check: "down", "serf.maint": "" });
+    await waitFor(async () => (await runDoctor(rpc)).code === 0, { what: "maintenance to count" });
+  });
+
+  test("a member that lacks another in its list is found", async () => {
+    const mute = { probeIntervalMs: 0, gossipIntervalMs: 0, dissemination: "timer" } as const;
+    const { a, b, rpc } = await startPair(mute, mute);
+    const c = await start("c", mute);
+    // No option turns push/pulls off, and one would repair the list.
+    for (const agent of [a, b, c]) agent.serf.memberlist["pushPull"].stop();
+    await c.join([addressOf(a)]);
+    await waitFor(() => countAlive(a) === 3, { what: "c to join" });
+    for (const agent of [a, b, c]) agent.serf.memberlist.forgetNews();
+    await expectFinding(rpc, "lists-differ", ["b"], "b: does not list c as alive, but a does");
+  });
+
+  test("a failed member is found, and flaps after it came back twice", async () => {
+    const a = await start("a", { probeIntervalMs: 100, probeTimeoutMs: 50, suspicionMult: 1 });
+    const options = { bind: `127.0.0.1:${await sandbox.port()}`, startJoin: [addressOf(a)] };
+    for (let round = 0; round < 3; round++) {
+      const b = await start("b", options);
+      await waitFor(() => countAlive(a) === 2, { what: "b to join" });
+      await b.shutdown();
+      await waitFor(() => countAlive(a) === 1, { what: "b to fail" });
+    }
+    await expectFinding(a.rpcAddress, "member-failed", ["b"], "connection refused");
+    await expectFinding(a.rpcAddress, "flapping", ["b"], "as seen by a");
+  });
+
+  test("a node with another key at the address of a member is found", async () => {
+    const bind = `127.0.0.1:${await sandbox.port()}`;
+    const { b, rpc } = await startPair({ bind }, { probeIntervalMs: 0 });
+    await b.shutdown();
+    await start("b", { bind, encryptKey: otherKey });
+    await expectFinding(rpc, "member-rejects", ["b"], "key");
+  });
+
+  test("an invalid report is a problem, and control characters in names do not reach the terminal", async () => {
+    const a = await start("a");
+    const node = await createSerf({
+      nodeName: "x\x1b[2J",
+      bind: "127.0.0.1:0",
+      memberlist: { keys: [Buffer.from(key, "base64")] },
+      join: [addressOf(a)],
+    });
+    sandbox.onClose(async () => node.shutdown());
+    node["serf"].memberlist.channels.serve("doctor", {
+      channelsMax: 4,
+      accept: (channel) => ({ received: () => void channel.send(Buffer.from('{"report":{}}')), closed: () => {} }),
+    });
+    await expectFinding(a.rpcAddress, "no-answer", ["x\x1b[2J"], "its answer is invalid");
+    const { stdout } = await commandHere(["doctor", `-rpc-addr=${a.rpcAddress}`]);
+    expect(stdout).toContain("Members:  x\\x1b[2J");
+    expect(stdout).not.toContain("\x1b");
+  });
+});

@@ -1,0 +1,134 @@
+/** `serf doctor` and the TCP fallback behind real firewalls, and with HashiCorp Serf. */
+
+import { execFile } from "node:child_process";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { type Agent, waitForView } from "../support/agent.ts";
+import { commandHere } from "../support/command-here.ts";
+import { expectFinding, runDoctor } from "../support/doctor.ts";
+import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/netns.ts";
+import { requirePeer } from "../support/peers.ts";
+import { useSandbox } from "../support/sandbox.ts";
+
+const [key, otherKey] = [1, 2].map((byte) => Buffer.alloc(16, byte).toString("base64")) as [string, string];
+const soon = { timeout: 30_000, interval: 300 };
+/** No member is marked as failed while a test examines it. */
+const env = { SERF_SUSPICION_MULT: "100" };
+
+describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firewalls", { timeout: 90_000 }, () => {
+  const sandbox = useSandbox();
+  const agents: Agent[] = [];
+  let network: HostNetwork;
+  let folder: string;
+  const rpc = (name: string) => `unix://${folder}/${name}`;
+  const nft = ({ exec: [program, ...args] }: NetworkHost, rules: string) =>
+    promisify(execFile)(program!, [...args, requirePeer("nft")!, rules]);
+  const dropAtC = (hook: "input" | "output", match: string) =>
+    nft(
+      network.hosts[2]!,
+      `add table ip t; add chain ip t c { type filter hook ${hook} priority 0; }; add rule ip t c ${match} drop`,
+    );
+  const start = async (name: string, args = [`-rpc-addr=${rpc(name)}`]) => {
+    const host = await network.addHost();
+    agents.push(await sandbox.startAgent({ kind: "ours", name, host, key, env, args, join: agents.slice(0, 1) }));
+  };
+  const untilHealthy = () => vi.waitFor(async () => expect((await runDoctor(rpc("a"))).findings).toEqual([]), soon);
+
+  beforeAll(async () => {
+    folder = await sandbox.folder();
+    network = await sandbox.network();
+    for (const name of ["a", "b", "c"]) await start(name);
+    await untilHealthy();
+  }, 120_000);
+  afterEach(() => nft(network.hosts[2]!, "flush ruleset"));
+
+  test("blocked incoming UDP is found from both sides, while queries go over TCP", async () => {
+    await dropAtC("input", "ip protocol udp");
+    await Promise.all([
+      expectFinding(rpc("a"), "udp-blocked", ["c"], "From a to c (10.77.0.3:7946): UDP packets do not arrive"),
+      expectFinding(rpc("c"), "udp-blocked", ["c"], "From a, b to c (10.77.0.3:7946): UDP packets do not arrive"),
+    ]);
+    await vi.waitFor(() => expect(agents[2]!.log).toContain("UDP port 7946 on 10.77.0.3"), soon);
+    await vi.waitFor(
+      async () => expect((await commandHere(["reachability", `-rpc-addr=${rpc("c")}`])).code).toBe(0),
+      soon,
+    );
+  });
+
+  test("blocked outgoing UDP is found with its direction", async () => {
+    await dropAtC("output", "ip protocol udp");
+    await expectFinding(rpc("a"), "udp-blocked", ["c"], "From c (10.77.0.3:7946) to a: UDP packets do not arrive");
+  });
+
+  test("no finding remains when the firewall is open again", untilHealthy);
+
+  test("blocked TCP is found, and the member counts as not examined", async () => {
+    await dropAtC("input", "tcp dport 7946");
+    const { ids } = await expectFinding(rpc("a"), "tcp-blocked", ["c"], "From a, b to c (10.77.0.3:7946)");
+    expect(ids).toContain("members-unexamined");
+  });
+
+  test("a network that drops large packets is found, with a size that arrives", async () => {
+    await dropAtC("input", "ip protocol udp ip length > 1400");
+    await expectFinding(rpc("a"), "large-packets-dropped", ["c"], "1400 bytes are lost, those of 1200 bytes arrive");
+  });
+
+  test("an agent that gets no processor time is overloaded, not blocked", async () => {
+    agents[2]!.process.signal("SIGSTOP");
+    try {
+      const { ids } = await expectFinding(rpc("a"), "overloaded", ["c"], "the agent does not answer");
+      expect(ids).not.toContain("udp-blocked");
+    } finally {
+      agents[2]!.process.signal("SIGCONT");
+    }
+  });
+
+  test("a failing plugin and a failing check of another member are found", async () => {
+    const install = (...args: string[]) => commandHere(["plugin", `-rpc-addr=${rpc("b")}`, "install", ...args]);
+    await install("hosts", `file=${folder}/missing/hosts`);
+    await install("check", 'checks={"command": "false", "interval": "1s"}');
+    await expectFinding(rpc("a"), "plugin-failed", ["b"], "hosts");
+    await expectFinding(rpc("a"), "check-failed", ["b"], "check");
+  });
+
+  test("RPC on all addresses is a note", async () => {
+    if (agents.length < 4) await start("d", ["-rpc-addr=0.0.0.0:7373"]);
+    await expectFinding(rpc("a"), "rpc-open", ["d"], "0.0.0.0:7373, without rpc_auth");
+  });
+
+  test("a wrong advertised address is found from both sides, and not taken for blocked UDP", async () => {
+    if (agents.length < 5) await start("e", [`-rpc-addr=${rpc("e")}`, "-advertise=10.77.0.99"]);
+    const results = await Promise.all(
+      ["a", "e"].map((name) => expectFinding(rpc(name), "address-unreachable", ["e"], "to e (10.77.0.99:7946)")),
+    );
+    expect(results.flatMap(({ ids }) => ids)).not.toContain("udp-blocked");
+  });
+});
+
+describe.skipIf(requirePeer("serf") === undefined)("serf doctor with HashiCorp Serf", { timeout: 90_000 }, () => {
+  const sandbox = useSandbox();
+
+  test("the doctor finds what HashiCorp Serf shows, and lists the rest as not examined", async () => {
+    const go = await sandbox.startAgent({ kind: "debian", name: "go", key, profile: "lan" });
+    const ts = await sandbox.startAgent({ kind: "ours", name: "ts", key, profile: "lan", join: [go] });
+    await waitForView([go, ts], { go: "alive", ts: "alive" });
+    const incomplete = { code: 0, verdict: "incomplete" };
+    expect(await runDoctor(go.rpcAddress)).toMatchObject({ ...incomplete, ids: ["agent-unsupported"] });
+    expect(await runDoctor(ts.rpcAddress)).toMatchObject({
+      ...incomplete,
+      ids: ["members-unexamined", "mixed-versions"],
+    });
+    expect(go.log).not.toContain("[ERR] memberlist");
+
+    const keyring = join(await sandbox.folder(), "keyring");
+    await writeFile(keyring, JSON.stringify([key, otherKey]));
+    const args = [`-keyring-file=${keyring}`];
+    const third = await sandbox.startAgent({ kind: "debian", name: "third", profile: "lan", args, join: [go] });
+    for (const { rpcAddress } of [go, ts])
+      await expectFinding(rpcAddress, "keyrings-differ", [], "only 1 of 3 members");
+    third.process.signal("SIGSTOP");
+    await expectFinding(go.rpcAddress, "no-answer", ["third"], "acknowledged none");
+  });
+});

@@ -11,13 +11,12 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
 
 const namePattern = /^serf-ts-(\d+)-/;
-/** `ip netns exec` mounts the files of a folder here over those in /etc. */
-const filesFolder = "/etc/netns";
 const linesKept = 200;
 
 export interface HostOptions {
@@ -98,9 +97,8 @@ export class Hosts {
       `route add default via ${this.prefix}.1`,
     ])
       await ip("-n", namespace, ...command.split(" "));
-    await mkdir(`${filesFolder}/${namespace}`, { recursive: true });
     const resolver = options.nameServer === undefined ? "" : `nameserver ${options.nameServer}\n`;
-    await writeFile(`${filesFolder}/${namespace}/resolv.conf`, resolver);
+    await writeFile(resolverFile(namespace), resolver, { flag: "wx" });
     const host = new Host({ name, address, namespace, command, env: options.env ?? {} });
     this.running.set(name, host);
     void host.ended.then(() => this.running.delete(name));
@@ -161,7 +159,10 @@ export class Host {
     this.address = address;
     // If this program dies, `unshare` is killed, then the host's first process, and with it all others.
     const shell = 'hostname "$0" && exec "$@"';
+    // `ip netns exec` gives its command mounts of its own.
+    const withResolver = ["sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"', resolverFile(namespace)];
     const inside = [
+      ...withResolver,
       "unshare",
       "--uts",
       "--pid",
@@ -219,6 +220,8 @@ export class Host {
   /** Undefined until it has started. */
   private async firstProcess(): Promise<number | undefined> {
     const { pid } = this.child;
+    // Until then, its child is `mount`.
+    if ((await readFile(`/proc/${pid}/comm`, "utf8").catch(() => "")) !== "unshare\n") return undefined;
     const children = await readFile(`/proc/${pid}/task/${pid}/children`, "utf8").catch(() => "");
     const first = Number(children.trim().split(" ")[0]);
     return first > 0 ? first : undefined;
@@ -251,15 +254,18 @@ async function ip(...args: readonly string[]): Promise<void> {
   await promisify(execFile)("ip", args);
 }
 
+function resolverFile(namespace: string): string {
+  return join(tmpdir(), `${namespace}.resolv.conf`);
+}
+
 async function removeNamespace(name: string): Promise<void> {
   await ip("netns", "delete", name).catch(() => undefined);
-  await rm(`${filesFolder}/${name}`, { recursive: true, force: true });
+  await rm(resolverFile(name), { force: true });
 }
 
 /** Removes the network namespaces of programs that were killed. */
 async function removeStale(): Promise<void> {
-  const folders = await Promise.all(["/run/netns", filesFolder].map((path) => readdir(path).catch(() => [])));
-  for (const name of new Set(folders.flat())) {
+  for (const name of await readdir("/run/netns").catch(() => [])) {
     const pid = namePattern.exec(name)?.[1];
     if (pid !== undefined && !isRunning(Number(pid))) await removeNamespace(name);
   }

@@ -68,14 +68,14 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       expect(calls.map(({ stdin }) => stdin)).toEqual(seen.map((payload) => `${payload}\n`));
     });
 
-    test.sequential("of user events that forbid coalescing the script sees each, in order", async () => {
+    test.sequential("the script runs for each user event that forbids coalescing", async () => {
       const name = `restart-${++eventNumber}`;
-      for (const payload of ["first", "second", "third"]) {
+      for (const payload of ["first", "second", "third"])
         await cluster[0]?.command(["event", "-coalesce=false", name, payload]);
-        await sleep(500);
-      }
       const calls = await settledCalls(name, 3);
-      expect(calls.map(({ stdin }) => stdin)).toEqual(["first\n", "second\n", "third\n"]);
+      const payloads = calls.map(({ stdin }) => stdin);
+      // HashiCorp Serf reports events in the order in which gossip brings them.
+      expect(newcomerKind === "ours" ? payloads : payloads.sort()).toEqual(["first\n", "second\n", "third\n"]);
     });
 
     /** By one connection: a command for each event could take longer than events are held back. */
@@ -110,7 +110,6 @@ describe("coalescing with -coalesce=trailing", () => {
     const agent = await sandbox.startAgent({ kind: "ours", name: "patient", args });
     const client = await connectSerf({ address: agent.rpcAddress });
     await client.userEvent("deploy", "first");
-    await sleep(200);
     await client.userEvent("deploy", "second");
     client.close();
     await waitFor(async () => (await handler.calls()).length > 0, { what: "the script to run", witnesses: [agent] });

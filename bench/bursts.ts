@@ -1,10 +1,8 @@
 /** `npm run bench -- bursts`: thousands of user events at once, ours beside Debian's serf, with and without loss. `--help` tells the rest. */
 
 import { spawn, spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../test/experiments/section.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { sleep } from "../test/support/wait-for.ts";
@@ -22,7 +20,6 @@ const help = `npm run bench -- bursts [flags]
   --nodes 5          agents of each cluster
   --losses 0,5       percent of all UDP packets that are lost (takes root and nft)
   --only 3           leaves all but the case of that number out
-  --write            puts the table into docs/dev/PERFORMANCE.md
 
 Ctrl-C ends all of it.`;
 
@@ -33,7 +30,6 @@ const { values } = parseArgs({
     nodes: { type: "string", default: "5" },
     losses: { type: "string", default: "0,5" },
     only: { type: "string" },
-    write: { type: "boolean", default: false },
     help: { type: "boolean", short: "h", default: false },
   },
 });
@@ -87,10 +83,6 @@ async function main(): Promise<number> {
     ...rows,
   ].join("\n");
   console.log(`\n${describeRun()}\n\n${table}`);
-  if (!values.write) return 0;
-  const path = new URL("../docs/dev/PERFORMANCE.md", import.meta.url);
-  const text = `\`npm run bench -- bursts\`, ${describeRun()}:\n\n${table}`;
-  writeFileSync(path, replaceSection(readFileSync(path, "utf8"), "bench:bursts", text));
   return 0;
 }
 

@@ -3,10 +3,9 @@
  * the rest.
  */
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../test/experiments/section.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { measureCost } from "./cluster/cost.ts";
@@ -27,7 +26,6 @@ const help = `npm run bench -- cluster [SIZE ...] [flags]      sizes of the clus
   --idle-seconds 20           how long agents are watched that have nothing to do
   --skip burst,cost           leaves measures out: ${"join events cost rpc burst detection".replaceAll(" ", ", ")}
   --format json               figures one by one instead of a table
-  --write                     puts the tables into README.md and docs/dev/PERFORMANCE.md
 
 A cluster takes three to six minutes. Ctrl-C ends all of it.`;
 
@@ -41,7 +39,6 @@ const { values, positionals } = parseArgs({
     "idle-seconds": { type: "string", default: "20" },
     skip: { type: "string", default: "" },
     format: { type: "string", default: "text" },
-    write: { type: "boolean", default: false },
     help: { type: "boolean", short: "h", default: false },
   },
 });
@@ -133,15 +130,6 @@ function report(): void {
   } else {
     console.log(`\n${describeRun()}\n\n${formatTable(rows)}`);
   }
-  if (!values.write) return;
-  const given = process.argv.slice(2).filter((word) => word !== "--write");
-  const run = `\`npm run bench -- cluster ${given.join(" ")}\`, ${describeRun()}`;
-  writeSection("../docs/dev/PERFORMANCE.md", `${run}:\n\n${formatTable(rows)}`);
-}
-
-function writeSection(page: string, text: string): void {
-  const path = new URL(page, import.meta.url);
-  writeFileSync(path, replaceSection(readFileSync(path, "utf8"), "bench:cluster", text));
 }
 
 /** Ends every agent, then this program, on Ctrl-C. */

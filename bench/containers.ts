@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- containers [--agents 100] [--write]`: the container images beside each other, and many agents in
- * containers on this machine. It builds the images, and needs what `examples/shared/containers.ts` needs.
+ * containers on one machine. It builds the images, and needs what `examples/shared/containers.ts` needs.
  */
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -68,7 +68,7 @@ async function measureMany(engine: ContainerEngine, count: number): Promise<stri
   const megabytes = measureMemory();
   const seconds = (ms: number) => `${(ms / 1000).toFixed(0)} s`;
   return [
-    `${count} agents in containers on this machine start in ${seconds(startedMs - beganMs)}. At most`,
+    `${count} agents in containers on one machine start in ${seconds(startedMs - beganMs)}. At most`,
     `${seconds(completeMs - startedMs)} later, all have a complete member list. Each uses ${megabytes.toFixed(0)} MB, with its share of the memory`,
     "that they have in common.",
   ].join("\n");

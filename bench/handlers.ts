@@ -1,65 +1,73 @@
-/** How long it takes from a command, or from the death of an agent, until the last agent runs its event handler. */
+/**
+ * `npm run bench -- handlers [--write]`: the time from a command, or from the death of an agent, until the last agent
+ * runs its event handler. The loss of power needs root. Without it, the agents run on loopback.
+ */
 
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { replaceSection } from "../test/experiments/section.ts";
 import { type Agent, waitForView } from "../test/support/agent.ts";
-import type { Sandbox } from "../test/support/sandbox.ts";
+import { type HostNetwork, whyNoNetworks } from "../test/support/netns.ts";
+import { requirePeer } from "../test/support/peers.ts";
+import { Sandbox } from "../test/support/sandbox.ts";
 import type { Kind } from "../test/support/serf-command.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
-import { atMost, type Row } from "./table.ts";
+import { describeRun } from "./cluster/report.ts";
+import { formatTable, type Row } from "./table.ts";
 
 const names = ["one", "two", "three", "four", "five"];
-const events = 15;
+const events = 11;
 /** Longer than agents hold events back. */
 const quietMs = 1_500;
 
-interface Delays {
-  /** From the start of HashiCorp's `serf event`, which itself takes some 10 ms. */
-  readonly eventMs: readonly number[];
-  /** From the start of the `serf event` that belongs to the agents. */
-  readonly ownEventMs: readonly number[];
-  readonly killMs: readonly number[];
+const titles = {
+  event: "`serf event`",
+  kill: "`kill -9` of an agent",
+  powerLoss: "a machine loses power",
+};
+type Cause = keyof typeof titles;
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({ options: { write: { type: "boolean" }, help: { type: "boolean", short: "h" } } });
+  if (values.help) return console.log("npm run bench -- handlers [--write]");
+  if (requirePeer("serf") === undefined)
+    throw new Error("HashiCorp Serf is missing, so there is nothing to compare with");
+  const obstacle = await whyNoNetworks();
+  if (obstacle !== undefined) console.error(`The loss of power is not measured: ${obstacle}`);
+  const ours = await measure("ours", obstacle === undefined);
+  const theirs = await measure("debian", obstacle === undefined);
+  const causes = (Object.keys(titles) as Cause[]).filter((cause) => ours[cause].length > 0);
+  const rows = causes.flatMap((cause) =>
+    Object.entries({ median, slowest }).map(
+      ([name, pick]): Row => ({
+        what: `${titles[cause]}, ${name} of ${ours[cause].length}`,
+        unit: "ms",
+        ours: pick(ours[cause]),
+        reference: pick(theirs[cause]),
+      }),
+    ),
+  );
+  const report = `\`npm run bench -- handlers\`, ${describeRun()}:\n\n${formatTable(rows)}`;
+  console.log(report);
+  const page = new URL("../docs/dev/PERFORMANCE.md", import.meta.url);
+  if (values.write) await writeFile(page, replaceSection(await readFile(page, "utf8"), "bench:handlers", report));
 }
 
-export async function benchHandlers(createSandbox: () => Sandbox, progress: (line: string) => void): Promise<Row[]> {
-  const ours = await measure("ours", createSandbox(), progress);
-  const debian = await measure("debian", createSandbox(), progress);
-  const event = `user event until the last of ${names.length} agents runs its handler`;
-  const kill = "`kill -9` until the last `member-failed` handler runs";
-  const row = (what: string, pick: (delays: Delays) => number): Row => ({
-    what,
-    unit: "ms",
-    ours: pick(ours),
-    reference: pick(debian),
-  });
-  const eventMedian = row(`${event}, median of ${events}`, ({ eventMs }) => median(eventMs));
-  const killSlowest = row(`${kill}, slowest of ${ours.killMs.length}`, ({ killMs }) => Math.max(...killMs));
-  return [
-    { ...eventMedian, aim: atMost(median(ours.eventMs), 100, "at most 100 ms") },
-    row(`${event}, slowest`, ({ eventMs }) => Math.max(...eventMs)),
-    row(`${event}, sent by the agents' own \`serf event\`, median`, ({ ownEventMs }) => median(ownEventMs)),
-    row(`${kill}, median`, ({ killMs }) => median(killMs)),
-    { ...killSlowest, aim: atMost(Math.max(...ours.killMs), 1_300, "at most 1.3 s") },
-  ];
-}
-
-async function measure(kind: Kind, sandbox: Sandbox, progress: (line: string) => void): Promise<Delays> {
+async function measure(kind: Kind, hasNetwork: boolean): Promise<Record<Cause, number[]>> {
+  const sandbox = new Sandbox();
+  const delays: Record<Cause, number[]> = { event: [], kill: [], powerLoss: [] };
+  const note = (cause: Cause, delayMs: number) => {
+    delays[cause].push(delayMs);
+    console.error(`${kind}: ${titles[cause]}: ${Math.round(delayMs)} ms`);
+  };
   try {
-    const cluster = await HandlerCluster.start(kind, sandbox);
-    const eventMs: number[] = [];
-    const ownEventMs: number[] = [];
-    progress(`handlers of ${2 * events} user events (${kind})`);
-    for (let count = 0; count < events; count++) {
-      eventMs.push(await cluster.sendEvent("debian"));
-      ownEventMs.push(await cluster.sendEvent(kind));
-    }
-    const killMs: number[] = [];
+    const cluster = await HandlerCluster.start(kind, sandbox, hasNetwork ? await sandbox.network() : undefined);
+    for (let count = 0; count < events; count++) note("event", await cluster.sendEvent());
     // Each once: an agent that was killed and is back at once is given more time before it counts as failed again.
-    for (const name of names.slice(1)) {
-      progress(`handlers when agent ${name} is killed (${kind})`);
-      killMs.push(await cluster.kill(name));
-    }
-    return { eventMs, ownEventMs, killMs };
+    for (const name of names.slice(1)) note("kill", await cluster.fail(name, "kill"));
+    if (hasNetwork) for (const name of names.slice(1)) note("powerLoss", await cluster.fail(name, "powerLoss"));
+    return delays;
   } finally {
     await sandbox.close();
   }
@@ -71,36 +79,41 @@ class HandlerCluster {
   private readonly kind: Kind;
   private readonly sandbox: Sandbox;
   private readonly folder: string;
+  private readonly network: HostNetwork | undefined;
 
-  private constructor(kind: Kind, sandbox: Sandbox, folder: string) {
+  private constructor(kind: Kind, sandbox: Sandbox, folder: string, network: HostNetwork | undefined) {
     this.kind = kind;
     this.sandbox = sandbox;
     this.folder = folder;
+    this.network = network;
   }
 
-  static async start(kind: Kind, sandbox: Sandbox): Promise<HandlerCluster> {
-    const cluster = new HandlerCluster(kind, sandbox, await sandbox.folder());
+  static async start(kind: Kind, sandbox: Sandbox, network: HostNetwork | undefined): Promise<HandlerCluster> {
+    const cluster = new HandlerCluster(kind, sandbox, await sandbox.folder(), network);
+    await network?.addHosts(names.length);
     for (const name of names) await cluster.startAgent(name);
     await cluster.settle();
     return cluster;
   }
 
   /** Returns after how many milliseconds the last handler ran. */
-  async sendEvent(command: Kind): Promise<number> {
+  async sendEvent(): Promise<number> {
     const sentAtMs = Date.now();
-    await this.agents.get(names[0]!)!.command(["event", "deploy", "v1"], command);
+    await this.agents.get(names[0]!)!.command(["event", "deploy", "v1"], this.kind);
     const delayMs = (await this.lastRunAtMs("user", names, sentAtMs)) - sentAtMs;
     await sleep(quietMs);
     return delayMs;
   }
 
   /** The same for an agent that is killed, and then started again. */
-  async kill(name: string): Promise<number> {
+  async fail(name: string, cause: "kill" | "powerLoss"): Promise<number> {
     const agent = this.agents.get(name)!;
     const others = names.filter((other) => other !== name);
+    if (cause === "powerLoss") await this.network?.cut([this.network.hosts[names.indexOf(name)]!], this.network.hosts);
     const killedAtMs = Date.now();
     await agent.kill();
     const delayMs = (await this.lastRunAtMs("member-failed", others, killedAtMs)) - killedAtMs;
+    await this.network?.heal();
     await this.startAgent(name, agent.place);
     await this.settle();
     return delayMs;
@@ -115,6 +128,7 @@ class HandlerCluster {
       profile: "lan",
       join: founder === undefined ? [] : [founder],
       args: [handler("user"), handler("member-failed")],
+      ...(this.network && { host: this.network.hosts[names.indexOf(name)]! }),
       ...(place && { place }),
     });
     this.agents.set(name, agent);
@@ -147,5 +161,11 @@ class HandlerCluster {
 
 function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
-  return sorted[sorted.length >> 1] ?? Number.NaN;
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
 }
+
+function slowest(values: readonly number[]): number {
+  return Math.max(...values);
+}
+
+await main();

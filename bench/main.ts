@@ -4,7 +4,6 @@ import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
-import { benchHandlers } from "./handlers.ts";
 import { benchIdleCluster } from "./idle-cluster.ts";
 import { benchMembersRpc } from "./members-rpc.ts";
 import { benchPackets } from "./packets.ts";
@@ -17,7 +16,6 @@ const parts: Readonly<Record<string, () => Promise<Row[]>>> = {
   packets: () => benchPackets(() => new Sandbox(), progress),
   startup: () => inSandbox(benchStartup),
   rpc: () => benchMembersRpc(() => new Sandbox(), progress),
-  handlers: () => benchHandlers(() => new Sandbox(), progress),
   idle: () => benchIdleCluster(() => new Sandbox(), progress),
 };
 

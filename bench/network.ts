@@ -49,11 +49,14 @@ for (const part of values.only) {
   rows.push(...(await parts[part]!()));
 }
 const command = ["npm run bench -- network", ...process.argv.slice(2).filter((word) => word !== "--write")].join(" ");
-const report = `\`${command}\`, ${describeRun()}:\n\n${formatTable(rows)}`;
-console.log(`\n${report}`);
+const report = (shown: readonly Row[]) => `\`${command}\`, ${describeRun()}:\n\n${formatTable(shown)}`;
+console.log(`\n${report(rows)}`);
 if (values.write) {
   const page = new URL("../docs/dev/PERFORMANCE.md", import.meta.url);
-  writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "bench:network", report));
+  writeFileSync(
+    page,
+    replaceSection(readFileSync(page, "utf8"), "bench:network", report(rows.map(({ aim: _, ...figures }) => figures))),
+  );
 }
 
 function measureSimulatedEvents(): Row[] {

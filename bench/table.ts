@@ -21,11 +21,17 @@ export function atLeast(ours: number, bound: number, text: string): { readonly t
   return { text, met: ours >= bound };
 }
 
-/** The column of mixed clusters is there only if a row has one. */
+/** The columns for mixed clusters and for aims are there only if a row has one. */
 export function formatTable(rows: readonly Row[]): string {
   const hasMixed = rows.some(({ mixed }) => mixed !== undefined);
-  const line = (what: string, ours: string, mixed: string, reference: string, aim: string) =>
-    hasMixed ? [what, ours, mixed, reference, aim] : [what, ours, reference, aim];
+  const hasAim = rows.some(({ aim }) => aim !== undefined);
+  const line = (what: string, ours: string, mixed: string, reference: string, aim: string) => [
+    what,
+    ours,
+    ...(hasMixed ? [mixed] : []),
+    reference,
+    ...(hasAim ? [aim] : []),
+  ];
   const all = [
     line("", "serf-ts", "both, half and half", "HashiCorp Serf", "aim"),
     ...rows.map((row) =>

@@ -39,7 +39,7 @@ export const errorCodes = {
   TAGS_TOO_LARGE: "The encoded tags exceed 512 bytes. Use fewer or shorter tags.",
   SEND_FAILED: "A message could not be sent over a TCP connection. The message of the error contains the reason.",
   UNKNOWN_MEMBER: "The cluster has no member with this name.",
-  NOT_ENCRYPTED: "The operation needs encryption, but the node has no key.",
+  NOT_ENCRYPTED: "Not thrown. The code remains so that programs that name it still compile.",
   INVALID_KEY: "A key does not have 16, 24 or 32 bytes, or is not base64.",
   KEYS_FAILED:
     "The key operation did not succeed on all members. The message contains their number. The property `report` of the error contains the names and reasons.",

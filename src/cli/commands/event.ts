@@ -10,7 +10,7 @@ export const eventCommand = defineCommand({
   synopsis: "Send a user event to every member",
   description: [
     "Send a user event to every member.",
-    "Every agent, also this one, passes the event to its event handlers and to clients that stream events. Name and payload together can have at most 512 bytes, unless the agent has a higher user_event_size_limit.",
+    "Every agent, also this one, passes the event to its event handlers and to clients that stream events. Name and payload together can have about 480 bytes (512 when encoded), unless the agent has a higher user_event_size_limit.",
   ],
   example: 'event deploy "v1.2.3"',
   options: {

@@ -47,6 +47,7 @@ export interface Deps extends Omit<Host, "storage"> {
   knownPort(given: number): number;
   /** The address at which other nodes reach this one. */
   advertised(): Endpoint;
+  advertise(endpoint: Endpoint): void;
 }
 
 /** Throws INVALID_OPTION or INVALID_KEY. */
@@ -55,6 +56,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
   const keyring = options.keys.length > 0 ? new Keyring(options.keys) : undefined;
   const limitedLog = RateLimitedLog.perMinute(host, limitedLogSubjectsMax);
   const table = new MemberTable(directory, options.membersMax);
+  let advertised = options.advertise ?? transport.bound;
   const defaultPort = transport.bound.port;
   const { broadcastsMax: lengthMax, retransmitMult } = options;
   const deps = {
@@ -80,7 +82,10 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
     defaultPort,
     knownPort: (given) => (options.protocolVersion >= 2 && given !== 0 ? given : defaultPort),
-    advertised: () => options.advertise ?? transport.bound,
+    advertised: () => advertised,
+    advertise: (endpoint) => {
+      advertised = endpoint;
+    },
   } satisfies Omit<Deps, "channels" | "packets">;
   const channels = new Channels(deps);
   return { ...deps, channels, packets: new PacketSender(deps) };

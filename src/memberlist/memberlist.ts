@@ -63,6 +63,8 @@ export class Memberlist implements TransportReceiver {
   readonly options: MemberlistOptions;
   /** Undefined if the node runs without encryption. */
   readonly keyring: Keyring | undefined;
+  /** For Serf: settles which node has a name, and moves this node to another address. */
+  readonly names: NameClaims;
   /** Sealed, ordered, two-way streams to single members. */
   readonly channels: Channels;
   /** @internal */
@@ -72,7 +74,6 @@ export class Memberlist implements TransportReceiver {
 
   private readonly deps: Deps;
   private readonly membership: Membership;
-  private readonly names: NameClaims;
   private readonly reliableSender: ReliableSender;
   private readonly inbox: Inbox;
   private readonly pings: PingResponder;
@@ -105,10 +106,10 @@ export class Memberlist implements TransportReceiver {
     this.channels = deps.channels;
     const membership = createMembership(deps, (holder, claimant) => this.names.receiveConflict(holder, claimant));
     this.membership = membership;
-    this.names = new NameClaims({ ...deps, membership });
+    this.names = new NameClaims({ ...deps, membership, exchangeState: () => this.pushPull.exchangeNow(() => {}) });
     this.dissemination = new Dissemination(deps);
     this.crashes = new CrashDetector({ ...deps, membership });
-    this.pushPull = new PushPull({ ...deps, membership, names: this.names });
+    this.pushPull = new PushPull({ ...deps, membership, names: this.names.own });
     this.paths = new PathTests(deps);
     const pathDeps = { ...deps, membership, paths: this.paths, pushPull: this.pushPull };
     this.tcpFallback = new TcpFallback(pathDeps, (from, packet, atMs) => this.open(from, packet, atMs, false));

@@ -203,7 +203,12 @@ export const memberlistOptions = {
   nameTakeover: option(
     boolean(),
     true,
-    "After a restart at another address, this node takes over its own name if its old address is unused: the host refuses connections and answers no pings. In the same way, other nodes can get the names of failed members. If it is off, a name is taken until the failed member is removed from the list.",
+    "After a restart at another address, this node takes over its own name if its old address is unused: the host refuses connections and answers no pings. Other nodes get the name of a failed member that is not found at its address. If it is off, a name is taken until the failed member is removed from the list.",
+  ),
+  nameWaitMs: option(
+    durationMs(0, dayMs),
+    15_000,
+    "How long a new node waits for an older one with its name to leave or fail, as in an overlapping reload. Then the members vote, and the loser shuts down. Needs `nameTakeover`.",
   ),
   requireNodeNames: option(
     boolean(),
@@ -233,6 +238,7 @@ export const memberlistProfiles = {
     gossipNodes: 4,
     gossipToTheDeadMs: 60_000,
     fastFailureDwellMs: 3_000,
+    nameWaitMs: 60_000,
   },
   local: {
     streamTimeoutMs: 1_000,

@@ -1,3 +1,4 @@
+import type { Endpoint } from "../base/address.ts";
 import { copyBytes } from "../base/bytes.ts";
 import { assert, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
@@ -192,6 +193,11 @@ export class Serf {
   /** Calls `done`, perhaps synchronously, when `shutdown` would cut no stream that carries an event of this node. */
   drain(done: () => void): void {
     this.broadcasts.drain(done);
+  }
+
+  /** Announces this node at another address, where it must already listen. */
+  move(to: Endpoint): void {
+    if (this.currentState === "alive") this.upkeep.move(to);
   }
 
   /**

@@ -1,10 +1,13 @@
-import { formatEndpoint } from "../base/address.ts";
-import type { Host } from "../base/host.ts";
+import { type Endpoint, formatEndpoint } from "../base/address.ts";
+import type { Host, Timer } from "../base/host.ts";
 import { Ticker } from "../base/ticker.ts";
 import type { SerfDeps } from "./deps.ts";
 import type { Joining } from "./join/joining.ts";
 import { decideReconnect } from "./members/reconnector.ts";
 import { encodeSerfMessage } from "./messages.ts";
+
+const reconnectsAfterMove = 6;
+const reconnectAfterMoveMs = 2_000;
 
 export interface UpkeepDeps extends SerfDeps {
   joining(): Joining;
@@ -17,6 +20,7 @@ export class Upkeep {
   private readonly deps: UpkeepDeps;
   private readonly host: Host;
   private readonly tickers: readonly Ticker[];
+  private moveTimer: Timer | undefined;
 
   constructor(deps: UpkeepDeps, host: Host) {
     this.deps = deps;
@@ -38,6 +42,20 @@ export class Upkeep {
 
   stop(): void {
     for (const ticker of this.tickers) ticker.stop();
+    this.moveTimer?.cancel();
+  }
+
+  /** A node that had no address may have marked all members as failed. They look for it at its old address. */
+  move(to: Endpoint): void {
+    const { joining, memberlist } = this.deps;
+    const reconnect = (left: number): void => {
+      if (left === reconnectsAfterMove) joining().retryNow();
+      this.handleReconnect();
+      if (left > 1) this.moveTimer = this.host.timers.after(reconnectAfterMoveMs, () => reconnect(left - 1));
+    };
+    this.moveTimer?.cancel();
+    this.moveTimer = this.host.timers.after(0, () => reconnect(reconnectsAfterMove));
+    memberlist().names.own.move(to);
   }
 
   private handleReap(): void {

@@ -98,10 +98,9 @@ describe("a node that restarts at another address once its old self has failed",
     expect(newcomer.memberlist.member("n5")).toMatchObject({ address: "10.0.0.55", state: "alive" });
   });
 
-  it("waits until it is forgotten where its old host does not answer", () => {
+  it("has its name back within seconds if its old host does not answer", () => {
     const { cluster, hasName } = restartLate("dead", "partition");
-    expect(cluster.runUntil(hasName, 20_000)).toBe(false);
-    expect(cluster.runUntil(hasName, 120_000)).toBe(true);
+    expect(cluster.runUntil(hasName, 3_000)).toBe(true);
   });
 
   it("waits until it is forgotten with the takeover turned off", () => {

@@ -56,7 +56,7 @@ class Bench {
     };
     const membership = new Membership(deps, () => undefined);
     membership.announceSelf();
-    this.merger = new StateMerger({ ...this.deps, membership, names: { receiveSuspect: () => undefined } });
+    this.merger = new StateMerger({ ...this.deps, membership, names: { receiveListing: () => undefined } });
   }
 
   get known(): number {

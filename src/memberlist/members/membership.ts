@@ -126,6 +126,16 @@ export class Membership {
     this.judgeAlive(alive, "bootstrap", finished);
   }
 
+  /** Changes the address of this node here. `OwnName` announces it. */
+  moveSelf(to: Endpoint): void {
+    const { advertise, delegates, options, table } = this.deps;
+    const row = table.find(options.nodeName);
+    advertise(to);
+    table.setDescriptor(row, { ...this.self, ...to });
+    table.setIncarnation(row, incarnationToRefute(table.incarnationOf(row), 0));
+    delegates.members?.memberUpdated(this.self);
+  }
+
   /** Repeats the last announcement of this node. */
   introduceSelf(): void {
     const { incarnation, name: node, address, port, meta, versions } = this.self;

@@ -4,7 +4,7 @@ import type { NodeStateRecord } from "../../wire/messages.ts";
 import { unknownVersions, VersionRange } from "../../wire/versions.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
-import type { NameClaims } from "../members/name-claims.ts";
+import type { OwnName } from "../members/own-name.ts";
 
 /** The cost of a record that may be new, compared with one that is known already. */
 const newRecordCost = 128;
@@ -17,7 +17,7 @@ const costPerTurn = 512 * newRecordCost;
 const waitingRecordsMax = 2 ** 20;
 
 export interface MergerDeps extends MemberDeps {
-  readonly names: Pick<NameClaims, "receiveSuspect">;
+  readonly names: Pick<OwnName, "receiveListing">;
 }
 
 /** Merges the data of the layer above in the answer to one join, in place of `UserDataDelegate.mergeInSlices`. */
@@ -77,11 +77,10 @@ export class StateMerger {
       this.finish(state, problem);
       return;
     }
-    // Before the merge makes this node refute. Only a push/pull says at which address the suspect is.
+    // Before the merge makes this node refute. Only a push/pull says at which address a suspect or failed member is.
     const { membership, options } = this.deps;
-    const { nodeName } = options;
-    const suspect = state.nodes.find((record) => record.state === "suspect" && record.name === nodeName);
-    if (suspect !== undefined) this.deps.names.receiveSuspect(this.asMember(suspect));
+    const own = state.nodes.find(({ name }) => name === options.nodeName);
+    this.deps.names.receiveListing(own && this.asMember(own), own === state.nodes[0]);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";
     this.proceed(state);
   }

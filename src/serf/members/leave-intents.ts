@@ -10,7 +10,8 @@ export interface LeaveIntentsDeps {
   readonly options: Pick<SerfOptions, "nodeName" | "broadcastTimeoutMs" | "leavePropagateDelayMs">;
   readonly membership: SerfMembership;
   readonly broadcasts: Broadcasts;
-  memberlist(): Pick<Memberlist, "leave"> & { readonly options: { readonly gossipIntervalMs: number } };
+  memberlist(): Pick<Memberlist, "leave"> &
+    Partial<Pick<Memberlist, "names">> & { readonly options: { readonly gossipIntervalMs: number } };
 }
 
 /**
@@ -43,6 +44,10 @@ export class LeaveIntents {
     const headStartMs = membership.hasOthersAlive() ? headStartIntervals * memberlist.options.gossipIntervalMs : 0;
     const sentAtMs = clock.monotonicMs();
     const finish = () => void this.wait(options.leavePropagateDelayMs, done);
+    if (memberlist.names?.own.withdraw()) {
+      this.wait(0, done);
+      return;
+    }
     const leaveMemberlist = () => {
       if (this.isStopped) finish();
       else

@@ -62,9 +62,9 @@ export class Queries {
     this.open.receive(response);
   }
 
-  /** Starts a vote of the members on which of two nodes keeps this node's name. */
+  /** Starts a vote of the members on which of two nodes keeps this node's name, unless it still waits for it. */
   voteOnName(): void {
-    this.vote.begin();
+    if (!this.deps.memberlist().names.own.isWaiting) this.vote.begin();
   }
 
   /** Ends the queries of this node. */

@@ -13,6 +13,7 @@ import type { Option, OptionSource } from "../../base/options.ts";
 import { startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
+import { takeReadinessSocket } from "../agent/readiness.ts";
 import { superviseAgent } from "../agent/supervisor.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { writeRpcAddress } from "../rpc-address-file.ts";
@@ -54,6 +55,7 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
   let agent: Agent;
   let log: AgentLog | undefined;
   let signals: EarlySignals;
+  const reportStart = takeReadinessSocket();
   process.on("exit", () => banner.flush());
   // Set the format first, so that errors in the configuration are printed as JSON too.
   if ((given.flags["logFormat"] ?? given.environment["SERF_LOG_FORMAT"]) === "json") banner.useFormat("json");
@@ -64,10 +66,10 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
     log = openAgentLog(config, (line) => banner.logLine(line));
     // JSON output has no banner that log lines could interrupt, so print them at once.
     if (config.logFormat === "json") log.release();
+    signals = new EarlySignals();
     const network = await resolveNetwork(config);
     for (const notice of network.notices) banner.announce(notice, "WARN");
     banner.announce("Starting Serf agent...");
-    signals = new EarlySignals();
     agent = await startAgent(config, network, log);
   } catch (error) {
     banner.announce(explain(error), "ERR");
@@ -83,9 +85,9 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
   describeAgent(agent, config, banner);
   // A join can take long and needs no cleanup, so let a signal end the process.
   if (config.startJoin.length > 0) signals.release();
-  const exitCode = (await joinAtStart(agent, config, banner))
-    ? await runUntilEnd(agent, config, log, given, banner, signals)
-    : 1;
+  const hasStarted = await joinAtStart(agent, config, banner);
+  if (hasStarted) reportStart(log);
+  const exitCode = hasStarted ? await runUntilEnd(agent, config, log, given, banner, signals) : 1;
   await agent.shutdown();
   await log.close();
   return endProcess(exitCode, banner);

@@ -10,7 +10,7 @@
 
 import { hostname } from "node:os";
 import { expectList } from "./async/arguments.ts";
-import { memberPortDefault, parseEndpoint } from "./base/address.ts";
+import { type Endpoint, memberPortDefault, parseEndpoint } from "./base/address.ts";
 import { SerfError } from "./base/errors.ts";
 import type { Host, Logger, Metrics } from "./base/host.ts";
 import { type Given, withoutUndefined } from "./base/without-undefined.ts";
@@ -19,8 +19,9 @@ import { SerfNode } from "./embed/serf-node.ts";
 import { chooseAdvertisedAddress } from "./host/advertised-address.ts";
 import { guardMetrics, type MethodLogger } from "./host/loggers.ts";
 import { chooseName } from "./host/machine-name.ts";
-import { createNodeHost } from "./host/node-host.ts";
+import { createMachineHost } from "./host/node-host.ts";
 import type { SerfOptions } from "./serf/options.ts";
+import type { Serf } from "./serf/serf.ts";
 
 export type { QueryAnswer, ReceivedAnswer } from "./async/answers.ts";
 export type { Payload } from "./async/payload.ts";
@@ -71,7 +72,7 @@ type GivenSerfOptions = { readonly [K in keyof SerfOptions]?: SerfOptions[K] | u
 
 /** The options of Serf, and those of a node in this process. */
 export interface CreateSerfOptions extends GivenSerfOptions {
-  /** Where to listen, "address:port", an IP literal; 0.0.0.0:7946 by default. Port 0 takes one that is free. */
+  /** Where to listen, "address:port", an IP literal; 0.0.0.0:7946 by default, which includes IPv6. Port 0 takes one that is free. */
   readonly bind?: string | undefined;
   /**
    * Addresses of members to join at the start, `[name/]host[:port]`. All nodes can have the same list: a node ignores its own address. The node tries them until one answers,
@@ -88,7 +89,7 @@ export interface CreateSerfOptions extends GivenSerfOptions {
 
 /**
  * Starts a node and resolves once it listens; it is then a cluster of one until it joins another. Without `nodeName` it has the
- * host name; on Linux further nodes of the machine without `nodeName` have the host name and the port. Rejects with INVALID_OPTION, INVALID_ADDRESS, INVALID_KEY,
+ * host name; further nodes of the machine without `nodeName` have the host name and the port. Rejects with INVALID_OPTION, INVALID_ADDRESS, INVALID_KEY,
  * TAGS_TOO_LARGE, or the reason why it cannot listen (ADDRESS_IN_USE …); then nothing is left behind.
  */
 export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfNode> {
@@ -108,14 +109,15 @@ function createOnHost(host: Host, options: Given<CreateSerfOptions>, join: reado
   if (bind !== undefined || logger !== undefined || metrics !== undefined)
     throw new SerfError("INVALID_OPTION", "bind, logger and metrics cannot be combined with host, which has its own");
   const lifeline = { close: async () => host.transport.close(), ref: () => undefined, unref: () => undefined };
-  return new SerfNode({ nodeName: hostname(), ...serfOptions }, host, lifeline, join);
+  const memberlist = withAddress(serfOptions.memberlist, host.transport.bound);
+  return new SerfNode({ nodeName: hostname(), ...serfOptions, memberlist }, host, lifeline, join);
 }
 
 async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly string[]): Promise<SerfNode> {
   const { bind = `0.0.0.0:${memberPortDefault}`, logger, metrics, ...serfOptions } = options;
   const endpoint = parseEndpoint(bind);
   if (endpoint === undefined) throw new SerfError("INVALID_ADDRESS", `bind "${bind}" is not of the form address:port`);
-  const host = await createNodeHost({
+  const host = await createMachineHost({
     bindAddress: endpoint.address,
     bindPort: endpoint.port,
     ...(logger && { logger }),
@@ -127,13 +129,18 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
     ref: () => host.ref(),
     unref: () => host.unref(),
     isRealTime: true,
+    started: (serf: Serf) => host.watchAddress(serf, { isConfigured: serfOptions.memberlist?.advertise !== undefined }),
   };
   try {
-    const advertise = { address: chooseAdvertisedAddress(endpoint.address), port: host.transport.bound.port };
-    const memberlist = { advertise, ...serfOptions.memberlist };
+    const memberlist = withAddress(serfOptions.memberlist, { ...host.transport.bound, address: host.listensOn });
     return new SerfNode({ nodeName: chosen?.name ?? "", ...serfOptions, memberlist }, host, lifeline, join);
   } catch (error) {
     await lifeline.close();
     throw error;
   }
+}
+
+/** Other members cannot connect to an address that means all addresses, so one is chosen. */
+function withAddress(given: SerfOptions["memberlist"] | undefined, { address, port }: Endpoint) {
+  return { advertise: { address: chooseAdvertisedAddress(address), port }, ...given };
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { decideAdvertised, isOutOfReach, resolveNetwork } from "./addresses.ts";
+import { decideAdvertised, resolveNetwork } from "./addresses.ts";
 
 const resolve = (bind: string, advertise = "", networkInterface = "") =>
   resolveNetwork({ bind, advertise, interface: networkInterface });
@@ -42,13 +42,6 @@ describe("what the others are told", () => {
     expect(decideAdvertised(await resolve("0.0.0.0", "0.0.0.0"), 8001).address).not.toBe("0.0.0.0");
     expect(decideAdvertised(await resolve("::", "[::]:1"), 8001).address).not.toBe("::");
   });
-
-  test("is known to be useless if it is of this machine alone, unless that is what it is bound to", async () => {
-    const loopback = { address: "127.0.0.1", port: 8000 };
-    expect(isOutOfReach(await resolve("0.0.0.0"), loopback)).toBe(true);
-    expect(isOutOfReach(await resolve("127.0.0.1"), loopback)).toBe(false);
-    expect(isOutOfReach(await resolve("0.0.0.0"), { address: "10.0.0.1", port: 8000 })).toBe(false);
-  });
 });
 
 describe.runIf(process.platform === "linux")("an interface", () => {
@@ -56,6 +49,7 @@ describe.runIf(process.platform === "linux")("an interface", () => {
     expect(await resolve(":8000", "", "lo")).toEqual({
       bind: { address: "127.0.0.1", port: 8000 },
       advertise: undefined,
+      interfaceName: "lo",
       notices: ["Using interface 'lo' address '127.0.0.1'"],
     });
   });

@@ -1,7 +1,8 @@
 import { promises as dns } from "node:dns";
 import { canonicalIp, type Endpoint, memberPortDefault } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
-import { chooseAdvertisedAddress, isAnyAddress, isLoopback } from "../host/advertised-address.ts";
+import type { AddressSource } from "../host/address-watch.ts";
+import { chooseAdvertisedAddress, isAnyAddress } from "../host/advertised-address.ts";
 import { chooseInterfaceAddress } from "../host/interface-address.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
 
@@ -11,6 +12,8 @@ export interface AgentNetwork {
   readonly bind: Endpoint;
   /** The configured address. If undefined, the agent advertises its bound address or chooses one of this machine. */
   readonly advertise: Endpoint | undefined;
+  /** The interface that has given the bind address, if the option `bind` has not. */
+  readonly interfaceName?: string;
   /** Messages for the operator, one per line. */
   readonly notices: readonly string[];
 }
@@ -27,31 +30,32 @@ export async function resolveNetwork(config: {
   if (config.interface === "") return { bind: given, advertise, notices: [] };
   const bind = { ...given, address: chooseInterfaceAddress(config.interface, given.address) };
   const notice = `Using interface '${config.interface}' address '${bind.address}'`;
-  return { bind, advertise, notices: bind.address === given.address ? [] : [notice] };
+  if (bind.address === given.address) return { bind, advertise, notices: [] };
+  return { bind, advertise, interfaceName: config.interface, notices: [notice] };
 }
 
 /**
  * Returns the address and port that other members get. Chooses the address if none is configured, or if it means "all
  * addresses", because other members cannot connect to that.
  */
-export function decideAdvertised({ bind, advertise }: AgentNetwork, boundPort: number): Endpoint {
+export function decideAdvertised(
+  { bind, advertise }: AgentNetwork,
+  boundPort: number,
+  listensOn = bind.address,
+): Endpoint {
   const { address, port } = advertise ?? { address: bind.address, port: 0 };
   return {
-    address: chooseAdvertisedAddress(isAnyAddress(address) ? bind.address : address),
+    address: chooseAdvertisedAddress(isAnyAddress(address) ? listensOn : address),
     port: port === 0 ? boundPort : port,
   };
 }
 
-/**
- * Whether a node that listens on all addresses can only advertise a loopback address. Usually it was started before the
- * network.
- */
-export function isOutOfReach({ bind }: AgentNetwork, advertised: Endpoint): boolean {
-  return isAnyAddress(bind.address) && isLoopback(advertised.address);
+export function sourceOf({ advertise, interfaceName }: AgentNetwork): AddressSource {
+  return { isConfigured: advertise !== undefined && !isAnyAddress(advertise.address), interfaceName };
 }
 
 /**
- * Parses "host", "host:port", "[ipv6]:port" or ":port" (all IPv4 addresses), and resolves a host name, preferring IPv4.
+ * Parses "host", "host:port", "[ipv6]:port" or ":port" (all addresses), and resolves a host name, preferring IPv4.
  * `what` is the beginning of the INVALID_ADDRESS message, such as "Invalid bind address".
  */
 async function resolveAddress(text: string, what: string): Promise<Endpoint> {

@@ -44,8 +44,6 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** The addresses that the agent tries to join again while it runs. */
   readonly seeds: Pick<Joining, "join" | "keep">;
   readonly logs: LogBuffer;
-  /** The address that other members get. */
-  readonly advertised: Endpoint;
   /** Resolves with the reason when the agent has shut down. */
   readonly ended: NodeEnded;
   /** Set after the start if the agent runs plugins. */
@@ -74,7 +72,6 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { host, logs, telemetry, shared } = deps;
     super(logs, host.timers);
     this.config = config;
-    this.advertised = advertised;
     this.tags = restored.tags;
     this.host = host;
     this.telemetry = telemetry;
@@ -124,6 +121,11 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** The address for other members, with the port that is actually bound. */
   get bound(): Endpoint {
     return this.host.transport.bound;
+  }
+
+  /** The address that other members get. If the agent has chosen it, it follows that of the machine. */
+  get advertised(): Endpoint {
+    return { address: this.serf.localMember.address, port: this.serf.localMember.port };
   }
 
   /** The address of the RPC server, "host:port", with the port that is actually bound. Empty without a server. */
@@ -322,7 +324,8 @@ export class Agent extends ClusterNode implements ServedAgent {
 
   /** Loads the module only if discovery is enabled. */
   private async openDiscovery(): Promise<Discovery | undefined> {
-    const { config, host, logger, advertised } = this;
+    const { config, host, logger } = this;
+    const advertised = () => this.advertised;
     if (config.discover === "") return undefined;
     const { createDiscovery } = await import("./joining/discovery.ts");
     const join = (addresses: readonly string[]) => this.join(addresses, config.replay);

@@ -1,5 +1,5 @@
-import { createNodeHost } from "../host/node-host.ts";
-import { type AgentNetwork, decideAdvertised, isOutOfReach } from "./addresses.ts";
+import { createMachineHost } from "../host/node-host.ts";
+import { type AgentNetwork, decideAdvertised, sourceOf } from "./addresses.ts";
 import { Agent } from "./agent.ts";
 import type { AgentDeps, AgentLogs, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
@@ -41,21 +41,17 @@ async function startNode(
   const { logs: logger, telemetry, shared } = deps;
   const { streams: acceptedStreamsMax } = shareOpenFiles();
   const bound = await prefixErrors(what, () =>
-    createNodeHost({ bindAddress, bindPort, logger, metrics: telemetry.metrics, acceptedStreamsMax }),
+    createMachineHost({ bindAddress, bindPort, logger, metrics: telemetry.metrics, acceptedStreamsMax }),
   );
   const host = shared?.wrapHost(bound) ?? bound;
   try {
-    const advertised = decideAdvertised(network, host.transport.bound.port);
-    if (isOutOfReach(network, advertised))
-      logger.log(
-        "WARN",
-        `agent: This machine has no address that others can reach. The agent advertises ${advertised.address}`,
-      );
+    const advertised = decideAdvertised(network, host.transport.bound.port, bound.listensOn);
     const agent = await prefixErrors(
       `${what}: Error creating Serf`,
       async () => new Agent(config, restored, advertised, { ...deps, host }),
     );
     await agent.start();
+    bound.watchAddress(agent.serf, sourceOf(network));
     return agent;
   } catch (error) {
     await host.close();

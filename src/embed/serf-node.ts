@@ -24,6 +24,8 @@ export interface Lifeline {
   /** The node keeps the process alive after `ref`, and not after `unref`. */
   ref(): void;
   unref(): void;
+  /** Called when the node has started. */
+  started?(serf: Serf): void;
   /** Time passes by itself, so a shutdown can wait for the network. In a test cluster it may stand still. */
   readonly isRealTime?: boolean;
 }
@@ -54,6 +56,7 @@ export class SerfNode extends ClusterNode {
     this.serf = new Serf(options, host, (event) => this.deliver(event));
     this.serf.onShutdown(() => this.release());
     this.serf.start();
+    lifeline.started?.(this.serf);
     // With a snapshot, the node has a previous run whose missed events this join must not discard.
     const replay = this.serf.options.snapshotPath !== "" && this.serf.options.replayOnRejoin;
     this.serf.joining.keep({ addresses: seeds, replay, intervalMs: retryIntervalMs });

@@ -30,9 +30,18 @@ describe("the address a node advertises", () => {
   test("is that on the interface of the default route, if there are several as good", () => {
     const interfaces = { docker0: [ipv4("172.17.0.1")], eth0: [ipv4("10.0.0.3")] };
     expect(chooseAdvertisedAddress("0.0.0.0", interfaces, "eth0")).toBe("10.0.0.3");
-    expect(chooseAdvertisedAddress("0.0.0.0", interfaces, "none")).toBe("172.17.0.1");
-    expect(chooseAdvertisedAddress("0.0.0.0", { ...interfaces, wan0: [ipv4("203.0.113.5")] }, "wan0")).toBe(
-      "172.17.0.1",
-    );
+    expect(chooseAdvertisedAddress("0.0.0.0", { ...interfaces, eth1: [ipv4("10.1.0.3")] }, "eth1")).toBe("10.1.0.3");
+  });
+
+  test.each(["docker0", "bridge100", "vEthernet (WSL)"])("is not that of %s, even if no route is known", (name) => {
+    const bridge = { [name]: [ipv4("172.17.0.1")] };
+    expect(chooseAdvertisedAddress("::", { ...bridge, en0: [ipv4("192.168.1.5")] }, "none")).toBe("192.168.1.5");
+    expect(chooseAdvertisedAddress("::", { ...bridge, en0: [ipv6("fd00::5")] }, "none")).toBe("fd00::5");
+  });
+
+  test("is one on the loopback interface only if there is no other", () => {
+    const lo = [loopback, { ...loopback, address: "10.5.5.5" }];
+    expect(chooseAdvertisedAddress("::", { lo })).toBe("10.5.5.5");
+    expect(chooseAdvertisedAddress("::", { lo, eth0: [ipv4("203.0.113.5")] })).toBe("203.0.113.5");
   });
 });

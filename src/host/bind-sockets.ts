@@ -7,6 +7,7 @@ import { type ErrorCode, SerfError } from "../base/errors.ts";
 export interface BoundSockets {
   readonly udp: UdpSocket;
   readonly tcp: Server;
+  readonly address: string;
   readonly port: number;
 }
 
@@ -29,12 +30,25 @@ export async function bindSockets(address: string, port: number): Promise<BoundS
   }
 }
 
+/** As `bindSockets`, but "0.0.0.0" includes IPv6 if the machine has it, as in Go. */
+export async function bindDualStack(address: string, port: number): Promise<BoundSockets> {
+  if (address !== "0.0.0.0") return bindSockets(address, port);
+  try {
+    return await bindSockets("::", port);
+  } catch (error) {
+    const { code, message, cause, hint } = error as SerfError;
+    // macOS and Windows would let an IPv4 socket share the port with that of another node.
+    if (code === "ADDRESS_IN_USE") throw new SerfError(code, message.replace("[::]", address), { cause, hint });
+    return bindSockets(address, port);
+  }
+}
+
 async function bindPair(address: string, wantedPort: number): Promise<BoundSockets> {
   const tcp = await bindTcp(address, wantedPort);
   const bound = tcp.address();
   const port = typeof bound === "object" && bound !== null ? bound.port : wantedPort;
   try {
-    return { tcp, udp: await bindUdp(address, port), port };
+    return { tcp, udp: await bindUdp(address, port), address, port };
   } catch (error) {
     tcp.close();
     throw error;

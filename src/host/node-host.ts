@@ -1,5 +1,6 @@
 import type { Host, Logger, Metrics } from "../base/host.ts";
-import { bindSockets } from "./bind-sockets.ts";
+import { type AddressSource, AddressWatch, type MovableNode } from "./address-watch.ts";
+import { type BoundSockets, bindDualStack, bindSockets } from "./bind-sockets.ts";
 import { FileStorage } from "./file-storage.ts";
 import { type MethodLogger, silentLogger, silentMetrics, singleLineLogger, toLogger } from "./loggers.ts";
 import { nodeClock } from "./node-clock.ts";
@@ -45,18 +46,33 @@ export interface NodeHost extends Host {
   shedLoad(wanted: boolean): void;
 }
 
+/** The host of an agent or of `createSerf`. */
+export interface MachineHost extends NodeHost {
+  /** The address of the sockets. It is "::" if "0.0.0.0" includes IPv6. */
+  readonly listensOn: string;
+  /** Keeps the address of the started node true until `close`. */
+  watchAddress(node: MovableNode, source: AddressSource): void;
+}
+
 /**
  * Binds UDP and TCP to one address and port. Rejects with INVALID_ADDRESS, ADDRESS_IN_USE, ADDRESS_NOT_AVAILABLE,
  * ADDRESS_NOT_PERMITTED or LISTEN_FAILED. After a rejection, no socket remains bound.
  */
 export async function createNodeHost(options: NodeHostOptions): Promise<NodeHost> {
-  const { bindAddress, bindPort, metrics = silentMetrics } = options;
+  return hostOn(await bindSockets(options.bindAddress, options.bindPort), options);
+}
+
+/** As `createNodeHost`, but "0.0.0.0" includes IPv6, as with HashiCorp Serf. */
+export async function createMachineHost(options: NodeHostOptions): Promise<MachineHost> {
+  return hostOn(await bindDualStack(options.bindAddress, options.bindPort), options);
+}
+
+function hostOn(first: BoundSockets, options: NodeHostOptions): MachineHost {
+  const { bindAddress, metrics = silentMetrics } = options;
   const { udpReceiveBufferBytes = 2 * 1024 * 1024, acceptedStreamsMax = 1_024, sharesOutPackets = true } = options;
   const logger = singleLineLogger(toLogger(options.logger ?? silentLogger));
-  const sockets = await bindSockets(bindAddress, bindPort);
-  const bothClosed = Promise.all(
-    [sockets.udp, sockets.tcp].map((socket) => new Promise<void>((resolve) => socket.once("close", resolve))),
-  );
+  let sockets = first;
+  let bothClosed = whenClosed(sockets);
   const transport = new SocketTransport({
     address: bindAddress,
     sockets,
@@ -68,7 +84,20 @@ export async function createNodeHost(options: NodeHostOptions): Promise<NodeHost
     sharesOutPackets,
   });
   const storage = new FileStorage();
+  const rebind = async (address: string): Promise<void> => {
+    sockets = await bindSockets(address, first.port);
+    bothClosed = whenClosed(sockets);
+    transport.replaceSockets(sockets);
+  };
+  let watch: AddressWatch | undefined;
   return {
+    listensOn: first.address,
+    watchAddress: (node, source) => {
+      const listening = () => sockets;
+      watch = new AddressWatch(node, source, { clock: nodeClock, timers: nodeTimers, logger, listening, rebind });
+      transport.screen = (remote, direction) => watch?.screen(remote, direction);
+      watch.start();
+    },
     clock: nodeClock,
     timers: nodeTimers,
     random: new NodeRandom(),
@@ -78,6 +107,7 @@ export async function createNodeHost(options: NodeHostOptions): Promise<NodeHost
     logger,
     metrics,
     close: async () => {
+      watch?.stop();
       transport.close();
       await Promise.all([bothClosed, storage.settled()]);
     },
@@ -85,4 +115,8 @@ export async function createNodeHost(options: NodeHostOptions): Promise<NodeHost
     ref: () => transport.keepAlive(true),
     shedLoad: (wanted) => transport.shedLoad(wanted),
   };
+}
+
+function whenClosed({ udp, tcp }: BoundSockets): Promise<unknown> {
+  return Promise.all([udp, tcp].map((socket) => new Promise<void>((resolve) => socket.once("close", resolve))));
 }

@@ -47,16 +47,16 @@ export class SocketStream implements Stream {
   }
 
   /**
-   * Waits for an outgoing connection. Calls `opened` when it is established, or closes the stream after `timeoutMs`.
+   * Waits for an outgoing connection. Calls `opened` when it is established, unless `refuse` then returns a reason.
+   * Closes the stream after `timeoutMs`.
    */
-  awaitConnection(timeoutMs: number, detail: string): void {
-    this.connectTimeout = setTimeout(() => {
-      this.failure = { kind: "timeout", detail };
-      this.socket.destroy();
-    }, Math.ceil(timeoutMs));
+  awaitConnection(timeoutMs: number, detail: string, refuse: () => string | undefined): void {
+    this.connectTimeout = setTimeout(() => this.fail({ kind: "timeout", detail }), Math.ceil(timeoutMs));
     this.socket.on("connect", () => {
       clearTimeout(this.connectTimeout);
-      this.handler?.opened();
+      const reason = refuse();
+      if (reason === undefined) this.handler?.opened();
+      else this.fail({ kind: "unreachable", detail: reason });
     });
   }
 
@@ -79,6 +79,11 @@ export class SocketStream implements Stream {
 
   destroy(): void {
     this.detach();
+    this.socket.destroy();
+  }
+
+  private fail(failure: TransportFailure): void {
+    this.failure = failure;
     this.socket.destroy();
   }
 

@@ -41,9 +41,12 @@ export interface SocketTransportOptions {
 
 /** Sends packets over UDP and streams over TCP. */
 export class SocketTransport implements Transport {
-  readonly bound: Endpoint;
-  private readonly udp: UdpSocket;
-  private readonly tcp: Server;
+  bound: Endpoint;
+  /** Returns the reason to close a new stream before it carries any data. */
+  screen: (remote: Endpoint, direction: "incoming" | "outgoing") => string | undefined = () => undefined;
+  private udp: UdpSocket;
+  private tcp: Server;
+  private readonly options: SocketTransportOptions;
   private readonly clock: Clock;
   private readonly logger: Logger;
   private readonly metrics: Metrics;
@@ -54,6 +57,7 @@ export class SocketTransport implements Transport {
   private readonly gate: PacketGate | undefined;
   private receiver: TransportReceiver | undefined;
   private closed = false;
+  private keepsAlive = true;
   /** True while incoming streams are rejected. Packets are still accepted, because they keep this node a member. */
   private isShedding = false;
 
@@ -65,9 +69,8 @@ export class SocketTransport implements Transport {
     this.clock = clock;
     this.logger = logger;
     this.metrics = metrics;
-    this.isIpv6 = isIP(address) === 6;
-    growReceiveBuffer(this.udp, options.udpReceiveBufferBytes);
-    this.tcp.maxConnections = options.acceptedStreamsMax;
+    this.options = options;
+    this.isIpv6 = isIP(sockets.address) === 6;
     this.errorLog = new RateLimitedLog({ logger, clock, periodMs: errorLogPeriodMs, subjectsMax: 8 });
     if (options.sharesOutPackets)
       this.gate = new PacketGate({
@@ -76,6 +79,25 @@ export class SocketTransport implements Transport {
         members: () => this.receiver?.allMembers?.() ?? [],
         flooded: () => this.errorLog.log("WARN", "flood", floodText),
       });
+    this.prepareSockets();
+  }
+
+  /** Continues with other sockets of the same IP version. */
+  replaceSockets(sockets: BoundSockets): void {
+    for (const socket of this.closed ? [sockets.udp, sockets.tcp] : [this.udp, this.tcp]) socket.close();
+    if (this.closed) return;
+    this.bound = { address: sockets.address, port: sockets.port };
+    this.udp = sockets.udp;
+    this.tcp = sockets.tcp;
+    this.prepareSockets();
+    this.keepAlive(this.keepsAlive);
+    if (this.receiver !== undefined) this.listen(this.receiver);
+  }
+
+  private prepareSockets(): void {
+    const { acceptedStreamsMax, metrics, udpReceiveBufferBytes } = this.options;
+    growReceiveBuffer(this.udp, udpReceiveBufferBytes);
+    this.tcp.maxConnections = acceptedStreamsMax;
     const logError = (what: string) => (error: Error) =>
       this.errorLog.log("ERR", what, `memberlist: Error ${what}: ${error.message}`);
     this.udp.on("error", logError("reading UDP packet"));
@@ -127,12 +149,13 @@ export class SocketTransport implements Transport {
       return stream;
     }
     stream.handle(handler);
-    stream.awaitConnection(timeoutMs, dialTimeoutText(formatEndpoint(to)));
+    stream.awaitConnection(timeoutMs, dialTimeoutText(formatEndpoint(to)), () => this.screen(to, "outgoing"));
     return stream;
   }
 
   /** Sets whether the sockets keep the process running. The default is true. Streams always do, but they are short. */
   keepAlive(wanted: boolean): void {
+    this.keepsAlive = wanted;
     for (const socket of [this.udp, this.tcp]) {
       if (wanted) socket.ref();
       else socket.unref();
@@ -177,7 +200,8 @@ export class SocketTransport implements Transport {
     }
     const remote = this.fromSocket({ address: remoteAddress, port: remotePort });
     const stream = new SocketStream(socket, remote, this.streams);
-    stream.handle(this.receiver.acceptStream(stream));
+    if (this.screen(remote, "incoming") === undefined) stream.handle(this.receiver.acceptStream(stream));
+    else stream.destroy();
   }
 
   private toSocket(address: string): string {

@@ -52,14 +52,14 @@ describe.skipIf(skip)("an agent that is told no address", () => {
     const agent = await sandbox.startAgent({ kind: "ours", name: "ours", host, listen: [], place });
     expect(await addressOf(agent, "ours")).toBe("127.0.0.1:7946");
     expect(agent.log).toContain(
-      "[WARN] agent: This machine has no address that others can reach. The agent advertises 127.0.0.1",
+      "[WARN] serf: This machine has no address that others can reach. Waiting for one, and using 127.0.0.1",
     );
   });
 
   test("finds itself one of IPv6, and meets Debian's agent there", async () => {
     const network = await sandbox.network();
     const [here, there] = [await network.addHost({ families: "ipv6" }), await network.addHost({ families: "ipv6" })];
-    const ours = await sandbox.startAgent({ kind: "ours", name: "ours", host: here, listen: ["-bind=[::]"], place });
+    const ours = await sandbox.startAgent({ kind: "ours", name: "ours", host: here, listen: [], place });
     const debian = await sandbox.startAgent({
       kind: "debian",
       name: "debian",
@@ -131,5 +131,54 @@ describe.skipIf(skip)("an agent behind NAT", () => {
       witnesses: [ours, debian],
     });
     expect(debian.log).not.toContain("ours has failed");
+  });
+});
+
+describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
+  const sandbox = useSandbox();
+
+  async function startSeed() {
+    const network = await sandbox.network();
+    const seed = await sandbox.startAgent({ kind: "debian", name: "seed", host: await network.addHost(), place });
+    const expectAt = (address: string, agent: Agent) =>
+      waitFor(
+        async () => {
+          const member = (await seed.members()).find(({ name }) => name === agent.name);
+          expect(member).toMatchObject({ addr: `${address}:7946`, status: "alive" });
+          expect((await seed.command(["query", "-timeout=1s", "ping"])).stdout).toContain(`Ack from '${agent.name}'`);
+        },
+        { what: `the agent to answer at ${address}`, deadlineMs: 90_000, witnesses: [seed, agent] },
+      );
+    return { network, seed, expectAt };
+  }
+
+  test("an agent that starts before its network joins with the address that comes", async () => {
+    const { network, seed, expectAt } = await startSeed();
+    const host = await network.addHost();
+    onHost(host, "ip", "address", "flush", "dev", "eth0");
+    const args = [`-retry-join=${seed.address}`];
+    const agent = await sandbox.startAgent({ kind: "ours", name: "early", host, listen: [], place, args });
+    onHost(host, "ip", "address", "add", "10.77.0.77/24", "dev", "eth0");
+    await expectAt("10.77.0.77", agent);
+    expect(seed.log).not.toContain("early 127.0.0.1");
+  });
+
+  test.each([[[]], [["-iface=eth0"]]])("an agent with the flags %j announces its new address", async (listen) => {
+    const { network, seed, expectAt } = await startSeed();
+    const host = await network.addHost();
+    const agent = await sandbox.startAgent({ kind: "ours", name: "moving", host, listen, place, join: [seed] });
+    onHost(host, "ip", "address", "del", `${host.address}/24`, "dev", "eth0");
+    onHost(host, "ip", "address", "add", "10.77.0.77/24", "dev", "eth0");
+    await expectAt("10.77.0.77", agent);
+    expect(await agent.leave()).toBe(0);
+  });
+
+  test("an agent on loopback does not join another machine", async () => {
+    const { network, seed } = await startSeed();
+    const [host, listen] = [await network.addHost(), ["-bind=127.0.0.1"]];
+    const agent = await sandbox.launchAgent({ kind: "ours", name: "local", host, listen, place, join: [seed] });
+    expect(await agent.process.exited).toBe(1);
+    expect(agent.log).toContain("this node advertises 127.0.0.1, which other machines cannot reach");
+    expect(await seed.members()).toHaveLength(1);
   });
 });

@@ -20,8 +20,8 @@ type DiscoveryOptions = Pick<
 export interface CreateDiscoveryDeps {
   readonly host: Host;
   readonly logger: Logger;
-  /** The address that other agents get. */
-  readonly advertised: Endpoint;
+  /** The address that other agents get. It is known from `start` on, and can change. */
+  readonly advertised: () => Endpoint;
   readonly join: (addresses: readonly string[]) => Promise<JoinResult>;
   readonly members: () => readonly SerfMember[];
 }
@@ -40,7 +40,9 @@ export async function createDiscovery(
   return new Discovery({
     clusterName: options.discover,
     nodeName: options.nodeName,
-    endpoint: advertised,
+    get endpoint() {
+      return advertised();
+    },
     links: await openLinks(options, interfaceName, logger),
     join,
     livingMembers: () =>

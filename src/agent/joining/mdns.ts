@@ -62,7 +62,6 @@ export class Discovery {
   private readonly deps: DiscoveryDeps;
   private readonly serviceName: string;
   private readonly question: Uint8Array;
-  private readonly records: ServiceRecords;
   private readonly candidates = new Set<string>();
   /** The time of the last attempt for each address, oldest first. */
   private readonly triedAtMs = new Map<string, number>();
@@ -78,7 +77,6 @@ export class Discovery {
     this.deps = deps;
     this.serviceName = serviceNameOf(deps.clusterName);
     this.question = encodeQuestion(this.serviceName);
-    this.records = new ServiceRecords(deps);
   }
 
   start(): void {
@@ -128,7 +126,8 @@ export class Discovery {
   }
 
   private receiveQuery(query: MdnsMessage, from: LinkSender, link: DiscoveryLink): void {
-    const answer = this.records.answer(query, from.port !== mdnsPort);
+    // The address of this node can change.
+    const answer = new ServiceRecords(this.deps).answer(query, from.port !== mdnsPort);
     if (answer !== undefined) link.answer(answer, from);
   }
 

@@ -24,6 +24,8 @@ export interface HttpRequest {
   readonly isDirect?: boolean;
   /** The number of bytes of the answer's body to return. Default: 0. */
   readonly bodyBytesMax?: number;
+  /** Replaces `bodyBytesMax` for a status of 300 or more. If such a body is late or cut, the answer has none. */
+  readonly refusalBytesMax?: number;
   /** Replaces the default verification of the server's certificate. */
   readonly tls?: Pick<ConnectionOptions, "ca" | "rejectUnauthorized" | "servername">;
 }
@@ -55,6 +57,8 @@ export async function requestHttp(wanted: HttpRequest): Promise<HttpAnswer> {
   try {
     const response = await send(wanted, limit.signal);
     const { statusCode: status = 0, headers } = response;
+    if (status >= 300 && wanted.refusalBytesMax !== undefined)
+      return { status, headers, body: await readRefusal(response, wanted.refusalBytesMax) };
     return { status, headers, body: await readBody(response, wanted.bodyBytesMax ?? 0) };
   } catch (error) {
     throw limit.signal.aborted ? limit.signal.reason : new Error(reasonOf(error), { cause: error });
@@ -135,6 +139,13 @@ function proxyAuthorization({ username, password }: URL): Readonly<Record<string
   if (username === "" && password === "") return {};
   const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
   return { "Proxy-Authorization": `Basic ${Buffer.from(credentials).toString("base64")}` };
+}
+
+function readRefusal(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
+  const cut = setTimeout(() => response.destroy(), leftoverMsMax);
+  return readBody(response, bytesMax)
+    .catch(() => Buffer.alloc(0))
+    .finally(() => clearTimeout(cut));
 }
 
 async function readBody(response: IncomingMessage, bytesMax: number): Promise<Buffer> {

@@ -10,20 +10,24 @@ export type ChatFormat = (typeof chatFormats)[number];
 interface Chat {
   /** The maximum length of the text before escaping. */
   readonly lengthMax: number;
+  /** The time between two posts that keeps within the rate limit of the chat. */
+  readonly pauseMs: number;
   /** Returns the body of the request. */
   message(text: string): object;
 }
 
-const chats: Readonly<Record<ChatFormat, Chat>> = {
-  chat: { lengthMax: 2000, message: (text) => ({ text: escapeForSlack(text) }) },
-  slack: { lengthMax: 2000, message: (text) => ({ text: escapeForSlack(text), mrkdwn: false }) },
-  mattermost: { lengthMax: 2000, message: (text) => ({ text: escapeMarkdown(text) }) },
+/** Slack permits a post a second, Mattermost 10 a second, Discord 30 a minute, and Teams 60 in 30 seconds. */
+export const chats: Readonly<Record<ChatFormat, Chat>> = {
+  chat: { lengthMax: 2000, pauseMs: 1000, message: (text) => ({ text: escapeForSlack(text) }) },
+  slack: { lengthMax: 2000, pauseMs: 1000, message: (text) => ({ text: escapeForSlack(text), mrkdwn: false }) },
+  mattermost: { lengthMax: 2000, pauseMs: 100, message: (text) => ({ text: escapeMarkdown(text) }) },
   // Discord permits 2,000 characters after escaping, which can double the length.
   discord: {
     lengthMax: 1000,
+    pauseMs: 2000,
     message: (text) => ({ content: escapeMarkdown(text), allowed_mentions: { parse: [] } }),
   },
-  teams: { lengthMax: 2000, message: adaptiveCard },
+  teams: { lengthMax: 2000, pauseMs: 500, message: adaptiveCard },
 };
 
 /** Returns the request body as JSON. Cuts long texts, because chats would cut or refuse them. */

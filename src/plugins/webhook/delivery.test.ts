@@ -150,3 +150,31 @@ describe("posts to one URL", () => {
     );
   });
 });
+
+test("Retry-After holds beyond retry_max, and for the next post after one was dropped", async () => {
+  const answer = { status: 429, retryAfterMs: 30_000, reason: "rate_limited" };
+  const { seen, warnings, advance, push } = deliveryTo(() => answer, { retryMaxMs: 2000, attemptsMax: 2 });
+  push("a", "b");
+  await advance(60_000);
+  expect(seen.map(({ atMs, request }) => `${atMs} ${request.body}`)).toEqual(["0 a", "30000 a", "60000 b"]);
+  expect(warnings).toEqual(["hooks.example: a post is dropped: HTTP 429: rate_limited, after 2 attempts"]);
+});
+
+test("a plugin that stops does not post before the end of Retry-After", async () => {
+  const { delivery, seen, advance, push } = deliveryTo(() => ({ status: 429, retryAfterMs: 30_000 }));
+  push("a");
+  await advance(1);
+  await delivery.close(1);
+  expect([seen.length, delivery.counts]).toEqual([1, { sent: 0, dropped: 1 }]);
+});
+
+test("Slack gets one post a second, and a burst is merged without losing a line", async () => {
+  const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "slack" });
+  push("first");
+  await advance(100);
+  const burst = Array.from({ length: 300 }, (_, index) => `web-${index} failed`);
+  push(...burst);
+  await advance(60_000);
+  expect(seen.map(({ atMs }) => atMs)).toEqual([0, 1000, 2000, 3000]);
+  expect(seen.flatMap(({ request }) => JSON.parse(request.body).text.split("\n"))).toEqual(["first", ...burst]);
+});

@@ -1,9 +1,11 @@
 /** Delivers posts to one URL, one after another. Each is retried until it is accepted or dropped. */
 
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { backoffMs } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginScheduler } from "../plugin.ts";
+import { chats, renderMessage } from "./chat-message.ts";
 import type { TargetOptions } from "./options.ts";
 import type { Post, PostAnswer } from "./post.ts";
 import { sign } from "./signature.ts";
@@ -35,6 +37,8 @@ type Verdict =
 
 /** Statuses of temporary problems. All other 4xx statuses mean that the request itself is wrong. */
 const passingStatuses: readonly number[] = [408, 425, 429];
+/** If more messages wait for a chat, they are merged. Otherwise a burst would delay later messages for minutes. */
+const unmergedMax = 3;
 
 export class Delivery {
   readonly name: string;
@@ -48,6 +52,8 @@ export class Delivery {
   private current: Waiting | undefined;
   private working: Promise<void> | undefined;
   private cancelWait: (() => void) | undefined;
+  /** The pause that the server wants after the last attempt, and when that attempt ended. */
+  private pause = { ms: 0, sinceMs: 0 };
   private closing = false;
   private readonly ended = new AbortController();
 
@@ -62,7 +68,7 @@ export class Delivery {
     return this.queue.length + (this.current === undefined ? 0 : 1);
   }
 
-  /** Adds a post. `render` gets its id and returns its body. */
+  /** Adds a post. `render` gets its id and returns its body, or the sentence for a chat. */
   push(kind: string, render: (id: string) => string): void {
     if (this.closing) return;
     if (this.queue.length >= this.target.queueMax) {
@@ -95,25 +101,51 @@ export class Delivery {
 
   private async work(): Promise<void> {
     for (;;) {
-      this.current ??= this.queue.shift();
+      this.current ??= this.takeNext();
       if (this.current === undefined) return;
-      const verdict = await this.attempt(this.current);
-      this.problem = verdict.kind === "taken" ? undefined : verdict.why;
-      if (verdict.kind === "again" && !this.closing) {
-        this.deps.changed();
-        return this.workAfter(verdict.afterMs);
-      }
+      const verdict = this.closing ? await this.attemptLast(this.current) : await this.attempt(this.current);
+      this.settle(verdict);
+      const waitMs = Math.max(this.pause.ms, verdict.kind === "again" ? verdict.afterMs : 0);
+      if (waitMs > 0 && !this.closing) return this.workAfter(waitMs);
+    }
+  }
+
+  private takeNext(): Waiting | undefined {
+    const { format } = this.target;
+    const first = this.queue.shift();
+    if (first === undefined || format === "json") return first;
+    let text = first.body;
+    const merges = this.closing || this.queue.length >= unmergedMax;
+    while (merges && this.queue.length > 0 && text.length + this.queue[0]!.body.length < chats[format].lengthMax)
+      text += `\n${this.queue.shift()!.body}`;
+    return { ...first, body: renderMessage(text, format) };
+  }
+
+  private settle(verdict: Verdict): void {
+    this.problem = verdict.kind === "taken" ? undefined : verdict.why;
+    if (verdict.kind !== "again" || this.closing) {
       this.current = undefined;
       if (verdict.kind === "taken") this.counts.sent += 1;
       else this.drop(verdict.why);
       // If the server does not answer now, it will hardly answer before the agent ends.
       if (verdict.kind === "again") for (const _ of this.queue.splice(0)) this.drop(verdict.why);
-      this.deps.changed();
     }
+    this.deps.changed();
+  }
+
+  /** The server's pause also holds while the plugin stops, and its scheduler no longer runs. */
+  private attemptLast(post: Waiting): Promise<Verdict> {
+    const leftMs = this.pause.sinceMs + this.pause.ms - this.deps.wallClockMs();
+    if (leftMs <= 0) return this.attempt(post);
+    return sleep(leftMs, undefined, { signal: this.ended.signal }).then(
+      () => this.attempt(post),
+      (): Verdict => ({ kind: "again", why: "the plugin stopped while the server wanted a pause", afterMs: 0 }),
+    );
   }
 
   private async attempt(post: Waiting): Promise<Verdict> {
     post.attempts += 1;
+    this.pause = { ms: 0, sinceMs: 0 };
     const { url, headers, secret, timeoutMs, attemptsMax } = this.target;
     const verdict = await this.deps
       .post({
@@ -142,13 +174,17 @@ export class Delivery {
     return verdict;
   }
 
-  private judge({ status, retryAfterMs = 0 }: PostAnswer, post: Waiting): Verdict {
-    if (status >= 200 && status < 300) return { kind: "taken" };
-    const why = `HTTP ${status}`;
-    if (status >= 300 && status < 400) return { kind: "refused", why: `${why}, a redirect, which is not followed` };
+  private judge({ status, retryAfterMs = 0, reason }: PostAnswer, post: Waiting): Verdict {
+    const { format } = this.target;
+    const isTaken = status >= 200 && status < 300;
+    const ms = Math.max(isTaken ? 0 : retryAfterMs, format === "json" ? 0 : chats[format].pauseMs);
+    this.pause = { ms, sinceMs: this.deps.wallClockMs() };
+    if (isTaken) return { kind: "taken" };
+    const why = reason === undefined ? `HTTP ${status}` : `HTTP ${status}: ${reason}`;
+    if (status >= 300 && status < 400)
+      return { kind: "refused", why: `HTTP ${status}, a redirect, which is not followed` };
     if (status < 500 && !passingStatuses.includes(status)) return { kind: "refused", why };
-    const afterMs = Math.min(this.target.retryMaxMs, Math.max(retryAfterMs, this.backOffMs(post)));
-    return { kind: "again", why, afterMs };
+    return { kind: "again", why, afterMs: this.backOffMs(post) };
   }
 
   private backOffMs({ attempts }: Waiting): number {

@@ -2,7 +2,6 @@
 
 import { definePlugin, type PluginContext, type PluginQueryResult } from "../plugin.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
-import { renderMessage } from "./chat-message.ts";
 import { Delivery, type DeliveryDeps } from "./delivery.ts";
 import { readChoices } from "./event-choice.ts";
 import { type HttpListener, listenByHttp } from "./listener.ts";
@@ -66,9 +65,7 @@ class Target {
     const at = new Date().toISOString();
     const node = this.context.members.self().name;
     this.delivery.push(wanted.kind, (id) =>
-      this.options.format === "json"
-        ? renderJson(wanted, { id, at, node })
-        : renderMessage(renderSentence(wanted), this.options.format),
+      this.options.format === "json" ? renderJson(wanted, { id, at, node }) : renderSentence(wanted),
     );
   }
 

@@ -48,7 +48,11 @@ export const targetOptions = {
     default: 1000,
     doc: "Delay after the first failure. It doubles with each further failure. A random part of up to half is subtracted, so that nodes do not retry at the same moment.",
   },
-  retryMaxMs: { type: durationMs(10, 3_600_000), default: 60_000, doc: "Maximum delay between two attempts." },
+  retryMaxMs: {
+    type: durationMs(10, 3_600_000),
+    default: 60_000,
+    doc: "Maximum delay between two attempts, unless Retry-After asks for more.",
+  },
   queueMax: {
     type: integer(1, 100_000),
     default: 1000,

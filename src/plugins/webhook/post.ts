@@ -1,6 +1,11 @@
 /** Sends one post over HTTP. */
 
+import type { IncomingHttpHeaders } from "node:http";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import { requestHttp } from "../shared/http-request.ts";
+
+const retryAfterMsMax = 86_400_000;
+const reasonLengthMax = 200;
 
 export interface PostRequest {
   readonly url: string;
@@ -15,6 +20,8 @@ export interface PostAnswer {
   readonly status: number;
   /** The value of the header Retry-After, in milliseconds. */
   readonly retryAfterMs?: number;
+  /** The beginning of the body of a refusal, as one line. */
+  readonly reason?: string;
 }
 
 /** Rejects if there is no answer. The error message does not contain the URL. */
@@ -22,12 +29,36 @@ export type Post = (request: PostRequest) => Promise<PostAnswer>;
 
 /** Does not follow redirects, because the signature is meant for the original host. */
 export const postByHttp: Post = async (post) => {
-  const { status, headers } = await requestHttp({ ...post, method: "POST" });
-  const retryAfterMs = readRetryAfter(headers["retry-after"]);
-  return { status, ...(retryAfterMs !== undefined && { retryAfterMs }) };
+  const { status, headers, body } = await requestHttp({ ...post, method: "POST", refusalBytesMax: 4096 });
+  const retryAfterMs = readRetryAfter(headers, Date.now());
+  const reason = readReason(body.toString(), post);
+  return { status, ...(retryAfterMs !== undefined && { retryAfterMs }), ...(reason !== "" && { reason }) };
 };
 
-/** Reads a number of seconds. A date is ignored: it is rare and requires synchronized clocks. */
-function readRetryAfter(text: string | undefined): number | undefined {
-  return text !== undefined && /^\d{1,6}$/.test(text) ? Number(text) * 1000 : undefined;
+/** Reads seconds or a date. A date is compared with the server's own, so that the clocks need not agree. */
+export function readRetryAfter(headers: IncomingHttpHeaders, nowMs: number): number | undefined {
+  const { "retry-after": text = "", date = "" } = headers;
+  const waitMs = /^\d+(\.\d+)?$/.test(text) ? Number(text) * 1000 : readDate(text) - (readDate(date) || nowMs);
+  return Number.isNaN(waitMs) ? undefined : Math.min(retryAfterMsMax, Math.max(0, waitMs));
+}
+
+/** All three forms of RFC 9110 are in GMT, but the oldest does not say so. */
+function readDate(text: string): number {
+  return /\d\d:\d\d:\d\d/.test(text) ? Date.parse(`${text.replace(/ GMT$/, "")} GMT`) : Number.NaN;
+}
+
+/**
+ * A page of HTML is not a reason. A server can repeat the URL or the headers, which can be secret, so their longer
+ * parts are removed.
+ */
+export function readReason(body: string, { url, headers }: Pick<PostRequest, "url" | "headers">): string {
+  if (body.trimStart().startsWith("<")) return "";
+  const { pathname, search, searchParams } = new URL(url);
+  const texts = [pathname, search, ...searchParams.values(), ...Object.values(headers)];
+  const parts = texts.flatMap((text) => text.split(/[/?&=\s]/)).filter(({ length }) => length >= 6);
+  const line = parts
+    .reduce((text, part) => text.replaceAll(part, "…"), body)
+    .replace(/\s+/g, " ")
+    .trim();
+  return escapeUnprintable(line.length > reasonLengthMax ? `${line.slice(0, reasonLengthMax)}…` : line);
 }

@@ -77,11 +77,15 @@ export function serviceOf(member: ServiceProvider, service: string): ServiceInst
   return port >= 1 && port <= 65_535 ? { service, node, address, port, health: healthOf(member, verdict) } : undefined;
 }
 
+/** Returns the names of the services that the tags announce. */
+export function serviceNamesIn(tags: Tags): string[] {
+  const keys = Object.keys(tags).filter((key) => key.startsWith(serviceTagPrefix));
+  return keys.map((key) => key.slice(serviceTagPrefix.length)).filter(isServiceName);
+}
+
 /** Returns all services of a member. */
 export function servicesOf(member: ServiceProvider): ServiceInstance[] {
-  return Object.keys(member.tags).flatMap((key) =>
-    key.startsWith(serviceTagPrefix) ? (serviceOf(member, key.slice(serviceTagPrefix.length)) ?? []) : [],
-  );
+  return serviceNamesIn(member.tags).flatMap((service) => serviceOf(member, service) ?? []);
 }
 
 /** Returns the services of all members, sorted by service and node. */

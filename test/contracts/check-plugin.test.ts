@@ -14,7 +14,7 @@ import { checkPluginOptions } from "../../src/plugins/check/options.ts";
 import { probeOf } from "../../src/plugins/check/probes.ts";
 import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
 import { readByKeys } from "../../src/plugins/runtime/keyed-options.ts";
-import type { Finding } from "../../src/plugins/shared/probes.ts";
+import { type Finding, probeCommand } from "../../src/plugins/shared/probes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const dayMs = 86_400_000;
@@ -45,6 +45,12 @@ function look(check: object, wallClockMs = Date.now): Promise<Finding> {
 /** Answers `/503` with that status, and `/silence` never. */
 const service: RequestListener = (request, response) => {
   if (request.url === "/silence") return;
+  if (request.url === "/hang" || request.url === "/cut") {
+    response.writeHead(200, { "Content-Length": 99 }).write("x", () => request.url === "/cut" && response.destroy());
+    return;
+  }
+  if (request.url === "/headers")
+    return void response.end(`${request.headers["user-agent"]} ${request.headers["accept-encoding"]}`);
   response.writeHead(Number(request.url?.slice(1)) || 200, { Location: "/503" });
   response.end(`I am ${request.headers.host}, you are ${request.headers.authorization}`);
 };
@@ -62,6 +68,10 @@ describe("a check by HTTP", () => {
     ["/404", {}, "failed", "HTTP 404"],
     ["/404", { status: "200,404" }, "passed", "HTTP 404"],
     ["/503", {}, "failed", "HTTP 503"],
+    ["/hang", { timeout: "300ms" }, "failed", "no answer in 300 ms"],
+    ["/cut", {}, "failed", "aborted"],
+    ["/headers", { body: "serf-ts identity" }, "passed", "HTTP 200"],
+    ["/headers", { headers: { "user-agent": "me" }, body: "me identity" }, "passed", "HTTP 200"],
     ["/silence", { timeout: "50ms" }, "failed", "no answer in 50 ms"],
     ["/", { host: "shop.example", body: "I am shop.example," }, "passed", "HTTP 200"],
     ["/", { headers: { Authorization: "me" }, body: "you are me" }, "passed", "HTTP 200"],
@@ -118,6 +128,23 @@ describe("a check by TLS", () => {
     expect(text).toMatch(/^the certificate expires on \d{4}-\d\d-\d\d, 29 days from now$/);
   });
 
+  test("a certificate fails before it is valid, and when its issuer has expired", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "serf-ts-chain-"));
+    closings.push(() => rmSync(folder, { recursive: true }));
+    const create = (name: string, more: string) => {
+      const line = `req -x509 -newkey ed25519 -nodes -subj /CN=${name} -keyout ${name}.key -out ${name}.pem ${more}`;
+      execFileSync("openssl", line.split(" "), { cwd: folder, stdio: "ignore" });
+      return readFileSync(join(folder, `${name}.pem`), "utf8");
+    };
+    const issuer = create("issuer", "-days 2");
+    const cert = create("leaf", "-days 90 -CA issuer.pem -CAkey issuer.key") + issuer;
+    const tls = String(await listen(createSecureServer({ cert, key: readFileSync(join(folder, "leaf.key")) })));
+    const inDays = (days: number) => look({ tls }, () => Date.now() + days * dayMs);
+    expect(await inDays(-1)).toEqual({ level: "failed", text: expect.stringContaining("is not valid before") });
+    expect((await inDays(1)).level).toBe("warning");
+    expect(await inDays(3)).toEqual({ level: "failed", text: expect.stringContaining('issuer "issuer" expired') });
+  });
+
   test("does not wait for a server that says nothing", async () => {
     const silent = await listen(createTcpServer((socket) => socket.on("error", () => undefined)));
     const finding = await look({ tls: String(silent), timeout: "50ms" });
@@ -138,4 +165,15 @@ test("a service that hangs takes the tag down, and one that answers again brings
   expect(bench.problem).toMatch(/^127\.0\.0\.1:\d+\/health is down: no answer in 100 ms$/);
   hangs = false;
   await waitFor(() => expect(bench.tags).toEqual({ check: "up" }), { what: "the tag to be up again" });
+});
+
+test("the result of a Nagios plugin is its standard output", async () => {
+  const shell = async () => ({
+    exitCode: 2,
+    signal: null,
+    timedOut: false,
+    stdout: "DISK CRITICAL|x=1",
+    stderr: "noise",
+  });
+  expect((await probeCommand({ shell }, "", { nagios: true, timeoutMs: 1 })).text).toBe("exit code 2: DISK CRITICAL");
 });

@@ -2,7 +2,9 @@
 
 import { spawn } from "node:child_process";
 import { chmod, mkdir, readFile, stat, writeFile } from "node:fs/promises";
+import { connect } from "node:net";
 import { join } from "node:path";
+import { text as readText } from "node:stream/consumers";
 import { afterEach, describe, expect, test } from "vitest";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
@@ -52,6 +54,16 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     const started = commands.find(([, flag]) => flag === "-p") ?? [];
     return started[2]!;
   };
+
+  test("a request of HTTP/1.0 without Host reaches a server of the service", async () => {
+    const [web, member] = await startWeb("web1");
+    const { port } = await startBench({ tag: "", service: "api" }, [
+      { ...member, tags: { "svc.api": `${web.port}:up` } },
+    ]);
+    const socket = connect(port, "127.0.0.1");
+    socket.write("GET / HTTP/1.0\r\n\r\n");
+    expect(await readText(socket)).toMatch(/^HTTP\/1.1 200 .*web1/s);
+  });
 
   test("follows members under load without a failed request, and drains one that leaves", async () => {
     const [[web1, one], [web2, two]] = [await startWeb("web1"), await startWeb("web2")];

@@ -110,6 +110,7 @@ test("a warning of a Nagios plugin passes, is shown, and is told once", async ()
       since: expect.stringMatching(/^\d{4}-.*Z$/),
       result: "exit code 1: WARNING - load 5.2",
       tag: "check=up",
+      passed_at: expect.stringMatching(/Z$/),
       returns_in_seconds: 0,
     },
   ]);

@@ -16,6 +16,8 @@ export class HealthCheck {
   reason = "";
   /** The last result. */
   result = "";
+  /** When the last check began, in milliseconds since 1970. Undefined if it has failed. */
+  passedMs: number | undefined;
   private readonly probe: Probe;
   /** The number of results in a row that contradict `isUp`. */
   private contradictions = 0;
@@ -28,7 +30,9 @@ export class HealthCheck {
 
   /** Runs the check once. Resolves to whether the state has changed. */
   async look(wallClockMs: () => number): Promise<boolean> {
+    const beganMs = wallClockMs();
     const finding = await this.probe();
+    this.passedMs = finding.level === "failed" ? undefined : beganMs;
     this.result = finding.text;
     this.weigh(finding.level !== "failed");
     const state = this.stateAfter(finding);

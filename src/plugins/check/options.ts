@@ -1,7 +1,7 @@
 import { isAbsolute } from "node:path";
 import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options.ts";
+import { healthTag } from "../../base/services.ts";
 import { keyOf } from "../runtime/keyed-options.ts";
-import { healthTag } from "../shared/member-choice.ts";
 import { records, secret } from "../shared/option-types.ts";
 import { readServiceTag } from "./service-tag.ts";
 import { readTarget } from "./targets.ts";
@@ -18,7 +18,11 @@ export const checkFields = {
   },
   tcp: { type: text(256), default: "", doc: "Port, or host:port, that must accept a connection." },
   command: { type: text(), default: "", doc: "Line for the shell. Exit code 0 passes." },
-  tls: { type: text(256), default: "", doc: "Port, or host:port, whose TLS certificate must not expire soon." },
+  tls: {
+    type: text(256),
+    default: "",
+    doc: "Port, or host:port, whose TLS certificate and its issuers must not expire soon.",
+  },
   host: {
     type: text(253),
     default: "",
@@ -91,13 +95,14 @@ const optionsOfKinds: Partial<Record<keyof CheckOptions, readonly (typeof kinds)
 export function checkCheckOptions({ checks }: CheckPluginOptions): string | undefined {
   if (checks.length === 0) return `checks: give at least one, such as [{"http": "http://127.0.0.1:8080/health"}]`;
   for (const [index, check] of checks.entries()) {
-    const problem = findProblem(check);
+    const problem = findCheckProblem(check);
     if (problem !== undefined) return `checks, entry ${index + 1}: ${problem}`;
   }
   return findTagConflict(checks);
 }
 
-function findProblem(check: CheckOptions): string | undefined {
+/** Returns the mistake in one check, or undefined. */
+export function findCheckProblem(check: CheckOptions): string | undefined {
   const given = kinds.filter((kind) => check[kind] !== "");
   const [kind] = given;
   if (kind === undefined || given.length > 1)

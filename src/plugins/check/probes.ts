@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
-import { connect as connectSecure } from "node:tls";
+import { connect as connectSecure, type DetailedPeerCertificate } from "node:tls";
 import type { PluginProcesses } from "../plugin.ts";
 import type { HttpRequest } from "../shared/http-request.ts";
 import {
@@ -67,7 +67,7 @@ async function tlsOptions({ ca, verify }: CheckOptions): Promise<NonNullable<Htt
   return { rejectUnauthorized: verify, ...(ca !== "" && { ca: await readFile(ca) }) };
 }
 
-/** Checks only the dates of the certificate. A check of an https URL shows whether clients trust it. */
+/** Checks only the dates of the certificates. A check of an https URL shows whether clients trust it. */
 async function probeCertificate(
   { host, port }: Target,
   { host: name, warnDays, minDays, timeoutMs }: CheckOptions,
@@ -81,14 +81,37 @@ async function probeCertificate(
     // TLS does not allow an address as a server name.
     ...(isIP(servername) === 0 && { servername }),
   });
-  const { valid_to: until } = await opened(socket, "secureConnect", timeoutMs, () => socket.getPeerCertificate());
-  const untilMs = Date.parse(until);
-  if (Number.isNaN(untilMs)) return failed("the server has shown no certificate");
-  const leftMs = untilMs - wallClockMs();
-  const date = new Date(untilMs).toISOString().slice(0, 10);
-  if (leftMs <= 0) return failed(`the certificate expired on ${date}`);
-  const days = Math.floor(leftMs / dayMs);
-  const text = `the certificate expires on ${date}, ${days === 1 ? "1 day" : `${days} days`} from now`;
+  const { chain, isTrusted } = await opened(socket, "secureConnect", timeoutMs, () => ({
+    chain: chainOf(socket.getPeerCertificate(true)),
+    isTrusted: socket.authorized,
+  }));
+  if (chain.length === 0) return failed("the server has shown no certificate");
+  const nowMs = wallClockMs();
+  // Clients that trust a shorter chain ignore an expired cross-signed certificate at its end.
+  const used = chain.filter(({ untilMs }, index) => index === 0 || !isTrusted || untilMs > nowMs);
+  const early = used.find(({ fromMs }) => fromMs > nowMs);
+  if (early !== undefined) return failed(`${early.what} is not valid before ${dateOf(early.fromMs)}`);
+  const { what, untilMs } = used.reduce((first, next) => (next.untilMs < first.untilMs ? next : first));
+  if (untilMs <= nowMs) return failed(`${what} expired on ${dateOf(untilMs)}`);
+  const days = Math.floor((untilMs - nowMs) / dayMs);
+  const text = `${what} expires on ${dateOf(untilMs)}, ${days === 1 ? "1 day" : `${days} days`} from now`;
   if (days < minDays) return failed(text);
   return days < warnDays ? { level: "warning", text } : passed(text);
+}
+
+/** Returns the server's certificate and its issuers, with the times in which they are valid. */
+function chainOf(first: DetailedPeerCertificate) {
+  const chain = new Set<DetailedPeerCertificate>();
+  // A root is its own issuer.
+  for (let next = first; next?.valid_to !== undefined && !chain.has(next); next = next.issuerCertificate)
+    chain.add(next);
+  return [...chain].map(({ subject, valid_from: from, valid_to: until }, index) => ({
+    what: index === 0 ? "the certificate" : `the certificate of the issuer ${JSON.stringify(subject?.CN ?? "")}`,
+    fromMs: Date.parse(from),
+    untilMs: Date.parse(until),
+  }));
+}
+
+function dateOf(ms: number): string {
+  return new Date(ms).toISOString().slice(0, 10);
 }

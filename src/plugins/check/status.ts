@@ -5,12 +5,14 @@ import type { HealthCheck } from "./health-check.ts";
 import type { ServiceTag } from "./service-tag.ts";
 
 /** One check in the JSON output. */
-interface CheckStatus {
+export interface CheckStatus {
   readonly name: string;
   readonly state: string;
   /** ISO 8601, UTC. */
   readonly since: string | null;
   readonly result: string;
+  /** When the last check began. Null if it has failed. */
+  readonly passed_at: string | null;
   /** For example "web=up". Null while the tag is not set. */
   readonly tag: string | null;
   /** How long a service that flapped stays down although its checks pass. 0 if it does not wait. */
@@ -34,7 +36,7 @@ export function statusReport(
 }
 
 function describe(check: HealthCheck, tags: readonly ServiceTag[], nowMs: number): CheckStatus {
-  const { name, state, sinceMs, result, options } = check;
+  const { name, state, sinceMs, passedMs, result, options } = check;
   const tag = tags.find(({ text }) => text === options.tag);
   const value = tag?.isUp ? tag.values.up : tag?.isUp === false ? tag.values.down : undefined;
   const waitMs = tag?.isUp === false && tag.areAllUp ? tag.waitMs(nowMs) : 0;
@@ -43,6 +45,7 @@ function describe(check: HealthCheck, tags: readonly ServiceTag[], nowMs: number
     state: state ?? "unknown",
     since: state === undefined ? null : new Date(sinceMs).toISOString(),
     result,
+    passed_at: passedMs === undefined ? null : new Date(passedMs).toISOString(),
     tag: value === undefined ? null : `${tag?.values.key}=${value}`,
     returns_in_seconds: Math.ceil(waitMs / 1000),
   };

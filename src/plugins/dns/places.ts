@@ -1,8 +1,8 @@
 /** Determines the names of the zone under which a member is found. */
 
 import { ipToBytes } from "../../base/address.ts";
+import { healthTag, isAvailable, isServing, servicesOf } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
-import { healthTag, isServing } from "../shared/member-choice.ts";
 import { keyOf, type Labels, labelsFor, reverseName } from "./names.ts";
 import { encodeData, type RecordData } from "./response.ts";
 
@@ -11,10 +11,12 @@ export interface ZoneMember {
   readonly labels: Labels;
   readonly address: RecordData | undefined;
   readonly tags: Readonly<Record<string, string>>;
+  /** The ports of its available services, by name. */
+  readonly services: ReadonlyMap<string, number>;
 }
 
 /** "between" is a name that only exists because longer names contain it. */
-export type EntryKind = "apex" | "node" | "group" | "reverse" | "between";
+export type EntryKind = "apex" | "node" | "group" | "service" | "reverse" | "between";
 
 export interface Place {
   readonly labels: Labels;
@@ -56,11 +58,14 @@ export class Placing {
     return this.within("node", labelsFor(name, singleBytesMax));
   }
 
-  private workOut({ name, address, tags }: PluginMember): PlacedMember {
+  private workOut(source: PluginMember): PlacedMember {
+    const { name, address, tags } = source;
+    const available = servicesOf(source).filter(isAvailable);
+    const services = new Map(available.map(({ service, port }) => [service, port]));
     const bytes = ipToBytes(address);
     const type = bytes?.length === 16 ? "AAAA" : "A";
     const data = bytes === undefined ? undefined : encodeData({ type, data: address });
-    const member: ZoneMember = { labels: this.nodeLabels(name), address: data, tags };
+    const member: ZoneMember = { labels: this.nodeLabels(name), address: data, tags, services };
     const names = [...this.placesAt(member.labels, "node")];
     for (const [key, value] of Object.entries(tags)) {
       // A node with failing checks keeps its own name, but clients that ask for a service do not get its address.
@@ -71,6 +76,7 @@ export class Placing {
       if (value === "") continue;
       names.push(...this.placesAt([...labelsFor(value, pairedBytesMax), ...keyLabels], "group"));
     }
+    for (const { service } of available) names.push(placeAt(this.within("service", [service]), "service"));
     if (bytes !== undefined) names.push(placeAt(reverseName(bytes), "reverse"));
     return { member, places: names };
   }

@@ -341,3 +341,22 @@ test("the zone as a master file has every name", () => {
     "",
   ]);
 });
+
+test("the name of a service gives its available instances, and never the port of another", () => {
+  const zone = zoneOf(
+    member("a", "10.0.0.1", { "svc.api": "9000:up", "svc.web": "80", port: "80" }),
+    member("b", "fd00::2", { "svc.api": "9001" }),
+    member("c", "10.0.0.3", { role: "web", "svc.api": "9000:down", "svc.db": "5432:down", port: "80" }),
+  );
+  const data = (name: string, type: string) =>
+    (ask(name, type, { zone }).message!.answers as { data: { port?: number } }[])
+      .map(({ data }) => data.port ?? data)
+      .sort();
+  expect(data("API.service.serf", "A")).toEqual(["10.0.0.1"]);
+  expect(data("api.service.serf", "AAAA")).toEqual(["fd00::2"]);
+  expect(data("api.service.serf", "SRV")).toEqual([9000, 9001]);
+  expect(data("_api._tcp.service.serf", "SRV")).toEqual([9000, 9001]);
+  expect(data("_api._tcp.a.node.serf", "SRV")).toEqual([9000]);
+  expect(data("_api._tcp.web.role.serf", "SRV")).toEqual([]);
+  expect(data("db.service.serf", "A")).toEqual([]);
+});

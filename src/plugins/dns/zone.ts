@@ -4,14 +4,16 @@
  *
  * ```
  * NODE.node.ZONE          A AAAA SRV TXT    one member, with its tags as TXT records
+ * SERVICE.service.ZONE    A AAAA SRV        the members whose service of that name is available
  * ROLE.role.ZONE          A AAAA SRV        the members with that role
  * VALUE.KEY.tag.ZONE      A AAAA SRV        the members with that value of a tag
  * KEY.tag.ZONE            A AAAA SRV        the members with that tag, for any value
- * _SERVICE._tcp.NAME      SRV               one of the names above, with the port from the tag SERVICE_port (RFC 2782)
+ * _SERVICE._tcp.NAME      SRV               one of the names above, with that service's port (RFC 2782)
  * ADDRESS.in-addr.arpa    PTR               the members at that address, also in ip6.arpa
  * ```
  */
 
+import { serviceNamesIn } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, textOf } from "./names.ts";
 import { type EntryKind, type Place, Placing, type ZoneMember } from "./places.ts";
@@ -85,6 +87,8 @@ export class Zone {
   private readonly nameServer: ZoneRecord;
   private readonly entries = new Map<string, Entry>();
   private readonly suffix: string;
+  /** The services that any member announces, even if it is down or gone. */
+  private readonly services: ReadonlySet<string>;
 
   /** Pass the `placing` of the previous zone to reuse its results. */
   constructor(
@@ -98,7 +102,8 @@ export class Zone {
     this.serial = serial;
     this.suffix = `.${keyOf(options.zone)}`;
     this.enter({ labels: options.zone, key: keyOf(options.zone), kind: "apex" });
-    for (const word of ["node", "role", "tag"])
+    this.services = new Set(members.flatMap(({ tags }) => serviceNamesIn(tags)));
+    for (const word of ["node", "role", "service", "tag"])
       this.enter({ labels: [word, ...options.zone], key: `${word}${this.suffix}`, kind: "between" });
     const alive = members.filter(({ status }) => status === "alive");
     this.memberCount = alive.length;
@@ -148,7 +153,10 @@ export class Zone {
     if (protocolIndex < 0 || protocolIndex > 1 || above === undefined || above.kind === "apex") return undefined;
     if (protocolIndex === 0) return { kind: "answer", apex: this.options.zone, records: [] };
     const service = words[0] ?? "";
-    const records = service.startsWith("_") ? this.recordsOf(above, types.SRV, service.slice(1)) : [];
+    // "_api._tcp.service.serf" stands for "api.service.serf".
+    const isShort = keyOf(above.labels) === `service${this.suffix}`;
+    const entry = isShort ? this.entries.get(keyOf([service.slice(1), ...above.labels])) : above;
+    const records = entry && service.startsWith("_") ? this.recordsOf(entry, types.SRV, service.slice(1)) : [];
     if (records.length === 0) return undefined;
     return { kind: "answer", apex: this.options.zone, records: type === types.SRV ? records : [] };
   }
@@ -181,13 +189,15 @@ export class Zone {
     }
   }
 
-  private serversOf(entry: Entry, service: string): readonly ZoneRecord[] {
-    const ownTag = `${service}_port`;
+  private serversOf(entry: Entry, asked: string): readonly ZoneRecord[] {
+    const service = entry.kind === "service" ? entry.labels[0]! : asked;
     // Clients choose the service name, so only cache names that exist as tags.
-    const isNamed = service !== "" && entry.members.some(({ tags }) => Object.hasOwn(tags, ownTag));
+    const isNamed =
+      this.services.has(service) ||
+      (service !== "" && entry.members.some(({ tags }) => Object.hasOwn(tags, `${service}_port`)));
     return entry.remembered(isNamed ? `SRV ${service}` : "SRV", () =>
       entry.members.flatMap((member) => {
-        const port = numberIn(isNamed ? (member.tags[ownTag] ?? "") : (member.tags[this.options.portTag] ?? ""));
+        const port = isNamed ? servicePortOf(member, service) : numberIn(member.tags[this.options.portTag] ?? "");
         return port === undefined || port === 0 ? [] : [this.serverAt(member, port)];
       }),
     );
@@ -198,6 +208,11 @@ export class Zone {
     const data = { priority: 0, weight, port, target: textOf(member.labels) };
     return { data: encodeData({ type: "SRV", data }), target: member };
   }
+}
+
+/** The tag SERVICE_port counts only for a member that does not declare the service. */
+function servicePortOf({ services, tags }: ZoneMember, service: string): number | undefined {
+  return serviceNamesIn(tags).includes(service) ? services.get(service) : numberIn(tags[`${service}_port`] ?? "");
 }
 
 /** Returns each address once, because members may share a host. */

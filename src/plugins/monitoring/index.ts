@@ -1,11 +1,12 @@
 /** Writes the members as targets for Prometheus and as hosts for Nagios. */
 
 import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { serviceOf } from "../../base/services.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
 import { FileKeeper, fileProblem } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
 import { previewAction } from "../shared/file-preview.ts";
-import { memberTest, statusOption, tagOption } from "../shared/member-choice.ts";
+import { memberTest, serviceOption, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
 import { records } from "../shared/option-types.ts";
 import { nagiosFile } from "./nagios.ts";
@@ -14,6 +15,7 @@ import { labelName, prometheusFile } from "./prometheus.ts";
 const serviceFields = {
   description: option(text(200), "", 'Name of the service: "HTTP".'),
   checkCommand: option(text(2000), "", 'Nagios command with its arguments: "check_http!-p 8080".'),
+  service: serviceOption("Only members with this service. Its port is `$_SERVICESERF_PORT$` in the command."),
   tag: tagOption,
   use: option(text(200), "generic-service", "Nagios template for the service."),
 } as const;
@@ -28,6 +30,9 @@ const options = {
     text(4096),
     "",
     "File with hosts for Nagios: an absolute path, in a `cfg_dir` or named as a `cfg_file`.",
+  ),
+  service: serviceOption(
+    "Only members with this service, even if it is down. Its port replaces `port` and `port_tag`.",
   ),
   port: option(integer(1, 65_535), 9100, "Port of the metrics on members without the tag `port_tag`."),
   portTag: option(
@@ -118,7 +123,9 @@ class Listing {
   }
 
   private members(): readonly PluginMember[] {
-    return this.context.members.list().filter(this.counts);
+    const { service } = this.context.options;
+    const chosen = this.context.members.list().filter(this.counts);
+    return service === "" ? chosen : chosen.filter((member) => serviceOf(member, service) !== undefined);
   }
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { isIP } from "node:net";
+import { serviceOf } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest } from "../shared/member-choice.ts";
 import { plainWord } from "../shared/plain-text.ts";
@@ -13,6 +14,8 @@ import { groupByTag } from "./targets.ts";
 export interface NagiosService {
   readonly description: string;
   readonly checkCommand: string;
+  /** The name in `serf services`. Empty for none. */
+  readonly service?: string;
   readonly tag: string;
   readonly use: string;
 }
@@ -46,7 +49,12 @@ export function nagiosFile(
     const counts = memberTest({ tag: service.tag });
     return [...hosts]
       .filter(([, member]) => counts(member))
-      .map(([host]) => define("service", serviceDirectives(host, service)));
+      .flatMap(([host, member]) => {
+        const directives = serviceDirectives(host, service);
+        if (!service.service) return define("service", directives);
+        const port = serviceOf(member, service.service)?.port;
+        return port === undefined ? [] : define("service", [...directives, ["_SERF_PORT", String(port)]]);
+      });
   });
   const hostGroups = [...groups].map((name) => define("hostgroup", [["hostgroup_name", name]]));
   return { content: [heading, ...hostGroups, ...definitions, ...services].join("\n"), refused };

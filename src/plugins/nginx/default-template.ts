@@ -46,7 +46,12 @@ server {
         proxy_connect_timeout {{@root.options.timeoutConnectMs}}ms;
         proxy_read_timeout {{@root.options.timeoutServerMs}}ms;
         proxy_set_header Connection "";
-        proxy_set_header Host $http_host;
+        # HTTP/1.0 allows requests without Host, but HTTP/1.1 does not.
+        set $serf_host $http_host;
+        if ($serf_host = "") {
+            set $serf_host {{name}};
+        }
+        proxy_set_header Host $serf_host;
         proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         proxy_set_header X-Forwarded-Proto $scheme;
     }

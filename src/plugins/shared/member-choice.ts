@@ -1,6 +1,7 @@
 /** Selects members by status, name and tags, as operators write them in options. */
 
 import { type Option, type OptionType, option, text } from "../../base/options.ts";
+import { isServiceName } from "../../base/services.ts";
 import { fitsGlob } from "./glob.ts";
 
 /** The properties of a member that a choice needs. */
@@ -23,12 +24,13 @@ export interface MemberChoice {
   readonly tag?: string;
 }
 
-/** The tag of the plugin `check`: "up" or "down", for the services of a node. */
-export const healthTag = "check";
-
-/** Returns false for a member whose checks fail. A member without checks counts as healthy. */
-export function isServing({ tags }: Pick<Candidate, "tags">): boolean {
-  return !Object.hasOwn(tags, healthTag) || tags[healthTag] !== "down";
+/** Declares an option that names a service. Empty stands for none. */
+export function serviceOption(doc: string): Option<string> {
+  const check: OptionType<string>["check"] = (given) =>
+    typeof given === "string" && (given === "" || isServiceName(given.toLowerCase()))
+      ? { value: given.toLowerCase() }
+      : { problem: `must be the name of a service, such as "api", is ${JSON.stringify(given)}` };
+  return option({ ...text(), check }, "", doc);
 }
 
 /** The option that selects members by tags. */

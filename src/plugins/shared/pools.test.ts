@@ -63,3 +63,14 @@ describe("serversOf", () => {
     expect(problems).toHaveLength(1);
   });
 });
+
+test("the pool of a service has its available instances at its own port, and never the tag port", () => {
+  const members = [
+    member("a", { "svc.api": "9000:up", "svc.web": "80:down", port: "80" }),
+    member("b", { "svc.api": "9001" }),
+    member("down", { "svc.api": "9000:down", port: "80" }),
+    member("maint", { "svc.api": "9000:up", "serf.maint": "" }),
+    member("other", { "svc.web": "80", port: "80" }),
+  ];
+  expect(endpoints(members, { service: "API" })).toEqual(["a 10.0.0.1:9000 1", "b 10.0.0.1:9001 1"]);
+});

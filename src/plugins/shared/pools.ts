@@ -6,8 +6,9 @@
 import { createHash } from "node:crypto";
 import { formatEndpoint } from "../../base/address.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { isAvailable, isServing, serviceOf } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
-import { isServing, memberTest } from "./member-choice.ts";
+import { memberTest, serviceOption } from "./member-choice.ts";
 
 const portMax = 65_535;
 const weightMax = 256;
@@ -19,6 +20,9 @@ export const poolOptions = {
     lines(),
     [],
     'Address for clients: "*:80", "127.0.0.1:8080". Can be given several times. Further settings of the load balancer can follow the address.',
+  ),
+  service: serviceOption(
+    "Service whose healthy instances are the servers of the pool. `port` and `port_tag` then have no effect.",
   ),
   tag: option(
     text(),
@@ -99,6 +103,7 @@ export function poolsProblem(
   const { pools, bind, tag, name } = options;
   if (pools.length > 0 && (bind.length > 0 || tag !== "" || name !== ""))
     return "with pools, bind, tag and name stand in each of them, and not beside";
+  if (pools.length > 0 && options.service !== "") return "with pools, set service in each of them";
   const names = pools.map((pool) => pool.name);
   const repeated = names.find((entry, index) => entry === "" || names.indexOf(entry) < index);
   if (repeated === "") return "each of the pools needs a name";
@@ -142,7 +147,8 @@ export function modelOf<P extends PoolChoice>(
 
 function toServer(member: PluginMember, pool: PoolChoice, problems: string[]): PoolServer | undefined {
   const { address } = member;
-  const port = readTag(member, pool.portTag, 1, portMax) ?? pool.port;
+  const port = portOf(member, pool);
+  if (port === undefined) return undefined;
   if (port === "wrong") {
     problems.push(`${member.name} is left out: its tag ${pool.portTag} is no port`);
     return undefined;
@@ -155,6 +161,13 @@ function toServer(member: PluginMember, pool: PoolChoice, problems: string[]): P
     weight = pool.weight;
   }
   return { name: serverName(member.name), address, port, endpoint: formatEndpoint({ address, port }), weight, member };
+}
+
+/** Returns undefined if the member does not offer the pool's service now. */
+function portOf(member: PluginMember, { service, portTag, port }: PoolChoice): number | "wrong" | undefined {
+  if (service === "") return readTag(member, portTag, 1, portMax) ?? port;
+  const instance = serviceOf(member, service);
+  return instance !== undefined && isAvailable(instance) ? instance.port : undefined;
 }
 
 /** Reads a number from a tag. Returns undefined if the member does not have the tag. */

@@ -24,11 +24,10 @@ export function failingOnError(look: () => Promise<Finding>): Probe {
 
 /** Connects without a proxy. Passes if the status is one of `statuses` and the body contains `text`. */
 export async function probeHttp(request: HttpRequest, statuses: string, text = ""): Promise<Finding> {
-  const { status, body } = await requestHttp({
-    ...request,
-    isDirect: true,
-    bodyBytesMax: text === "" ? 0 : bodyBytesMax,
-  });
+  // Some servers refuse a request without User-Agent. Without Accept-Encoding, a server may compress.
+  const headers = { "User-Agent": "serf-ts", Accept: "*/*", "Accept-Encoding": "identity", ...request.headers };
+  // The body is always read, because a service can hang or break off after its headers.
+  const { status, body } = await requestHttp({ ...request, headers, isDirect: true, bodyBytesMax });
   if (!includesStatus(statuses, status)) return failed(`HTTP ${status}`);
   if (!body.includes(text)) return failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`);
   return passed(`HTTP ${status}`);
@@ -50,7 +49,9 @@ export async function probeCommand(
 ): Promise<Finding> {
   const { exitCode, signal, timedOut, stdout, stderr } = await processes.shell(command, options);
   if (timedOut) return failed(`no result in ${options.timeoutMs} ms`);
-  const [firstLine = ""] = (stderr.trim() || stdout.trim()).split("\n");
+  // Nagios plugins report on standard output.
+  const [first, second] = nagios ? [stdout, stderr] : [stderr, stdout];
+  const [firstLine = ""] = (first.trim() || second.trim()).split("\n");
   // Nagios plugins append measurements for programs.
   const said = (nagios ? firstLine.replace(/\s*\|.*/, "") : firstLine).trim();
   const how = exitCode === null ? `ended by ${signal}` : `exit code ${exitCode}`;

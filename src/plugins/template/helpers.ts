@@ -3,13 +3,14 @@
  * is not causes an error, because it is usually a misspelled name.
  */
 
+import { isAvailable, type ServiceProvider, serviceOf } from "../../base/services.ts";
 import { memberTest } from "../shared/member-choice.ts";
 import { plainWord } from "../shared/plain-text.ts";
+import { seenInstance } from "./variables.ts";
 
 /** Named arguments such as `status="alive"`. */
 export type Named = Readonly<Record<string, unknown>>;
 type Helper = (args: readonly unknown[], named: Named) => unknown;
-type Entry = Parameters<ReturnType<typeof memberTest>>[0];
 
 /** Sorts web-2 before web-10. */
 const natural = new Intl.Collator("en", { numeric: true });
@@ -31,11 +32,17 @@ export class Verbatim {
 /** The helpers by name. The first argument is the value to process. */
 export const helpers: Readonly<Record<string, Helper>> = {
   where: ([list], named) => {
-    const { status, name, tag, ...others } = named;
+    const { status, name, tag, service, ...others } = named;
     const unknown = Object.keys(others)[0];
-    if (unknown !== undefined) throw new Error(`where: knows status, name and tag, and not ${unknown}`);
+    if (unknown !== undefined) throw new Error(`where: knows status, name, tag and service, and not ${unknown}`);
     const choice = { status: optionalText(status), name: optionalText(name), tag: optionalText(tag) };
-    return listOf("where", list).filter((entry) => memberTest(choice)(entry as Entry));
+    const chosen = (listOf("where", list) as readonly ServiceProvider[]).filter(memberTest(choice));
+    if (!Object.hasOwn(named, "service")) return chosen;
+    // The list `services` has each member once for each of its services.
+    return [...new Map(chosen.map((member) => [member.name, member])).values()].flatMap((member) => {
+      const instance = serviceOf(member, textOf(service).toLowerCase());
+      return instance !== undefined && isAvailable(instance) ? seenInstance(member, instance) : [];
+    });
   },
   sort: ([list, key = ""], { reverse }) => {
     const sorted = listOf("sort", list)

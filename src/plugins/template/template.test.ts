@@ -78,7 +78,7 @@ describe("a mistake in a template", () => {
     ["\n{{sotr members}}", 'line 2: the template, outside of blocks, has no "sotr"'],
     ["{{sort tags.list}}", "sort: works on a list, and got nothing"],
     ["{{#each tags.list}}{{/each}}", "each: got nothing"],
-    ['{{where members role="web"}}', "where: knows status, name and tag, and not role"],
+    ['{{where members role="web"}}', "where: knows status, name, tag and service, and not role"],
     ["{{self}}", "an object is no text"],
     ["{{members}}", "a list is no text"],
     ["{{#if a}}", 'line 1: found the end of the template, where a block is still open, after "{{#if a}}"'],

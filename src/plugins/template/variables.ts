@@ -1,6 +1,8 @@
 /** The variables of templates. They are plain data, and unknown names cause an error instead of an empty text. */
 
+import { formatEndpoint } from "../../base/address.ts";
 import { nearestWord } from "../../base/nearest-word.ts";
+import { type ServiceInstance, type ServiceProvider, servicesOf } from "../../base/services.ts";
 import type { PluginMember, PluginMembers } from "../plugin.ts";
 
 /** A template uses a name that does not exist. */
@@ -50,6 +52,13 @@ function seen(member: PluginMember): PluginMember {
   return known;
 }
 
+/** Returns a member as an instance of a service: `port` is that of the service. */
+export function seenInstance({ name, status, tags }: ServiceProvider, instance: ServiceInstance): object {
+  const { service, address, port, health } = instance;
+  const endpoint = formatEndpoint(instance);
+  return withKnownNames({ service, name, address, port, endpoint, health, status, tags }, "a service");
+}
+
 /**
  * Returns the variables of a template. `data` comes from a plugin that uses this one, and its names take precedence.
  */
@@ -66,6 +75,7 @@ export function templateVariables(
     {
       members: all,
       alive: all.filter(({ status }) => status === "alive"),
+      services: members.list().flatMap((member) => servicesOf(member).map((one) => seenInstance(member, one))),
       self,
       tags: self.tags,
       env: withKnownNames(env, "env, of what the option `env` lists,"),

@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { compileTemplate } from "./engine.ts";
+import { templateVariables } from "./variables.ts";
+
+const members = [
+  { name: "a", address: "fd00::1", port: 7946, status: "alive", tags: { "svc.api": "9000:up", "svc.web": "80" } },
+  { name: "b", address: "10.0.0.2", port: 7946, status: "alive", tags: { "svc.api": "9000:down" } },
+];
+
+test.each([
+  ['{{#each (where alive service="api")}}{{name}} {{endpoint}};{{/each}}', "a [fd00::1]:9000;"],
+  ['{{#each (where services service="api")}}{{port}};{{/each}}', "9000;"],
+  ['{{count (where alive service="db")}}', "0"],
+  ["{{#each services}}{{service}} {{name}} {{health}};{{/each}}", "api a up;web a unchecked;api b down;"],
+])("the template %s gives the services %s", (template, expected) => {
+  const variables = templateVariables({ list: () => members, self: () => members[0] } as never, []);
+  expect(compileTemplate(template).render(variables)).toBe(expected);
+});

@@ -14,7 +14,6 @@ import type { AgentMetric, AgentStats } from "../rpc/views.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { Joining } from "../serf/join/joining.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
-import { encodedTagsBytesMax, encodeTags } from "../serf/members/tags.ts";
 import { internalQueryPrefix, isInternalQuery, pingQueryName } from "../serf/queries/internal-queries.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
@@ -34,7 +33,9 @@ import type { AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
 import { type AgentRuns, serveRuns } from "./runs/agent-runs.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { createSerfOptions } from "./serf-options.ts";
-import { checkTagsSource, type RestoredState, writeTagsFile } from "./state-files.ts";
+import { AgentHealth } from "./services/health.ts";
+import { OwnTags } from "./services/own-tags.ts";
+import { checkTagsSource, type RestoredState } from "./state-files.ts";
 import { collectAgentStats } from "./stats.ts";
 import type { Telemetry } from "./telemetry/telemetry.ts";
 
@@ -46,6 +47,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly logs: LogBuffer;
   /** Resolves with the reason when the agent has shut down. */
   readonly ended: NodeEnded;
+  /** The checks of its services and of the plugin `check`. */
+  readonly health: AgentHealth;
   /** Set after the start if the agent runs plugins. */
   plugins: AgentPlugins | undefined;
   /** @internal */
@@ -54,7 +57,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly examiner: Examiner;
 
   private config: AgentConfig;
-  private tags: Tags;
+  private readonly tags: OwnTags;
   private readonly host: NodeHost;
   private readonly telemetry: Telemetry;
   private readonly shared: SharedParts | undefined;
@@ -72,14 +75,15 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { host, logs, telemetry, shared } = deps;
     super(logs, host.timers);
     this.config = config;
-    this.tags = restored.tags;
+    this.tags = new OwnTags(config, restored.tags, { serf: () => this.serf, log: this.log.bind(this) });
     this.host = host;
     this.telemetry = telemetry;
     this.shared = shared;
     this.logs = logs.buffer;
-    const options = createSerfOptions(config, restored, advertised);
+    const options = createSerfOptions(config, { ...restored, tags: this.tags.announced }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
+    this.health = new AgentHealth(this, this.tags);
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
@@ -88,7 +92,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       logger: logs,
       metrics: host.metrics,
     });
-    this.runs = serveRuns(this.serf, host, () => this.config);
+    this.runs = serveRuns(this.serf, host, () => this.config, this.health);
     this.examiner = new Examiner({ agent: this, host, scripts: this.scripts, config: () => this.config });
     this.watch = new ResourceWatch({
       logger: logs,
@@ -113,6 +117,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       throw error;
     }
     this.serf.start();
+    this.tags.start();
     this.discovery?.start();
     // The watch reads the usage of the whole process. Agents that share a process would all react to the same usage.
     if (this.shared === undefined) this.watch.start();
@@ -212,31 +217,25 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** Removes tags, then sets others. Rejects with TAGS_TOO_LARGE, TIMEOUT, NOT_RUNNING or STATE_FILE_FAILED. */
   async updateTags(set: Tags, remove: readonly string[] = []): Promise<void> {
     expectTexts("set", set);
-    const tags = this.editTags(this.tags, set, remove);
-    this.keepTags(tags);
-    await completed((done) => {
-      this.serf.setTags(tags, done);
-      this.tags = tags;
-    });
+    expectList("remove", remove);
+    await this.tags.update(set, remove);
   }
 
   /**
-   * Applies the options that can change at run time: event handlers, tags, dissemination, fast failure detection, and
+   * Applies the options that can change at run time: handlers, tags, services, dissemination, fast failure detection, and
    * which signals cause a graceful leave. Only tags that changed in the configuration are set or removed, so that tags
    * set at run time stay. Rejects as `updateTags` does.
    */
   async reload(config: AgentConfig): Promise<void> {
-    const { tags: before, tagsFile, protocolVersion } = this.config;
+    const { tagsFile } = this.config;
     const { dissemination, eventScripts, fastFailure, tags } = config;
     checkTagsSource({ tags, tagsFile });
     // The agent writes its tags as at its start, even if the new configuration differs.
-    this.config = { ...config, tagsFile, protocolVersion };
+    this.config = { ...config, tagsFile };
     this.serf.memberlist.setFastFailure(fastFailure);
     this.scripts.setScripts(eventScripts);
     this.serf.memberlist.disseminate(dissemination);
-    const changed = Object.entries(tags).filter(([name, value]) => before[name] !== value);
-    const removed = Object.keys(before).filter((name) => !Object.hasOwn(tags, name));
-    if (changed.length > 0 || removed.length > 0) await this.updateTags(Object.fromEntries(changed), removed);
+    await this.tags.reload(config);
   }
 
   /**
@@ -258,6 +257,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       serfStats: this.serf.stats(),
       join: this.joinStatus,
       scripts: this.config.eventScripts,
+      maintenance: this.tags.maintenance,
       plugins: this.plugins?.summary() ?? {},
     });
   }
@@ -341,6 +341,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private async close(reason: NodeEnd["reason"]): Promise<void> {
     this.isClosing = true;
     this.watch.stop();
+    this.tags.stop();
     this.runs.stop();
     this.log("INFO", "requesting serf shutdown");
     // Reports the events that coalescing held back. Their scripts start, but the agent does not wait for them.
@@ -366,21 +367,6 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.scripts.handle(event);
     for (const receive of [...this.receivers]) receive(event);
     this.deliver(event);
-  }
-
-  /**
-   * Saves the tags before they are sent, so that a restart does not revert tags that other members have seen. Tags that
-   * are too large are not saved, because Serf rejects them.
-   */
-  private keepTags(tags: Tags): void {
-    const { tagsFile, protocolVersion } = this.config;
-    if (tagsFile === "" || encodeTags(tags, protocolVersion).length > encodedTagsBytesMax) return;
-    try {
-      writeTagsFile(tagsFile, tags);
-    } catch (error) {
-      this.log("ERR", messageOf(error));
-      throw error;
-    }
   }
 
   private warnOfFailure(what: string, work: Promise<void>): Promise<void> {

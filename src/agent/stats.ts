@@ -9,12 +9,21 @@ export interface AgentStatsSource {
   readonly serfStats: Readonly<Record<string, string>>;
   readonly join: JoinStatus;
   readonly scripts: readonly EventScript[];
+  /** Only while the node is in maintenance. */
+  readonly maintenance?: Readonly<Record<string, string>> | undefined;
   /** One line for each plugin instance. Empty without plugins. */
   readonly plugins: Readonly<Record<string, string>>;
 }
 
 /** Returns the statistics for `serf info`, with the sections and keys of HashiCorp Serf. */
-export function collectAgentStats({ self, serfStats, join, scripts, plugins }: AgentStatsSource): AgentStats {
+export function collectAgentStats({
+  self,
+  serfStats,
+  join,
+  scripts,
+  maintenance,
+  plugins,
+}: AgentStatsSource): AgentStats {
   return {
     agent: { name: self.name },
     join: joinStats(join),
@@ -22,6 +31,7 @@ export function collectAgentStats({ self, serfStats, join, scripts, plugins }: A
     serf: serfStats,
     tags: self.tags,
     event_handlers: Object.fromEntries(scripts.map(({ filter, script }) => [`${filter.event}:${filter.name}`, script])),
+    ...(maintenance && { maintenance }),
     ...(Object.keys(plugins).length > 0 && { plugins }),
   };
 }

@@ -10,6 +10,7 @@ import type { MemberFailure } from "../base/member-failure.ts";
 import { orList } from "../base/or-list.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";
+import type { CheckView } from "../rpc/checks.ts";
 import type { RecordOf, RequestOf } from "../rpc/commands.ts";
 import type { PluginActionInput, PluginActionName, PluginActionOutput } from "../rpc/plugin-actions.ts";
 import {
@@ -19,6 +20,7 @@ import {
   decodeCoordinate,
   decodeKeyReport,
   decodeMember,
+  toMetrics,
 } from "../rpc/views.ts";
 import { iterableAtOnce, toAnswer } from "./answers.ts";
 import type { AgentLink, ConnectionEnd, RpcConnection } from "./connection.ts";
@@ -241,13 +243,12 @@ export class SerfClient {
    * ("Unsupported command") and close the connection.
    */
   async telemetry(): Promise<readonly AgentMetric[]> {
-    const { Metrics } = await this.link.call("telemetry", undefined);
-    return Metrics.map(({ Count: count, Kind, Name: name, Value: value }) => ({
-      name,
-      kind: Kind as AgentMetric["kind"],
-      count,
-      value,
-    }));
+    return toMetrics(await this.link.call("telemetry", undefined));
+  }
+
+  /** Returns the health checks of the agent's node, or of another member. Older agents fail as with `telemetry`. */
+  async checks(node = ""): Promise<readonly CheckView[]> {
+    return JSON.parse((await this.link.call("checks", { Node: node })).Checks);
   }
 
   /**

@@ -6,6 +6,7 @@ export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
+export type { CheckView } from "../rpc/checks.ts";
 export type {
   PluginActionInput,
   PluginActionName,

@@ -188,6 +188,8 @@ interface CommandDeclaration {
 export const commands = {
   handshake: { request: body(v.object({ Version: integer(-(2 ** 31), 2 ** 31 - 1) })) },
   auth: { request: body(v.object({ AuthKey: text })) },
+  /** Only in serf-ts. `Checks` is JSON: see checks.ts. */
+  checks: { request: body(v.object({ Node: text })), response: body(v.object({ Checks: text })) },
   event: { request: body(v.object({ Coalesce: flag, Name: text, Payload: bytes })) },
   /** Only serf-ts has this command. `Output` is JSON: see `rpc/examination`. */
   examine: { request: body(v.object({ Nodes: textList })), response: body(v.object({ Output: text })) },

@@ -4,7 +4,7 @@ import { bytesToIp, ipToBytes } from "../base/address.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { type KeyReport, separateUnsaved } from "../base/key-report.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
-import type { CoordinateRecord, KeyReportRecord, MemberRecord } from "./commands.ts";
+import type { CoordinateRecord, KeyReportRecord, MemberRecord, ResponseOf } from "./commands.ts";
 
 /** A member, as the agent sees it. */
 export interface AgentMember {
@@ -119,4 +119,13 @@ export function decodeKeyReport(record: KeyReportRecord, error: string): KeyRepo
     primaryKeys: new Map(Object.entries(record.PrimaryKeys ?? {})),
     problem: error === "" ? undefined : error,
   });
+}
+
+export function toMetrics({ Metrics }: ResponseOf<"telemetry">): readonly AgentMetric[] {
+  return Metrics.map(({ Count: count, Kind, Name: name, Value: value }) => ({
+    name,
+    kind: Kind as MetricKind,
+    count,
+    value,
+  }));
 }

@@ -37,7 +37,7 @@ const promised: Readonly<Record<string, string>> = {
     SerfError, type SerfEvent, type SerfMember, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
   `,
   "./client": `
-    type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type ClientEvent, type ClientEventOf,
+    type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type ClientEvent, type ClientEventOf,
     type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type KeyOperation, type KeyReport, KeysError, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,

@@ -5,12 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type AgentConfig, loadConfig } from "../../src/agent/config/config.ts";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
+import { readService } from "../../src/agent/services/declaration.ts";
 import { restoreState } from "../../src/agent/state-files.ts";
 import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { SerfError } from "../../src/base/errors.ts";
 import { findRepeatedKey, parseJson } from "../../src/base/json-problem.ts";
+import { servicesOf } from "../../src/base/services.ts";
 import { decodeText } from "../../src/base/text-encoding.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
+import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
@@ -41,6 +44,32 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: decodeText,
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 1000 + 4 * bytes,
+  },
+  service: {
+    ...shortText,
+    seeds: ["api:9000", "api:9000/health", '{"name": "db", "port": 5432, "check": {"tcp": "5432", "fall": 2}}'].map(
+      utf8Encode,
+    ),
+    decode: (input) => readService(utf8Decode(input)),
+    isRefusal: isProblem,
+    resultBytesMax: (bytes) => 4000 + 20 * bytes,
+  },
+  "service-tag": {
+    ...shortText,
+    seeds: ["svc.api=9000", "svc.a-b=80:down"].map(utf8Encode),
+    decode: (input) => {
+      const [key = "", value = ""] = utf8Decode(input).split("=");
+      return servicesOf({ name: "a", address: "10.0.0.1", status: "alive", tags: { [key]: value } })[0];
+    },
+    isRefusal: (result) => result === undefined,
+    resultBytesMax: () => 1000,
+  },
+  "retry-after": {
+    ...shortText,
+    seeds: ["30", "Thu, 01 Jan 2026 00:00:30 GMT"].map(utf8Encode),
+    decode: (input) => readRetryAfter({ "retry-after": utf8Decode(input) }, 0),
+    isRefusal: (result) => result === undefined,
+    resultBytesMax: () => 1000,
   },
   json: {
     ...shortText,

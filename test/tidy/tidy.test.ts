@@ -34,8 +34,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   async: ["base"],
   rpc: ["base", "coordinate"],
   client: ["base", "coordinate", "rpc", "async"],
-  /** Of `embed`, the events and queries that an agent in a program has in common with a node. */
-  agent: ["base", "async", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed"],
+  /** Of `embed`, the events and queries that an agent in a program has in common with a node. Of `plugins`, the checks. */
+  agent: ["base", "async", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "plugins"],
   /** Many agents in one process. */
   "local-cluster": ["base", "memberlist", "serf", "host", "agent"],
   /** What plugins are made of, and what runs in their threads. The plugin `dashboard` starts the command's server. */

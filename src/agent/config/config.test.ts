@@ -172,6 +172,7 @@ describe("configuration", () => {
       ([name, option]) => "key" in option && isDeepStrictEqual(config[name as keyof AgentOptions], option.default),
     );
     expect(unchanged.map(([name]) => name)).toEqual([
+      "services",
       "allowUnencryptedRuns",
       "label",
       "dissemination",

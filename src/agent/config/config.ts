@@ -6,6 +6,7 @@ import { mergeSources, type Option, type OptionSource, resolveOptions } from "..
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, parseEventHandler } from "../scripts/event-handler.ts";
+import { readServices } from "../services/declaration.ts";
 import { readConfigPaths } from "./config-files.ts";
 import { type Environment, readEnvironment } from "./environment.ts";
 import { isNotBlank, tidyValues } from "./given-values.ts";
@@ -48,6 +49,7 @@ export function loadConfig(flags: OptionSource, hostName: string, environment: E
 export function completeConfig(given: AgentOptions, hostName: string): LoadedConfig {
   const { options, notices: blanks } = tidyValues(given);
   checkDiscovery(options);
+  readServices(options.services);
   resolveTiming(options);
   const notices = [...blanks];
   if (options.role !== "") notices.push("Deprecation warning: 'Role' has been replaced with 'Tags'");

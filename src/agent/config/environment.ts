@@ -21,6 +21,9 @@ const prefix = "SERF_";
  */
 const handlerVariables = /^SERF_(EVENT|SELF_\w+|TAG_.*|USER_EVENT|USER_LTIME|QUERY_NAME|QUERY_LTIME)$/;
 
+/** Kubernetes sets these if it has a service named serf. */
+const kubernetesVariables = /^SERF_SERVICE_(HOST|PORT)/;
+
 /** Throws INVALID_OPTION with the name of the variable. Ignores variables that are not options. */
 export function readEnvironment(environment: Environment): EnvironmentOptions {
   const source: OptionSource = {};
@@ -48,6 +51,7 @@ export function readEnvironment(environment: Environment): EnvironmentOptions {
  */
 function suspectTypingError(variable: string): string[] {
   if (!variable.startsWith(prefix) || handlerVariables.test(variable) || variables.has(variable)) return [];
+  if (kubernetesVariables.test(variable)) return [];
   const word = variable.slice(prefix.length).toLowerCase();
   const nearest = nearestWord(word, [...variableOfWord.keys()]);
   const meant = nearest === undefined ? undefined : variableOfWord.get(nearest);

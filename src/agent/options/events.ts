@@ -6,7 +6,7 @@ import { clamped } from "./hashicorp-values.ts";
 
 export const eventOptions = {
   eventHandlers: {
-    type: eventHandlers(),
+    type: textsOrObjects(),
     default: [],
     doc: "Script to run on events: `script`, `filter=script`, or a JSON object that also sets limits. A filter lists events, such as `member-join,user:deploy`. Repeat the flag for several.",
     flag: "event-handler",
@@ -63,7 +63,7 @@ export const eventOptions = {
 /**
  * An entry in a configuration file can be an object. It is converted to its JSON text, which is also the form in flags.
  */
-function eventHandlers(): OptionType<readonly string[]> {
+export function textsOrObjects(): OptionType<readonly string[]> {
   const asText = (entry: unknown) => (typeof entry === "object" && entry !== null ? JSON.stringify(entry) : entry);
   return {
     ...texts(undefined),

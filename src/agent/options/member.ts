@@ -2,6 +2,7 @@
 
 import { boolean, type OptionDeclarations, type OptionType, pairs, text } from "../../base/options.ts";
 import { serfOptions } from "../../serf/options.ts";
+import { textsOrObjects } from "./events.ts";
 
 export const memberOptions = {
   nodeName: {
@@ -18,6 +19,15 @@ export const memberOptions = {
     doc: "Tag of this node, as key=value. All members see it. Repeat the flag for several. All tags together can have at most 512 bytes, encoded.",
     flag: "tag",
     key: "tags",
+    reloads: true,
+  },
+  services: {
+    type: serviceList(),
+    default: [],
+    doc: "Service of this node: `api:9000`, `api:9000/health` with an HTTP check, or a JSON object with name, port and check. Repeat the flag for several.",
+    flag: "service",
+    valueName: "name:port",
+    key: "services",
     reloads: true,
   },
   tagsFile: {
@@ -78,4 +88,9 @@ function nodeName(): OptionType<string> {
     check: (value) =>
       typeof value === "string" && value.startsWith("-") ? { problem: 'must not begin with "-"' } : type.check(value),
   };
+}
+
+/** In an environment variable, commas separate the services unless one is a JSON object. */
+function serviceList(): OptionType<readonly string[]> {
+  return { ...textsOrObjects(), splitText: (given) => given.split(given.includes("{") ? "\n" : /[,\n]/) };
 }

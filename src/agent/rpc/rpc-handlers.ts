@@ -255,6 +255,14 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return answer(() => agent.updateTags(Tags, DeleteTags));
   },
 
+  async checks({ agent }, { Node }) {
+    try {
+      return { error: "", body: { Checks: JSON.stringify((await agent.health?.checks(Node)) ?? []) } };
+    } catch (error) {
+      return { error: messageOf(error), body: { Checks: "" } };
+    }
+  },
+
   telemetry({ agent }) {
     return { error: "", body: metricsBody(agent.metrics()) };
   },

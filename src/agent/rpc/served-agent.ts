@@ -5,6 +5,7 @@ import type { MemberFailure } from "../../base/member-failure.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import type { CheckView } from "../../rpc/checks.ts";
 import type { Examination } from "../../rpc/examination.ts";
 import type { AgentMetric, AgentStats } from "../../rpc/views.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
@@ -55,6 +56,8 @@ export interface ServedAgent {
   updateTags(set: Tags, remove: readonly string[]): Promise<void>;
   /** Calls `listener` for events after coalescing. Returns a function that removes it. */
   onEvent(listener: (event: SerfEvent) => void): () => void;
+  /** Returns the checks of a member, or for an empty name those of this node. */
+  readonly health?: { checks(node: string): Promise<readonly CheckView[]> };
   /** Undefined if the agent runs no plugins, as in a program. */
   readonly plugins?: AgentPlugins | undefined;
   /** Returns the sections "agent", "runtime", "serf", "tags" and "event_handlers". */

@@ -1,0 +1,129 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { untilAborted } from "../../async/abort.ts";
+import { messageOf } from "../../base/errors.ts";
+import { isAvailable, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+import type { CheckStatus } from "../../plugins/check/status.ts";
+import type { CheckView } from "../../rpc/checks.ts";
+import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
+import type { Serf } from "../../serf/serf.ts";
+import type { AgentPlugins } from "../rpc/served-agent.ts";
+import { askForChecks, serveChecks } from "./check-channel.ts";
+import type { OwnTags } from "./own-tags.ts";
+
+/** The outcome of waiting for the checks of a node. */
+export interface HealthVerdict {
+  readonly passed: boolean;
+  /** The number of checks. With 0, nothing was tested. */
+  readonly checks: number;
+  /** Empty if all have passed. */
+  readonly problem: string;
+}
+
+interface Check extends CheckView {
+  /** When the last check began. Undefined if it has failed. */
+  readonly passedMs: number | undefined;
+}
+
+const pollMs = 100;
+const pluginAnswerMsMax = 2_000;
+const resultLengthMax = 1_000;
+
+/** The checks of an agent: those of its services, and those of all instances of the plugin `check`. */
+export class AgentHealth {
+  private readonly agent: { readonly serf: Serf; readonly plugins: AgentPlugins | undefined };
+  private readonly tags: OwnTags;
+
+  constructor(agent: { readonly serf: Serf; readonly plugins: AgentPlugins | undefined }, tags: OwnTags) {
+    this.agent = agent;
+    this.tags = tags;
+    serveChecks(agent.serf, () => this.checks());
+  }
+
+  /** Returns the checks of this node, or asks another member. Rejects with UNKNOWN_MEMBER, NOT_SUPPORTED or SEND_FAILED. */
+  async checks(node = ""): Promise<readonly CheckView[]> {
+    const { serf } = this.agent;
+    if (node !== "" && node !== serf.localMember.name) return askForChecks(serf, node);
+    return (await this.collect()).map(({ passedMs: _, ...view }) => view);
+  }
+
+  /**
+   * Resolves when every check has passed again, and the tags put the node into its pools. Checks that began before the
+   * call do not count. If the signal fires first, it resolves with what is missing.
+   */
+  async untilPassed(signal: AbortSignal): Promise<HealthVerdict> {
+    const sinceMs = Date.now();
+    for (;;) {
+      const checks = await this.collect();
+      const problem = checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") || this.tagProblem();
+      if (problem === "" || signal.aborted || this.agent.serf.state !== "alive")
+        return { passed: problem === "", checks: checks.length, problem };
+      await sleep(pollMs);
+    }
+  }
+
+  private tagProblem(): string {
+    const { localMember: self, state } = this.agent.serf;
+    if (state !== "alive") return "the agent is stopping";
+    if (maintenanceOf(self) !== undefined) return "the node is in maintenance";
+    if (!isServing(self)) return "the node has the tag check=down";
+    const missing = servicesOf(self).filter((instance) => !isAvailable(instance));
+    return missing.map(({ service, health }) => `${service} is ${health}`).join("; ");
+  }
+
+  private async collect(): Promise<readonly Check[]> {
+    const { plugins } = this.agent;
+    const ofPlugins = plugins === undefined ? [] : await pluginChecks(plugins);
+    const ofServices = this.tags.checks.map(
+      ([service, { name, state, result, sinceMs, passedMs }]): Check => ({
+        name,
+        service,
+        state: state ?? "starting",
+        result,
+        sinceMs,
+        passedMs,
+      }),
+    );
+    return [...ofServices, ...ofPlugins].map((check) => ({
+      ...check,
+      name: cut(check.name),
+      result: cut(check.result),
+    }));
+  }
+}
+
+function problemOf({ name, state, result, passedMs }: Check, sinceMs: number): string | undefined {
+  if (state === "down") return `${name} is down: ${result}`;
+  if (passedMs === undefined && result !== "") return `${name} has not passed: ${result}`;
+  return passedMs === undefined || passedMs <= sinceMs ? `${name} was not checked again yet` : undefined;
+}
+
+/** An instance that does not answer counts as one check without a verdict. */
+async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
+  const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
+  const instances = listed.plugins.filter(
+    ({ plugin, from, state }) => plugin === "check" && from === "" && state !== "disabled",
+  );
+  const asked = instances.map(async ({ instance: name }): Promise<readonly Check[]> => {
+    try {
+      const ask = () => plugins.perform("call", { name, action: "status", words: [] });
+      const answer = await untilAborted(AbortSignal.timeout(pluginAnswerMsMax), ask);
+      return (answer as { result: { json: readonly CheckStatus[] } }).result.json.map(toCheck);
+    } catch (error) {
+      return [{ name, service: "", state: "starting", result: messageOf(error), sinceMs: 0, passedMs: undefined }];
+    }
+  });
+  return (await Promise.all(asked)).flat();
+}
+
+function toCheck({ name, state, since, result, passed_at: passed, returns_in_seconds: waits }: CheckStatus): Check {
+  const times = {
+    sinceMs: since === null ? 0 : Date.parse(since),
+    passedMs: passed === null ? undefined : Date.parse(passed),
+  };
+  if (waits > 0) return { name, service: "", state: "down", result: `it flapped, and is back in ${waits} s`, ...times };
+  return { name, service: "", state: state === "unknown" ? "starting" : (state as Check["state"]), result, ...times };
+}
+
+function cut(text: string): string {
+  return text.length > resultLengthMax ? `${text.slice(0, resultLengthMax)}… (cut)` : text;
+}

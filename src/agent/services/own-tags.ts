@@ -1,0 +1,156 @@
+import { isDeepStrictEqual } from "node:util";
+import { completed } from "../../async/completed.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import type { LogLevel } from "../../base/host.ts";
+import { maintenanceOf, maintenanceTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
+import type { HealthCheck } from "../../plugins/check/health-check.ts";
+import type { Tags } from "../../serf/members/member.ts";
+import { sameTags } from "../../serf/members/tags.ts";
+import type { Serf } from "../../serf/serf.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { writeTagsFile } from "../state-files.ts";
+import { announcedTags, checkRoom } from "./announced-tags.ts";
+import { readServices, type ServiceDeclaration } from "./declaration.ts";
+import { readMaintenance, saveMaintenance } from "./maintenance-file.ts";
+import { ServiceWatch } from "./service-watch.ts";
+
+export interface OwnTagsDeps {
+  /** Not called before `start`. */
+  serf(): Pick<Serf, "localMember" | "setTags" | "state">;
+  log(level: LogLevel, message: string): void;
+}
+
+/** The only writer of an agent's tags: those that were set, its services with their verdicts, and maintenance. */
+export class OwnTags {
+  /** The agent writes its tags as at its start, even if a later configuration differs. */
+  private readonly config: AgentConfig;
+  private readonly deps: OwnTagsDeps;
+  private configured: Tags;
+  private tags: Tags;
+  private services: readonly ServiceDeclaration[];
+  private readonly watches = new Map<string, ServiceWatch>();
+
+  /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
+  constructor(config: AgentConfig, restored: Tags, deps: OwnTagsDeps) {
+    const reason = config.tagsFile === "" && config.dataDir !== "" ? readMaintenance(config.dataDir) : undefined;
+    this.config = config;
+    this.deps = deps;
+    this.configured = config.tags;
+    this.tags = reason === undefined ? restored : { ...restored, [maintenanceTag]: reason };
+    this.services = readServices(config.services);
+    checkRoom(this.tags, this.services, config.protocolVersion);
+  }
+
+  /** The tags that other members see. */
+  get announced(): Tags {
+    return announcedTags(this.tags, this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
+  }
+
+  /** The checks of the services, by service. */
+  get checks(): readonly (readonly [service: string, check: HealthCheck])[] {
+    return [...this.watches].map(([service, { check }]) => [service, check]);
+  }
+
+  /** The section of `serf info`, or undefined if the node is not in maintenance. */
+  get maintenance(): Readonly<Record<string, string>> | undefined {
+    const reason = maintenanceOf({ tags: this.tags });
+    const saved = String(this.config.tagsFile !== "" || this.config.dataDir !== "");
+    return reason === undefined ? undefined : { reason, saved };
+  }
+
+  start(): void {
+    if (this.maintenance !== undefined)
+      this.deps.log("WARN", 'This node is in maintenance. To end it, run "serf maint -disable"');
+    this.watch([]);
+  }
+
+  stop(): void {
+    for (const watch of this.watches.values()) watch.stop();
+    this.watches.clear();
+  }
+
+  /** Removes tags, then sets others. */
+  async update(set: Tags, remove: readonly string[]): Promise<void> {
+    const touched = serviceNamesIn({ ...set, ...Object.fromEntries(remove.map((key) => [key, ""])) });
+    const owned = this.services.find(({ name }) => touched.includes(name));
+    if (owned !== undefined)
+      throw new SerfError(
+        "INVALID_OPTION",
+        `The tag of the service ${owned.name} follows the configuration. Change it there`,
+      );
+    this.change(set, remove, this.services);
+    await completed((done) => this.deps.serf().setTags(this.announced, done));
+  }
+
+  /** Only tags that changed in the configuration are set or removed, so that tags set at run time stay. */
+  async reload({ tags, services }: AgentConfig): Promise<void> {
+    const { configured, announced } = this;
+    const changed = Object.entries(tags).filter(([name, value]) => configured[name] !== value);
+    const removed = Object.keys(configured).filter((name) => !Object.hasOwn(tags, name));
+    const wanted = readServices(services);
+    if (changed.length + removed.length === 0 && isDeepStrictEqual(wanted, this.services)) return;
+    this.change(Object.fromEntries(changed), removed, wanted);
+    this.configured = tags;
+    if (!sameTags(announced, this.announced)) await completed((done) => this.deps.serf().setTags(this.announced, done));
+  }
+
+  /** Changes nothing if it throws. */
+  private change(set: Tags, remove: readonly string[], services: readonly ServiceDeclaration[]): void {
+    const kept = Object.entries(this.tags).filter(([name]) => !remove.includes(name));
+    const tags = { ...Object.fromEntries(kept), ...set };
+    checkRoom(tags, services, this.config.protocolVersion);
+    this.save(tags);
+    // Maintenance is the time to replace a service, so the verdicts from before its end do not count.
+    const returns = this.maintenance !== undefined && maintenanceOf({ tags }) === undefined;
+    if (returns) this.stop();
+    const before = returns ? [] : this.services;
+    this.tags = tags;
+    this.services = services;
+    if (this.deps.serf().state !== "shutdown") this.watch(before);
+  }
+
+  /** Saves before sending, so that a restart does not revert what other members have seen. */
+  private save(tags: Tags): void {
+    const { tagsFile, dataDir } = this.config;
+    const reason = maintenanceOf({ tags });
+    try {
+      if (tagsFile !== "") writeTagsFile(tagsFile, tags);
+      else if (dataDir !== "" && reason !== maintenanceOf({ tags: this.tags })) saveMaintenance(dataDir, reason);
+    } catch (error) {
+      this.deps.log("ERR", messageOf(error));
+      throw error;
+    }
+  }
+
+  /** A service whose check changes keeps its verdict until the first result, so that a reload empties no pool. */
+  private watch(before: readonly ServiceDeclaration[]): void {
+    const former = new Map(this.watches);
+    const verdictOf = ({ name, port }: ServiceDeclaration): ServiceVerdict =>
+      before.some((one) => one.name === name && one.port === port)
+        ? (former.get(name)?.verdict ?? "unchecked")
+        : "starting";
+    for (const [name, watch] of former) {
+      if (this.services.some((service) => isDeepStrictEqual(service, watch.declaration))) continue;
+      watch.stop();
+      this.watches.delete(name);
+    }
+    for (const service of this.services) {
+      if (service.check === undefined || this.watches.has(service.name)) continue;
+      const watch = new ServiceWatch(service, service.check, {
+        firstVerdict: verdictOf(service),
+        address: () => this.deps.serf().localMember.address,
+        changed: (check) => this.announceVerdict(service.name, check),
+      });
+      this.watches.set(service.name, watch);
+    }
+  }
+
+  private announceVerdict(service: string, { state, reason }: HealthCheck): void {
+    const serf = this.deps.serf();
+    const what = state === "warning" ? "has a warning" : `is ${state}`;
+    this.deps.log(state === "up" ? "INFO" : "WARN", `Service ${service} ${what}: ${reason}`);
+    // After a timeout, the node has the tags and continues to send them.
+    if (serf.state === "alive" && !sameTags(serf.localMember.tags, this.announced))
+      serf.setTags(this.announced, () => undefined);
+  }
+}

@@ -1,0 +1,66 @@
+import { isLooking } from "../../base/join-state.ts";
+import { boolean, choice, text } from "../../base/options.ts";
+import { maintenanceTag } from "../../base/services.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { AgentStats } from "../../rpc/views.ts";
+import { fail } from "../advice.ts";
+import { defineCommand } from "../command.ts";
+import { formatOption, printReport, type Report } from "../output.ts";
+import { rpcOptions } from "../rpc-options.ts";
+import { withAgent } from "../with-agent.ts";
+
+export const maintCommand = defineCommand({
+  name: "maint",
+  usage: "[options]",
+  synopsis: "Take a node out of pools and DNS, or put it back",
+  description: [
+    "Begin or end the maintenance of the agent's own node. It stays a member. Without options, show whether it is in maintenance.",
+  ],
+  example: 'maint -enable -reason "new disk"',
+  wordAdvice: () => "Use -enable or -disable, and quote the text of -reason.",
+  options: {
+    enable: { type: boolean(), default: false, doc: "Begin maintenance.", flag: "enable" },
+    disable: { type: boolean(), default: false, doc: "End maintenance.", flag: "disable" },
+    reason: {
+      type: text(256),
+      default: "",
+      doc: "With -enable: a note that all members see.",
+      flag: "reason",
+      valueName: "text",
+    },
+    // A wrong format is refused before anything changes.
+    format: { ...formatOption("Output format: text or json."), type: choice("text", "json") },
+    ...rpcOptions,
+  },
+  async run({ options }, terminal) {
+    const { enable, disable, reason } = options;
+    if (enable && disable) return fail("Use either -enable or -disable.", terminal);
+    if (reason !== "" && !enable) return fail("Use -reason only with -enable.", terminal);
+    return withAgent(options, terminal, "Error setting maintenance", async (client) => {
+      // All agents that know maintenance report their join state.
+      if ((await client.stats())["join"] === undefined) return fail(notSupported, terminal);
+      if (enable) await client.updateTags({ [maintenanceTag]: reason });
+      if (disable) await client.updateTags({}, [maintenanceTag]);
+      const stats = await client.stats();
+      printReport(maintenanceReport(stats), options.format, terminal);
+      if (stats["maintenance"]?.["saved"] === "false")
+        terminal.printError("A restart of the agent ends the maintenance. To keep it, start the agent with -data-dir.");
+      if (enable === disable || !isLooking(stats["join"]?.["state"])) return 0;
+      terminal.printError("No other member knows this yet: the agent has not met its cluster.");
+      return 1;
+    });
+  },
+});
+
+const notSupported =
+  'This agent is HashiCorp Serf or an older serf-ts, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
+
+function maintenanceReport(stats: AgentStats): Report {
+  const node = stats["agent"]?.["name"] ?? "";
+  const reason = stats["maintenance"]?.["reason"];
+  const state = reason === undefined ? "not in maintenance" : `in maintenance${reason && `: ${reason}`}`;
+  return {
+    text: () => escapeUnprintable(`${node} is ${state}`),
+    json: () => ({ node, maintenance: reason !== undefined, reason: reason ?? "" }),
+  };
+}

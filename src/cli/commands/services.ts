@@ -1,0 +1,89 @@
+import { formatEndpoint } from "../../base/address.ts";
+import { isLooking } from "../../base/join-state.ts";
+import { suggestWord } from "../../base/nearest-word.ts";
+import { boolean } from "../../base/options.ts";
+import { isAvailable, listServices, maintenanceOf, type ServiceInstance } from "../../base/services.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { AgentMember } from "../../rpc/views.ts";
+import { fail } from "../advice.ts";
+import { defineCommand } from "../command.ts";
+import { formatOption, padColumns, printReport, type Report } from "../output.ts";
+import { rpcOptions } from "../rpc-options.ts";
+import { withAgent } from "../with-agent.ts";
+
+export const servicesCommand = defineCommand({
+  name: "services",
+  usage: "[options] [name]",
+  synopsis: "List the services of the cluster",
+  description: [
+    "List the services that members declare with -service, with node, address, port and health.",
+    "With a name, the exit code is 1 if no instance of that service is available. It is also 1 while the agent has not met its cluster.",
+  ],
+  example: "services -format=json api",
+  options: {
+    available: {
+      type: boolean(),
+      default: false,
+      doc: "Show only the instances that are in pools and DNS.",
+      flag: "available",
+    },
+    format: formatOption("Output format: text or json."),
+    ...rpcOptions,
+  },
+  async run({ options, args }, terminal) {
+    if (args.length > 1) return fail("Too many arguments. Usage: serf services [options] [name]", terminal);
+    const name = args[0]?.toLowerCase();
+    return withAgent(options, terminal, "Error retrieving services", async (client) => {
+      const stats = await client.stats();
+      const members = await client.members();
+      const all = listServices(members);
+      const shown = all.filter(
+        (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
+      );
+      const report = servicesReport(shown, members, terminal.screen !== undefined);
+      const isEmpty = shown.length === 0 && options.format === "text";
+      if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
+      const problem = isLooking(stats["join"]?.["state"])
+        ? 'The list is incomplete: the agent has not met its cluster yet. Run "serf wait -joined" first.'
+        : problemOf(name, all);
+      if (problem !== undefined) terminal.printError(problem);
+      else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
+      return problem === undefined ? 0 : 1;
+    });
+  },
+});
+
+const declareAdvice = 'Declare one with "serf agent -service NAME:PORT".';
+
+function problemOf(name: string | undefined, all: readonly ServiceInstance[]): string | undefined {
+  const instances = all.filter(({ service }) => service === name);
+  if (name === undefined || instances.some(isAvailable)) return undefined;
+  if (instances.length > 0) return `No instance of ${name} is available. "serf doctor" shows why checks fail.`;
+  const advice = suggestWord(name, [...new Set(all.map(({ service }) => service))], declareAdvice);
+  return `No member has the service ${JSON.stringify(name)}. ${advice}`;
+}
+
+function servicesReport(
+  instances: readonly ServiceInstance[],
+  members: readonly AgentMember[],
+  hasHeader: boolean,
+): Report {
+  const reasons = new Map(members.map((member) => [member.name, maintenanceOf(member)]));
+  const services = instances.map((one) => ({
+    ...one,
+    available: isAvailable(one),
+    reason: reasons.get(one.node) ?? "",
+  }));
+  return {
+    json: () => ({ services }),
+    text: () => {
+      const rows = services.map((one) =>
+        [one.service, one.node, formatEndpoint(one), one.health, one.reason].map(escapeUnprintable),
+      );
+      const header = hasHeader ? [["SERVICE", "NODE", "ADDRESS", "HEALTH", ""]] : [];
+      return padColumns([...header, ...rows])
+        .map((row) => row.join("  ").trimEnd())
+        .join("\n");
+    },
+  };
+}

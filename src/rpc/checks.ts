@@ -1,0 +1,29 @@
+/** The checks of a node, as JSON between members and in the RPC command `checks`. */
+
+import * as v from "valibot";
+
+/** One health check of a node. */
+export interface CheckView {
+  readonly name: string;
+  /** The service that it belongs to. Empty for a check of the plugin `check`. */
+  readonly service: string;
+  /** "starting" if it has no verdict yet. A check with a warning has passed. */
+  readonly state: "starting" | "up" | "warning" | "down";
+  /** The last result, such as "HTTP 503". */
+  readonly result: string;
+  /** The last change of state, in milliseconds since 1970. 0 while it is starting. */
+  readonly sinceMs: number;
+}
+
+/** Returns undefined if the text is not a list of checks. */
+export function readChecks(json: string): readonly CheckView[] | undefined {
+  const check = v.object({
+    name: v.string(),
+    service: v.string(),
+    state: v.picklist(["starting", "up", "warning", "down"]),
+    result: v.string(),
+    sinceMs: v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15)),
+  });
+  const read = v.safeParse(v.pipe(v.string(), v.parseJson(), v.array(check)), json, { abortEarly: true });
+  return read.success ? read.output : undefined;
+}

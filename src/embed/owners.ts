@@ -7,6 +7,14 @@ import { SerfError } from "../base/errors.ts";
 /** The first 64 bits of SHA-256. */
 type Hash = readonly [high: number, low: number];
 
+interface Candidate<Member> {
+  readonly member: Member;
+  readonly name: string;
+  readonly score: number;
+}
+
+/** For more owners than this, sorting is faster than insertion. */
+const insertedMax = 16;
 const nameHashes = new Map<string, Hash>();
 const nameHashesMax = 65_536;
 
@@ -28,19 +36,32 @@ export function ownersOf<Member extends string | { readonly name: string; readon
   if (!Number.isInteger(count) || count < 0)
     throw new SerfError("INVALID_OPTION", `count must be an integer of at least 0, is ${count}`);
   const [high, low] = hashOf(key);
-  let best: { readonly member: Member; readonly name: string; readonly score: number }[] = [];
-  const ranked = () => best.sort((a, b) => b.score - a.score || (a.name < b.name ? -1 : 1)).slice(0, count);
+  const best: Candidate<Member>[] = [];
   let scoreMin = 0;
   for (const member of members) {
     if (typeof member !== "string" && (member.status ?? "alive") !== "alive") continue;
     const name = typeof member === "string" ? member : member.name;
     const hash = nameHashes.get(name) ?? rememberHash(name);
     const score = mix(mix(high ^ hash[0]) ^ low ^ hash[1]) >>> 0;
-    if (score < scoreMin || best.push({ member, name, score }) <= 2 * count) continue;
-    best = ranked();
-    scoreMin = best.at(-1)?.score ?? 0;
+    if (score < scoreMin) continue;
+    best.push({ member, name, score });
+    if (count <= insertedMax) scoreMin = insertLast(best, count);
   }
-  return ranked().map(({ member }) => member);
+  return (count <= insertedMax ? best : best.sort(byRank).slice(0, count)).map(({ member }) => member);
+}
+
+/** Moves the last candidate to its rank, and keeps `count`. Returns the score that a further one needs. */
+function insertLast(best: Candidate<unknown>[], count: number): number {
+  let rank = best.length - 1;
+  const last = best[rank]!;
+  for (; rank > 0 && byRank(last, best[rank - 1]!) < 0; rank--) best[rank] = best[rank - 1]!;
+  best[rank] = last;
+  if (best.length > count) best.pop();
+  return best[count - 1]?.score ?? 0;
+}
+
+function byRank(a: Candidate<unknown>, b: Candidate<unknown>): number {
+  return b.score - a.score || (a.name < b.name ? -1 : 1);
 }
 
 function rememberHash(name: string): Hash {

@@ -48,6 +48,8 @@ export class FrameCodec {
   private readonly outgoing: SequenceCipher;
   private readonly incoming: SequenceCipher;
   private readonly queue = new ByteQueue();
+  /** For all sent frames: V8 has to move each new array off its heap before the cipher can read it. */
+  private readonly head = new Uint8Array(headBytes);
   private sentCount = 0;
   private receivedCount = 0;
 
@@ -60,7 +62,7 @@ export class FrameCodec {
 
   /** Without `key`, the frame is plain text. */
   seal({ kind, credit, body }: Frame, key: Uint8Array | undefined): Uint8Array {
-    const head = new Uint8Array(headBytes);
+    const { head } = this;
     writeUint32(head, 0, body.length);
     head[0] = frameKinds.indexOf(kind) + (key === undefined ? 0 : encryptedFlag);
     writeUint32(head, 4, credit);

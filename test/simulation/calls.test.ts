@@ -104,12 +104,22 @@ test("calls beyond the limit of a member wait their turn, and each runs once", a
   expect([answers, runs, runningMax]).toEqual([[...answers.keys()], 600, 128]);
 });
 
+test("a burst from many callers loses no call and crowds out no other connection", async () => {
+  const counted = new Set<string>();
+  const metrics = { increment: (name: string) => void counted.add(name), gauge() {}, sample() {} };
+  const { cluster, b } = await setUp(20, { metrics, memberlist: {} });
+  b.serve("ping", () => "pong");
+  const results = await times(640, (index) => outcome(cluster.nodes[index % 20]!.call("b", "ping")));
+  expect([...new Set(results), ...[...counted].filter((name) => name.includes("rejected"))]).toEqual(["pong"]);
+});
+
 test("members that hang do not hold up a call to another one", async () => {
   const { cluster, a, b } = await setUp(11);
   for (const node of cluster.nodes.slice(2)) {
     serveHang(node);
     void times(32, () => outcome(a.call(node.localMember.name, "hang")));
   }
+  await cluster.advance(1_000);
   b.serve("ping", () => "pong");
   expect(await outcome(a.call("b", "ping"))).toBe("pong");
 });

@@ -102,7 +102,9 @@ export class CallClient {
   }
 
   private grow(pool: Pool, peer: ChannelPeer): void {
-    while (pool.opening.size < pool.waiting.size && pool.lines.size < linesPerMemberMax) {
+    // The lines at most double, so that many callers do not flood a member with connections that it has to refuse.
+    const openingMax = Math.min(pool.waiting.size, Math.max(1, pool.lines.size - pool.opening.size));
+    while (pool.opening.size < openingMax && pool.lines.size < linesPerMemberMax) {
       // The second half is for first lines, so that a few slow members do not hold up the calls to all others.
       if (pool.lines.size > 0 && this.lines.size >= linesMax / 2 && !this.evictIdle()) return;
       if (this.lines.size >= linesMax && !this.evictIdle()) {

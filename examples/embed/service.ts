@@ -1,112 +1,85 @@
 /**
- * A cache of short texts, spread over as many copies of this service as run. Each answers for every key, by asking the member that owns it.
- * Settings come from the environment: NAME, HTTP and BIND (address:port), JOIN (addresses, with commas), SNAPSHOT (a file), PROFILE.
+ * A cache that is spread over all copies of this service. Each copy answers for every key, by a call to its owner.
+ * Settings come from the environment: NAME, PORT (for HTTP), BIND (address:port), JOIN (addresses, with commas) and
+ * KEY (from `serf keygen`). SNAPSHOT names a file in which a copy remembers the others.
  */
 
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { createSerf, type MemberlistProfile, memberlistProfiles, type SerfMember } from "serf-ts";
-import { ownerOf } from "./rendezvous.ts";
+import { createSerf, ownersOf } from "serf-ts";
 
-const {
-  NAME = "a",
-  HTTP = "127.0.0.1:8081",
-  BIND = "127.0.0.1:7946",
-  JOIN = "",
-  SNAPSHOT = "",
-  PROFILE = "lan",
-} = process.env;
-const cache = new Map<string, string>();
-
+const { NAME = "a", PORT = "8081", BIND = "127.0.0.1:7946", JOIN, KEY, SNAPSHOT } = process.env;
 const node = await createSerf({
   nodeName: NAME,
   bind: BIND,
-  tags: { role: "cache", http: HTTP },
+  join: JOIN ? JOIN.split(",") : [],
+  memberlist: { keys: KEY ? [Buffer.from(KEY, "base64")] : [] },
+  tags: { role: "cache" },
   snapshotPath: SNAPSHOT,
-  memberlist: memberlistProfiles[PROFILE as MemberlistProfile],
 });
-if (JOIN !== "") await node.join(JOIN.split(","));
 
-const [hostname = "", port] = HTTP.split(":");
-const server = createServer((request, response) => {
-  handle(request, response).catch((error: Error) => reply(response, 502, `${error.message}\n`));
-}).listen(Number(port), hostname, () => console.log(`${NAME}: http://${HTTP}, cluster at ${BIND}`));
+const cache = new Map<string, string>();
+node.serve("cache", ({ payload }) => {
+  const { key, value } = JSON.parse(payload.toString());
+  if (value !== undefined) cache.set(key, value);
+  return JSON.stringify(cache.get(key) ?? null);
+});
+node.answer("count", () => String(cache.size));
+node.on("user", ({ name }) => name === "flush" && cache.clear());
+for (const kind of ["member-join", "member-leave", "member-failed"] as const)
+  node.on(kind, ({ members }) => console.log(`${NAME}: ${kind} ${members.map(({ name }) => name).join(" ")}`));
 
-process.once("SIGTERM", async () => {
+// Until it has joined, this copy would take itself for the owner of all keys.
+await node.joined;
+const server = createServer(async (request, response) => {
+  const [status, body] = await handle(request).catch((error: Error) => [502, error.message] as const);
+  response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${body}\n`);
+});
+server.listen(Number(PORT), "127.0.0.1", () => {
+  const { address, port } = node.localMember;
+  console.log(`${NAME}: http://127.0.0.1:${(server.address() as AddressInfo).port}, cluster at ${address}:${port}`);
+});
+process.once("SIGTERM", () => {
   server.close();
-  await node.leave();
+  void node.leave();
 });
 
-for await (const event of node.events()) {
-  switch (event.kind) {
-    case "user":
-      if (event.name === "flush") cache.clear();
-      break;
-    case "query":
-      if (event.name === "count") event.respond(String(cache.size));
-      break;
-    case "missed":
-      console.log(`${NAME}: too slow, ${event.count} events were lost`);
-      break;
-    default:
-      console.log(`${NAME}: ${event.kind} ${event.members.map(({ name }) => name).join(" ")}`);
-  }
-}
-
-/** Those that hold a part of the cache now. */
-function caches(): readonly SerfMember[] {
-  return node.members().filter(({ status, tags }) => status === "alive" && tags["role"] === "cache");
-}
-
-async function handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const path = request.url ?? "/";
-  const route = `${request.method} ${path.replace(/^\/cache\/.+/, "/cache/KEY")}`;
-  switch (route) {
+async function handle(request: IncomingMessage): Promise<[number, string]> {
+  const { method, url = "/" } = request;
+  const key = decodeURIComponent(url.slice("/cache/".length));
+  switch (`${method} ${url.replace(/^\/cache\/.+/, "/cache/KEY")}`) {
+    case "GET /cache/KEY":
+      return callOwner(key);
+    case "PUT /cache/KEY":
+      return callOwner(key, await text(request));
     case "GET /members":
-      return reply(
-        response,
-        200,
-        node.members().map(({ name, status, tags }) => ({ name, status, http: tags["http"] })),
-      );
+      return [200, JSON.stringify(Object.fromEntries(node.members().map(({ name, status }) => [name, status])))];
     case "GET /count":
-      return reply(response, 200, await countEverywhere());
+      return [200, JSON.stringify(await countEverywhere())];
     case "POST /flush":
       await node.userEvent("flush");
-      return reply(response, 202, "flushing\n");
-    case "GET /cache/KEY":
-    case "PUT /cache/KEY":
-      return handleKey(decodeURIComponent(path.slice("/cache/".length)), request, response);
+      return [202, "flushing"];
     default:
-      return reply(response, 404, "GET /members, GET /count, POST /flush, GET or PUT /cache/KEY\n");
+      return [404, "GET /members, GET /count, POST /flush, GET or PUT /cache/KEY"];
   }
 }
 
-async function handleKey(key: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const owner = ownerOf(key, caches());
-  const body = request.method === "PUT" ? await text(request) : undefined;
-  // Who was asked by another copy answers itself: two that see different members must not ask each other for ever.
-  if (owner !== undefined && owner.name !== NAME && request.headers["x-asked-by"] === undefined) {
-    const asked = await fetch(`http://${owner.tags["http"]}/cache/${encodeURIComponent(key)}`, {
-      method: request.method ?? "GET",
-      headers: { "x-asked-by": NAME },
-      ...(body !== undefined && { body }),
-    });
-    return reply(response, asked.status, await asked.text());
-  }
-  if (body !== undefined) cache.set(key, body);
-  const value = cache.get(key);
-  reply(response, value === undefined ? 404 : 200, value === undefined ? `no ${key}\n` : `${value} (from ${NAME})\n`);
+/** Reads a key. With `value`, writes it first. */
+async function callOwner(key: string, value?: string): Promise<[number, string]> {
+  const caches = node.members().filter(({ tags }) => tags["role"] === "cache");
+  const [owner] = ownersOf(key, caches);
+  if (owner === undefined) return [503, "no copy is alive"];
+  const signal = AbortSignal.timeout(10_000);
+  const answer = await node.call(owner.name, "cache", JSON.stringify({ key, value }), { signal });
+  const stored = JSON.parse(answer.toString());
+  return stored === null ? [404, `no ${key}`] : [200, `${stored} (from ${owner.name})`];
 }
 
-/** Asks every copy how many entries it has. Who is down does not answer, and is not waited for. */
+/** Asks every live copy how many entries it has. */
 async function countEverywhere(): Promise<Record<string, number>> {
   const counts: Record<string, number> = {};
   for await (const answer of node.ask("count", "", { filterTags: { role: "^cache$" } }))
-    if (answer.kind === "response") counts[answer.from] = Number(Buffer.from(answer.payload).toString());
+    if (answer.kind === "response") counts[answer.from] = Number(answer.payload.toString());
   return counts;
-}
-
-function reply(response: ServerResponse, status: number, body: unknown): void {
-  response.writeHead(status);
-  response.end(typeof body === "string" ? body : `${JSON.stringify(body)}\n`);
 }

@@ -206,10 +206,10 @@ export class Memberlist implements TransportReceiver {
   shutdown(): void {
     if (this.state === "shutdown") return;
     this.state = "shutdown";
-    for (const one of [this.tcpFallback, this.paths]) one.stop();
     const { crashes, dissemination, joinSync, membership, names, prober, pushPull, queueCheck, streamServer } = this;
     for (const one of [prober, crashes, dissemination, pushPull, joinSync, queueCheck, streamServer, names, membership])
       one.stop();
+    for (const one of [this.tcpFallback, this.paths]) one.stop();
     this.deps.acks.clear();
     this.inbox.clear();
     this.deps.transport.close();

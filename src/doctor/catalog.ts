@@ -57,7 +57,7 @@ export const catalog = {
   ),
   flapping: problem(
     "A member fails and comes back repeatedly",
-    "Check it for restarts, load and packet loss. On a noisy network, raise suspicion_mult.",
+    "Check it for restarts, load and packet loss. On a noisy network, raise probe_interval.",
   ),
   overloaded: problem(
     "A member is overloaded",
@@ -81,10 +81,11 @@ export const catalog = {
     "Run serf doctor with a current serf-ts agent of this cluster.",
   ),
   "members-unexamined": unexamined(
-    "Seeds, saved keys, member lists, load, handlers and plugins of some members",
+    "Seeds, keys, member lists, load, handlers and plugins of some members",
     "Read their logs. Only current serf-ts agents that TCP reaches can report their state.",
   ),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
+  "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
   "seeds-skipped": unexamined("Some seeds", "Remove addresses that are not members from the seeds."),
   "no-encryption": note(
     "Traffic is not encrypted",

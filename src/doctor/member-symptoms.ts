@@ -40,12 +40,15 @@ function failed({ members, examinations }: Facts): Symptom[] {
 }
 
 function faults(facts: Facts): Symptom[] {
+  const inMaintenance = new Set(facts.members.flatMap((one) => (maintenanceOf(one) === undefined ? [] : one.name)));
   const all = reportsOf(facts).flatMap(({ name, faults }) =>
-    faults.map(({ kind, detail }) => ({
-      id: (Object.hasOwn(catalog, kind) ? kind : "other") as FindingId,
-      detail,
-      name,
-    })),
+    faults
+      .filter(({ kind }) => kind !== "check-failed" || !inMaintenance.has(name))
+      .map(({ kind, detail }) => ({
+        id: (Object.hasOwn(catalog, kind) ? kind : "other") as FindingId,
+        detail,
+        name,
+      })),
   );
   return [...new Set(all.map(({ id }) => id))].flatMap((id) =>
     grouped(

@@ -93,8 +93,8 @@ function summarize(id: FindingId, breaks: readonly Break[], place: (name: string
   );
   const counts = new Map(groupNames(ends).map(([name, others]) => [name, new Set(others).size]));
   const isAtSender = ({ from, to }: Break) => twoSided.includes(id) && counts.get(from)! > counts.get(to)!;
-  // A member that fails with several others is concerned, even if each of these has more breaks.
-  const isConcerned = (name: string) => twoSided.includes(id) && counts.get(name)! > counts.size / 2;
+  // If both ends have as many breaks, the tests cannot tell them apart.
+  const isTied = (name: string, other: string) => twoSided.includes(id) && counts.get(name) === counts.get(other);
   const lines = breaks.map((one) => {
     const [name, other] = isAtSender(one) ? [one.from, one.to] : [one.to, one.from];
     return [JSON.stringify([name, isAtSender(one), one.what]), other] as const;
@@ -102,7 +102,11 @@ function summarize(id: FindingId, breaks: readonly Break[], place: (name: string
   return groupNames(lines).map(([key, others]) => {
     const [name, isSender, what]: [string, boolean, string] = JSON.parse(key);
     const [from, to] = isSender ? [place(name), listNames(others)] : [listNames(others), place(name)];
-    return { id, members: [name, ...others.filter(isConcerned)], evidence: `From ${from} to ${to}: ${what}` };
+    return {
+      id,
+      members: [name, ...others.filter((other) => isTied(name, other))],
+      evidence: `From ${from} to ${to}: ${what}`,
+    };
   });
 }
 

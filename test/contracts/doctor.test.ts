@@ -40,13 +40,7 @@ async function startPair(options: Partial<AgentOptions> = {}, ofFirst: Partial<A
 
 describe("serf doctor", { timeout: 60_000 }, () => {
   test("a healthy cluster has no finding", async () => {
-    const eventHandlers = [
-      "echo hi",
-      "user=if true; then :; fi",
-      "user=A=1 exec '/bin/sh' -c :",
-      "user=$HOME/x",
-      "user=cd / && ./x",
-    ];
+    const eventHandlers = ["echo hi", "user=if true; then :; fi", "user=A=1 exec '/bin/sh' -c :", "user=cd / && ./x"];
     const { rpc } = await startPair({ eventHandlers });
     expect(await commandHere(["doctor", `-rpc-addr=${rpc}`])).toEqual({
       code: 0,
@@ -121,6 +115,11 @@ describe("serf doctor", { timeout: 60_000 }, () => {
   ])("the handler %s is found missing before it runs", async (script, evidence) => {
     const { rpcAddress } = await start("a", { eventHandlers: [`user=${script}`] });
     await expectFinding(rpcAddress, "handler-missing", ["a"], evidence);
+  });
+
+  test("a handler whose path only the shell knows counts as not examined", async () => {
+    const { rpcAddress } = await start("a", { eventHandlers: ["user=$HOME/deploy.sh"] });
+    expect(await runDoctor(rpcAddress)).toMatchObject({ verdict: "incomplete", ids: ["handler-unexamined"] });
   });
 
   test("events that wait behind a slow handler are found", async () => {

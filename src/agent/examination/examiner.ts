@@ -17,6 +17,11 @@ const answerBytesMax = 4 * 1024 * 1024;
 const stepsPerAnswer = 4;
 /** Lists that differ are compared again after this time, because an update may have been on its way. */
 const settleMs = 1_000;
+/**
+ * Each member connects back, and Node accepts one connection in each turn of its event loop. Without a gap between
+ * members, the examination itself would overload a busy agent.
+ */
+const startGapMs = 3;
 
 type Failure = NonNullable<Examination["failure"]>;
 
@@ -47,13 +52,18 @@ export class Examiner {
     const self = this.serf.options.nodeName;
     const others = names.filter((name) => name !== self && this.serf.member(name)?.status === "alive");
     const digest = digestOf(this.alive());
+    const examineOne = async (name: string): Promise<Examination> => {
+      if (name === self) return { name, report: { ...(await reportSelf(this.parts, true)), paths: [] } };
+      const at = others.indexOf(name);
+      const peers = [...others.slice(at + 1), ...others.slice(0, Math.max(0, at))].slice(0, peersMax);
+      const member = this.find(name);
+      return member === undefined ? { name } : this.examineMember(member, { digest, peers });
+    };
+    let turn = Promise.resolve();
     return Promise.all(
-      names.map(async (name) => {
-        if (name === self) return { name, report: { ...(await reportSelf(this.parts, true)), paths: [] } };
-        const at = others.indexOf(name);
-        const peers = [...others.slice(at + 1), ...others.slice(0, Math.max(0, at))].slice(0, peersMax);
-        const member = this.find(name);
-        return member === undefined ? { name } : this.examineMember(member, { digest, peers });
+      names.map((name) => {
+        turn = turn.then(() => sleep(startGapMs));
+        return turn.then(() => examineOne(name));
       }),
     );
   }

@@ -25,10 +25,11 @@ export async function findHandlerFaults(
   const nameOf = (script: string) => filesOf(script).join(" ") || "a shell command";
   const faults: Fault[] = [];
   for (const script of new Set(scripts)) {
-    const fault = await checkFiles(filesOf(script));
+    const fault = await checkFiles(script);
     const failure = runner.failures.get(script);
     if (fault !== undefined) faults.push(fault);
-    else if (failure !== undefined) faults.push({ kind: "handler-failing", detail: `${nameOf(script)}: ${failure}` });
+    if (failure !== undefined && (fault === undefined || fault.kind === "handler-unexamined"))
+      faults.push({ kind: "handler-failing", detail: `${nameOf(script)}: ${failure}` });
   }
   for (const { script, waiting, waitedMs } of runner.backlogs()) {
     if (waiting < backlog.waiting && waitedMs < backlog.waitedMs) continue;
@@ -45,9 +46,12 @@ function filesOf(script: string): readonly string[] {
   return files.slice(0, interpreter.test(files[0] ?? "") ? 2 : 1);
 }
 
-async function checkFiles([program, script]: readonly string[]): Promise<Fault | undefined> {
-  // cmd finds programs by other rules.
-  if (program === undefined || process.platform === "win32") return undefined;
+async function checkFiles(line: string): Promise<Fault | undefined> {
+  const kind = "handler-unexamined";
+  if (process.platform === "win32") return { kind, detail: "handlers are not looked up on Windows" };
+  const [program, script] = filesOf(line);
+  if (program === undefined)
+    return /^\s*["$~]/.test(line) ? { kind, detail: "the path of a handler begins with a variable or ~" } : undefined;
   const fault = program.includes("/") ? await checkFile(program, true) : await checkCommand(program);
   return fault ?? (script?.includes("/") ? checkFile(script, false) : undefined);
 }

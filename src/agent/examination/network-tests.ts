@@ -4,12 +4,15 @@ import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import type { ChannelPeer } from "../../memberlist/calls/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
+import type { UdpTest } from "../../memberlist/paths/path-tests.ts";
 import { type JoinTargets, lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 import { refusedSilently, type StreamOutcome } from "../../memberlist/sync/stream-client.ts";
 import type { Fault, PathFacts, TcpResult } from "../../rpc/examination.ts";
 
 /** Sizes that pass most tunnels, and nearly all networks. */
 const smallerPacketBytes = [1200, 512];
+/** A healthy path needs only one ping. */
+const firstPingWaitMs = 100;
 const seedEndpointsMax = 32;
 
 /** The time limit of a connection, an answer or a look-up. TCP repeats a lost first packet after 1 second. */
@@ -38,11 +41,11 @@ export async function testUdp(
   memberlist: Memberlist,
   peer: ChannelPeer,
 ): Promise<Pick<PathFacts, "udp" | "sizeLimit">> {
-  const passes = (packetBytes: number) =>
-    new Promise<boolean>((done) => memberlist.paths.testUdp(peer, { packetBytes }, done));
+  const passes = (test: UdpTest) => new Promise<boolean>((done) => memberlist.paths.testUdp(peer, test, done));
   const fullBytes = memberlist.options.packetBytesMax;
+  if (await passes({ packetBytes: fullBytes, pings: 1, waitMs: firstPingWaitMs })) return { udp: true };
   const sizes = [fullBytes, ...smallerPacketBytes.filter((bytes) => bytes < fullBytes), 0];
-  const results = await Promise.all(sizes.map(passes));
+  const results = await Promise.all(sizes.map((packetBytes) => passes({ packetBytes })));
   const passedBytes = sizes[results.indexOf(true)];
   if (passedBytes === undefined) return { udp: false };
   return passedBytes === fullBytes ? { udp: true } : { udp: true, sizeLimit: { lostBytes: fullBytes, passedBytes } };

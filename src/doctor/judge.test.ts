@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import type { PathFacts, SelfReport } from "../rpc/examination.ts";
+import type { AgentMember } from "../rpc/views.ts";
+import { judge } from "./judge.ts";
+
+const names = ["a", "b", "c", "d"];
+const versions = { delegateCurrent: 5 } as AgentMember["versions"];
+const healthy = { version: "1.0.0", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [] };
+
+/** Four members that test all paths. The doctor asks "a". */
+function findingsWith(
+  ofB: Partial<SelfReport>,
+  ofPath: (from: string, to: string) => Partial<PathFacts> = () => ({}),
+  tags = {},
+) {
+  const path = (from: string, to: string): PathFacts => ({ to, tcp: "ok", detail: "", udp: true, ...ofPath(from, to) });
+  const examinations = names.map((name) => {
+    if (name === "a") return { name, report: { ...healthy, paths: [] } };
+    const paths = names.filter((to) => to !== name).map((to) => path(name, to));
+    return { name, path: path("a", name), report: { ...healthy, paths, ...(name === "b" && ofB) } };
+  });
+  const members = names.map((name, port) => ({ name, address: "10.0.0.1", port, status: "alive", tags, versions }));
+  const { findings } = judge({ agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined });
+  return findings.map(({ id, members }) => `${id} ${members}`);
+}
+
+test.each<[string, Partial<SelfReport>, string[]]>([
+  ["one lost probe and one restart are no problem", { healthScore: 3, flaps: [{ name: "c", count: 1 }] }, []],
+  ["a bad health score means overload", { healthScore: 4 }, ["overloaded b"]],
+  ["a long queue means overload", { queued: 2_000 }, ["overloaded b"]],
+  ["a fallback stream shows blocked UDP that the tests missed", { overTcp: ["c"] }, ["udp-blocked b,c"]],
+  ["a fault of an unknown kind is a problem", { faults: [{ kind: "constructor", detail: "" }] }, ["other b"]],
+  ["another version is noted", { version: "2.0.0" }, ["mixed-versions a,b,c,d"]],
+])("%s", (_, report, expected) => {
+  expect(findingsWith(report)).toEqual(expected);
+});
+
+test("a firewall concerns the member behind it, and a network without UDP all members", () => {
+  expect(findingsWith({}, (from, to) => ({ udp: from !== "c" && to !== "c" }))).toEqual(["udp-blocked c"]);
+  expect(findingsWith({}, (from) => (from === "c" ? { tcp: "refused" } : {}))).toEqual(["tcp-blocked c"]);
+  expect(findingsWith({}, () => ({ udp: false }))).toEqual(["udp-blocked a,b,c,d"]);
+});
+
+test("a check that fails during maintenance is no problem", () => {
+  const faults = [{ kind: "check-failed", detail: "" }];
+  expect(findingsWith({ faults })).toEqual(["check-failed b"]);
+  expect(findingsWith({ faults }, undefined, { "serf.maint": "" })).toEqual([]);
+});

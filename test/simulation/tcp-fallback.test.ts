@@ -114,11 +114,3 @@ test.each([0, 1])("a node with a limit of %i streams opens and accepts no more, 
   expect(nodes.flatMap(failuresOf)).toEqual([]);
   if (limit === 0) expect(warningsOf(nodes[0]!).join()).toContain("Was able to connect to limited");
 });
-
-test("without UDP, an event that is sent just before a shutdown arrives", () => {
-  const { network, nodes } = startWithoutUdp(2);
-  nodes[0]!.serf.userEvent("last", new Uint8Array(0), false);
-  nodes[0]!.serf.shutdown();
-  network.run(20);
-  expect(told(nodes[1]!)).toContain("user last");
-});

@@ -136,6 +136,11 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await waitFor(async () => (await runDoctor(rpc)).code === 0, { what: "maintenance to count" });
   });
 
+  test("a service whose check fails is found with the result of the check", async () => {
+    const { rpc } = await startPair({ services: [`api:${await sandbox.port()}/health`] });
+    await expectFinding(rpc, "check-failed", ["b"], "b: api is down: ");
+  });
+
   test("a member that lacks another in its list is found", async () => {
     const mute = { probeIntervalMs: 0, gossipIntervalMs: 0, dissemination: "timer" } as const;
     const { a, b, rpc } = await startPair(mute, mute);

@@ -90,7 +90,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
     await install("hosts", `file=${folder}/missing/hosts`);
     await install("check", 'checks={"command": "false", "interval": "1s"}');
     await expectFinding(rpc("a"), "plugin-failed", ["b"], "hosts");
-    await expectFinding(rpc("a"), "check-failed", ["b"], "check");
+    await expectFinding(rpc("a"), "check-failed", ["b"], "false is down: ");
   });
 
   test("RPC on all addresses is a note", async () => {

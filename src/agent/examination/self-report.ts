@@ -12,6 +12,7 @@ import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
+import type { AgentHealth } from "../services/health.ts";
 import { restoreKeys } from "../state-files.ts";
 import { findHandlerFaults } from "./handler-faults.ts";
 import { testSeeds } from "./network-tests.ts";
@@ -19,7 +20,12 @@ import { testSeeds } from "./network-tests.ts";
 const flapWindowMs = 600_000;
 
 export interface ExaminedParts {
-  readonly agent: { readonly serf: Serf; readonly rpcAddress: string; readonly plugins: AgentPlugins | undefined };
+  readonly agent: {
+    readonly serf: Serf;
+    readonly rpcAddress: string;
+    readonly health: AgentHealth;
+    readonly plugins: AgentPlugins | undefined;
+  };
   readonly host: Host;
   readonly scripts: ScriptRunner;
   config(): AgentConfig;
@@ -27,7 +33,7 @@ export interface ExaminedParts {
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
 export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
-  const { serf, rpcAddress, plugins } = parts.agent;
+  const { serf, rpcAddress } = parts.agent;
   const { memberlist, membership } = serf;
   const { broadcasts } = serf.inspect();
   const config = parts.config();
@@ -52,7 +58,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
       config.eventScripts.map(({ script }) => script),
       parts.scripts,
     ),
-    pluginFaults(plugins, isTrusted),
+    checkAndPluginFaults(parts.agent, isTrusted),
   ]);
   return { ...state, faults: faults.flat() };
 }
@@ -86,6 +92,16 @@ function keyFaults(keys: readonly string[], config: AgentConfig): Fault[] {
 function rpcFaults(address: string, { rpcAuthKey }: AgentConfig): Fault[] {
   if (/^($|unix:|127\.|localhost:|\[::1\]|\[::ffff:127\.)/.test(address)) return [];
   return [{ kind: "rpc-open", detail: `listens on ${address}, ${rpcAuthKey === "" ? "without" : "with"} rpc_auth` }];
+}
+
+/** The plugin `check` reports its failing checks as its own problem. They are listed only once. */
+async function checkAndPluginFaults({ health, plugins }: ExaminedParts["agent"], isTrusted: boolean): Promise<Fault[]> {
+  const kind = "check-failed";
+  const checks = (await health.checks())
+    .filter(({ state }) => state === "down")
+    .map(({ name, service, result }) => ({ kind, detail: `${service || name} is down: ${result}` }));
+  const others = await pluginFaults(plugins, isTrusted);
+  return [...checks, ...others.filter((fault) => fault.kind !== kind || checks.length === 0)];
 }
 
 async function pluginFaults(plugins: AgentPlugins | undefined, isTrusted: boolean): Promise<Fault[]> {

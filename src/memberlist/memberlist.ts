@@ -1,6 +1,7 @@
 import type { Endpoint } from "../base/address.ts";
 import { assert, SerfError, unreachable } from "../base/errors.ts";
 import type { Host, Stream, StreamHandler, TransportFailure, TransportReceiver } from "../base/host.ts";
+import type { MemberFailure } from "../base/member-failure.ts";
 import { Ticker } from "../base/ticker.ts";
 import { encodeMessage } from "../wire/codecs.ts";
 import type { PacketMessage } from "../wire/messages.ts";
@@ -247,6 +248,11 @@ export class Memberlist implements TransportReceiver {
   /** The suspected members, with the nodes that suspect them. Unless they refute, they are declared failed. */
   suspects(): readonly SuspectedMember[] {
     return this.membership.suspicions.list();
+  }
+
+  /** @internal See `FailureLog.explain`. */
+  explainFailure(name: string, done: (failure: MemberFailure | undefined) => void): void {
+    this.membership.failures.explain(name, done);
   }
 
   /** The length of `members`. */

@@ -44,6 +44,7 @@ export class CrashProbe {
     this.rules = { dwellMs, noticeMs: noticeShare * dwellMs, confirmations };
     this.ended = ended;
     this.evidence.push({ kind: "refused", atMs: deps.clock.monotonicMs() });
+    deps.membership.failures.noteRefused(target);
     this.askRelays();
     this.awaitStep();
   }
@@ -141,6 +142,7 @@ export class CrashProbe {
   private learn(item: CrashEvidence): void {
     if (this.isEnded) return;
     this.evidence.push(item);
+    if (item.kind === "confirmed") this.deps.membership.failures.noteRefused(this.target, item.by);
     const verdict = decideCrash(this.evidence, this.rules);
     if (verdict.kind === "suspect") this.suspect();
     else if (verdict.kind === "crashed") this.declare(verdict.confirmations);

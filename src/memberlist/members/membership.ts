@@ -11,6 +11,7 @@ import {
   type Suspect,
 } from "../../wire/messages.ts";
 import { createVersionVector } from "../../wire/versions.ts";
+import { FailureLog } from "../crash/failure-log.ts";
 import type { Deps } from "../deps.ts";
 import type { BroadcastOrigin } from "../gossip/broadcast-queue.ts";
 import { Suspicions } from "../probe/suspicions.ts";
@@ -46,6 +47,7 @@ export class Membership {
   private readonly deps: Deps;
   private readonly conflict: (existing: Member, other: Member) => void;
   readonly suspicions: Suspicions;
+  readonly failures: FailureLog;
   private readonly isAddressAllowed: (address: string) => boolean;
   private readonly veto: ((alive: Alive) => string | undefined) | undefined;
   private left = false;
@@ -55,6 +57,7 @@ export class Membership {
     this.deps = deps;
     this.conflict = conflict;
     this.suspicions = new Suspicions(deps, (name) => this.applyExpired(name));
+    this.failures = new FailureLog(deps);
     const { allowed, delegates } = deps;
     const { alive } = delegates;
     this.isAddressAllowed = (address) => allowed.allows(address);
@@ -210,6 +213,8 @@ export class Membership {
         logger.log("WARN", `memberlist: Refuting a dead message (from: ${dead.from})`);
         return;
       case "gone":
+        if (verdict.state === "dead")
+          this.failures.noteDead(table.view(row), dead.from, this.suspicions.find(dead.node)?.accusers);
         this.suspicions.end(dead.node);
         this.broadcast(dead, finished, origin);
         metrics.increment("memberlist.msg.dead");

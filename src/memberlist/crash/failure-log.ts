@@ -1,0 +1,82 @@
+import type { MemberFailure } from "../../base/member-failure.ts";
+import type { Deps } from "../deps.ts";
+import type { Member } from "../members/member.ts";
+import type { Accuser } from "../probe/suspicion.ts";
+import { checkHost } from "./host-check.ts";
+
+/** The limit on members in each map. The oldest are forgotten. */
+const membersMax = 256;
+/** An older refusal belongs to another incident. */
+const refusalAgeMsMax = 60_000;
+const causes = { refused: "refused", unclear: "no-answer", answered: "unknown" } as const;
+
+interface Refusal {
+  readonly incarnation: number;
+  readonly atMs: number;
+  readonly confirmers: Map<string, number>;
+}
+
+interface Death {
+  readonly member: Member;
+  readonly report: Omit<MemberFailure, "cause" | "causeMs">;
+  found: Pick<MemberFailure, "cause" | "causeMs"> | undefined;
+}
+
+/** Remembers the evidence of each member's last failure, for operators. No verdict depends on it. */
+export class FailureLog {
+  private readonly deps: Deps;
+  private readonly refusals = new Map<string, Refusal>();
+  private readonly deaths = new Map<string, Death>();
+
+  constructor(deps: Deps) {
+    this.deps = deps;
+  }
+
+  /** The member's host refused a connection. `confirmer` cannot reach the member: this node, or another one. */
+  noteRefused(member: Member, confirmer = this.deps.options.nodeName): void {
+    const atMs = this.deps.clock.wallMs();
+    const refusal = this.refusalOf(member) ?? { incarnation: member.incarnation, atMs, confirmers: new Map() };
+    if (!refusal.confirmers.has(confirmer)) refusal.confirmers.set(confirmer, atMs);
+    remember(this.refusals, member.name, refusal);
+  }
+
+  /** `suspectedBy` has monotonic times. */
+  noteDead(member: Member, declaredBy: string, suspectedBy: readonly Accuser[] = []): void {
+    const { clock } = this.deps;
+    const atMs = clock.wallMs();
+    const refusal = this.refusalOf(member);
+    const offsetMs = atMs - clock.monotonicMs();
+    const accusers = suspectedBy.map(({ name, sinceMs }) => ({ name, sinceMs: Math.round(sinceMs + offsetMs) }));
+    for (const [name, sinceMs] of refusal?.confirmers ?? [])
+      if (!accusers.some((accuser) => accuser.name === name)) accusers.push({ name, sinceMs });
+    const found = refusal && { cause: causes.refused, causeMs: refusal.atMs };
+    remember(this.deaths, member.name, { member, report: { atMs, declaredBy, accusers }, found });
+  }
+
+  /**
+   * Calls `done` with the member's last failure, if one is known. Gossip carries no cause. So unless this node has met a
+   * refusal, the first call connects to the member, which takes up to one ping timeout.
+   */
+  explain(name: string, done: (failure: MemberFailure | undefined) => void): void {
+    const death = this.deaths.get(name);
+    if (death === undefined) done(undefined);
+    else if (death.found !== undefined) done({ ...death.report, ...death.found });
+    else
+      checkHost(this.deps, death.member, (result) => {
+        death.found = { cause: causes[result], causeMs: this.deps.clock.wallMs() };
+        done({ ...death.report, ...death.found });
+      });
+  }
+
+  private refusalOf({ incarnation, name }: Member): Refusal | undefined {
+    const refusal = this.refusals.get(name);
+    const isCurrent = refusal?.incarnation === incarnation && this.deps.clock.wallMs() - refusal.atMs < refusalAgeMsMax;
+    return isCurrent ? refusal : undefined;
+  }
+}
+
+function remember<T>(map: Map<string, T>, name: string, value: T): void {
+  map.delete(name);
+  map.set(name, value);
+  if (map.size > membersMax) map.delete(map.keys().next().value!);
+}

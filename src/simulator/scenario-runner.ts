@@ -4,6 +4,7 @@ import { SerfError } from "../base/errors.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import type { CheckerFactory } from "./checkers/checker.ts";
 import { allCheckers } from "./checkers/index.ts";
+import { afflictHost } from "./host-faults.ts";
 import { fairConditions } from "./link-conditions.ts";
 import type { TrafficCounts } from "./links.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type Scenario,
   serfOptionsOf,
 } from "./scenario.ts";
+import { takeOverAddress } from "./second-cluster.ts";
 import { SeededRandom } from "./seeded-random.ts";
 import { namesOthers, settlingMs } from "./settling.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
@@ -79,12 +81,13 @@ export class ScenarioRun {
   constructor(given: Scenario, options: RunOptions = {}) {
     const scenario = checkScenario(given);
     const { seed = scenario.seed, checkers = allCheckers } = options;
-    const { profile, snapshots, hosts } = scenario;
+    const { profile, snapshots, hosts, replay = true } = scenario;
     this.scenario = scenario;
     this.seed = seed;
     this.random = new SeededRandom(seed, scenarioStream);
     this.keys = scenario.encrypted ? [this.random.fill(new Uint8Array(32))] : [];
-    this.simulation = new Simulation({ seed, profile, snapshots, hosts, serf: serfOptionsOf(scenario), checkers });
+    const serf = serfOptionsOf(scenario);
+    this.simulation = new Simulation({ seed, profile, snapshots, replay, hosts, serf, checkers });
     this.simulation.network.setConditions(scenario.network);
     this.course = this.play();
   }
@@ -191,13 +194,7 @@ export class ScenarioRun {
     }
   }
 
-  private afflict(
-    node: SimulatedNode,
-    step: Extract<
-      CheckedStep,
-      { kind: "crash" | "restart" | "pause" | "stall" | "resume" | "drift" | "jump" | "disk" | "setTags" | "leave" }
-    >,
-  ): void {
+  private afflict(node: SimulatedNode, step: Extract<CheckedStep, { nodes: string[] }>): void {
     const { simulation } = this;
     const { host } = node;
     switch (step.kind) {
@@ -206,33 +203,25 @@ export class ScenarioRun {
         simulation.crash(node, !step.power);
         return;
       case "restart":
-        this.restart(node, step.storage, step.address);
+        this.restart(node, step.storage, step.address, step.seeds);
         return;
-      case "pause":
-        host.pause();
-        if (step.forMs !== undefined) simulation.network.after(step.forMs, () => host.resume());
+      case "join":
+        if (node.isUp) simulation.join(node);
         return;
-      case "stall":
-        host.stall();
-        if (step.forMs !== undefined) simulation.network.after(step.forMs, () => host.resume());
+      case "shutdown":
+        simulation.shutdown(node);
         return;
-      case "resume":
-        host.resume();
-        return;
-      case "drift":
-        host.clock.drift(step.rate);
-        return;
-      case "jump":
-        host.clock.jump(step.ms);
-        return;
-      case "disk":
-        this.setDisk(node, step.state);
+      case "takeOver":
+        takeOverAddress(simulation, node, { memberlist: { keys: this.keys } });
         return;
       case "setTags":
         simulation.setTags(node, step.tags);
         return;
       case "leave":
         simulation.leave(node);
+        return;
+      default:
+        afflictHost(simulation.network, node, step);
     }
   }
 
@@ -267,7 +256,7 @@ export class ScenarioRun {
   }
 
   /** Restarts a node. If its snapshot contains other members, it rejoins by itself. Otherwise it has to join. */
-  private restart(node: SimulatedNode, storage: "kept" | "lost", address: "same" | "new"): void {
+  private restart(node: SimulatedNode, storage: "kept" | "lost", address: "same" | "new", hasSeeds = true): void {
     const { simulation } = this;
     if (node.isUp) simulation.crash(node);
     if (node.condition === "leaving") return;
@@ -277,7 +266,7 @@ export class ScenarioRun {
     const place = isNew ? simulation.newPlace() : node.host;
     if (isNew) simulation.network.moveDisk(node.host, place);
     const next = this.start(node.name, place, node.tags);
-    if (next === undefined) return;
+    if (next === undefined || !hasSeeds) return;
     if (!namesOthers(next.formerSnapshot, node.name) || isNew) simulation.join(next);
   }
 
@@ -310,13 +299,6 @@ export class ScenarioRun {
     const { network } = this.simulation;
     network.clearLinks();
     network.setConditions({ ...fairConditions, ...this.scenario.network });
-  }
-
-  private setDisk(node: SimulatedNode, state: "full" | "readOnly" | "sound"): void {
-    const { disk } = node.host;
-    if (state !== "sound") node.hasSoundDisk = false;
-    disk.isReadOnly = state === "readOnly";
-    disk.capacityBytes = state === "full" ? 0 : Number.POSITIVE_INFINITY;
   }
 
   /** Rotates the key like an operator. Each operation starts after the previous one has succeeded on all nodes. */

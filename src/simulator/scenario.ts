@@ -92,7 +92,15 @@ const step = v.variant("kind", [
     nodes,
     storage: v.optional(v.picklist(["kept", "lost"]), "kept"),
     address: v.optional(v.picklist(["same", "new"]), "same"),
+    /** False for a node without seeds: it joins only through its snapshot, or waits for the others. */
+    seeds: v.optional(v.boolean()),
   }),
+  /** Joins the oldest other node, also if the node is a member already. */
+  v.strictObject({ kind: v.literal("join"), nodes }),
+  /** Stops nodes in an orderly way, but without a leave. */
+  v.strictObject({ kind: v.literal("shutdown"), nodes }),
+  /** Gives the addresses of stopped nodes to another cluster, if the members have stopped gossiping to them. */
+  v.strictObject({ kind: v.literal("takeOver"), nodes }),
   /** Stops the whole process. With `forMs`, it continues after that time. */
   v.strictObject({ kind: v.literal("pause"), nodes, forMs: v.optional(milliseconds) }),
   /** Stops messages to and from the process, but not its timers. With `forMs`, this ends after that time. */
@@ -142,6 +150,7 @@ const scenario = v.strictObject({
   seed: v.optional(v.number(), 1),
   profile: v.optional(v.picklist(["lan", "wan", "local"]), "lan"),
   snapshots: v.optional(v.boolean(), false),
+  replay: v.optional(v.boolean()),
   hosts: v.optional(count(100_000)),
   encrypted: v.optional(v.boolean(), false),
   network: v.optional(conditions, {}),
@@ -167,6 +176,8 @@ export type Scenario = {
   profile?: "lan" | "wan" | "local" | undefined;
   /** True if the nodes keep snapshots. */
   snapshots?: boolean | undefined;
+  /** False if the nodes join without asking for past user events, as agents do by default. */
+  replay?: boolean | undefined;
   /**
    * The number of hosts. Nodes are assigned to them in turn, each with its own port. By default, each node has its own
    * host. Links connect hosts. A partition therefore affects all nodes on the hosts of its groups, and a power failure

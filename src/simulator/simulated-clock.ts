@@ -7,6 +7,8 @@ const startWallMs = 1_577_836_800_000;
 
 /** The clock of one machine. It can run too fast or too slow, and its time of day can jump. */
 export class SimulatedClock implements Clock {
+  /** True once the clock has run too fast or too slow. */
+  hasDrifted = false;
   private readonly schedule: Schedule;
   private rate = 1;
   /** The true time and the time of this clock when the rate was last set. */
@@ -42,6 +44,7 @@ export class SimulatedClock implements Clock {
     this.shownMs = this.monotonicMs();
     this.sinceMs = this.schedule.nowMs;
     this.rate = rate;
+    this.hasDrifted ||= rate !== 1;
     this.fastest = Math.max(this.fastest, rate);
   }
 

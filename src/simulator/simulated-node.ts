@@ -13,7 +13,7 @@ import type { TurnCause } from "./simulated-process.ts";
  * - "up": it is running, but can be paused.
  * - "leaving": it was asked to leave.
  * - "left": it has left and shut down.
- * - "down": it crashed.
+ * - "down": it crashed, or shut down without a leave.
  * - "gone": it stopped by itself, because another node has its name.
  */
 export type NodeCondition = "up" | "leaving" | "left" | "down" | "gone";
@@ -40,8 +40,14 @@ export class SimulatedNode {
   endedMs: number | undefined;
   condition: NodeCondition = "up";
   tags: Tags;
-  /** The time at which it first knew other members. */
+  /** The time at which it first exchanged its state with another member. */
   joinedMs: number | undefined;
+  /** Its Lamport time for user events at that moment. */
+  joinedEventTime = 0;
+  /** Whether its joins ask for past user events. */
+  replays = true;
+  /** True while it tries to join an address from the scenario. */
+  hasSeeds = false;
   /** The snapshot file that a previous process left. Undefined if there was none. */
   readonly formerSnapshot: Uint8Array | undefined;
   /** False if a fault can explain an incomplete snapshot. */

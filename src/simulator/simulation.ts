@@ -16,7 +16,7 @@ import { TraceHash } from "./trace-hash.ts";
 
 /** The path of the snapshot on the disk of each node. */
 export const snapshotPath = "snapshot";
-/** The time after which a node repeats a failed join. */
+/** The longest time after which a node repeats a failed join. */
 const joinAgainMs = 10_000;
 const turnCauses: readonly TurnCause[] = ["packet", "stream", "timer"];
 /** More violations hardly help to find the cause. */
@@ -36,6 +36,8 @@ export interface SimulationOptions extends SimulatedNetworkOptions {
   readonly profile?: MemberlistProfile;
   /** True if nodes keep snapshots, and so restore their members and clocks after a restart. Default: false. */
   readonly snapshots?: boolean;
+  /** False if nodes join without asking for past user events. Default: true. */
+  readonly replay?: boolean;
   /**
    * The number of hosts. Nodes are assigned to them in turn, each with its own port. By default, each node has its own
    * host.
@@ -126,6 +128,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
       host.crash();
       throw error;
     }
+    node.replays = (this.options.replay ?? true) || node.serf.options.replayOnRejoin;
     const former = this.current.get(name);
     this.lives.push(node);
     if (this.checkers.some(({ memberChanged }) => memberChanged !== undefined)) this.watch(node);
@@ -137,15 +140,16 @@ export class Simulation implements CheckedWorld, NodeWatcher {
 
   /** Joins the cluster. Repeats the attempt until it succeeds or the node stops. */
   join(node: SimulatedNode, target: () => SimulatedNode | undefined = () => this.contactFor(node)): void {
-    const again = () => void node.host.timers.after(joinAgainMs, attempt);
+    const keep = (addresses: readonly string[]) => {
+      node.hasSeeds = addresses.length > 0;
+      const listener = { began: () => undefined, answered: () => keep([]), failed: attempt, gaveUp: () => undefined };
+      node.serf.joining.keep({ addresses, replay: node.replays, intervalMs: joinAgainMs, listener });
+    };
     const attempt = () => {
       if (!node.isUp) return;
       const contact = target();
-      if (contact === undefined) again();
-      else
-        node.serf.join([contact.endpoint], true, ({ joined }) => {
-          if (joined === 0) again();
-        });
+      keep(contact === undefined ? [] : [contact.endpoint]);
+      if (contact === undefined) this.network.after(joinAgainMs, () => node.isUp && node.command(attempt));
     };
     node.command(attempt);
   }
@@ -204,13 +208,26 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     });
   }
 
+  /** Stops a node in an orderly way, but without a leave. */
+  shutdown(node: SimulatedNode): void {
+    if (!node.isUp) return;
+    node.command(() => {
+      if (!node.isUp) return;
+      node.end("down");
+      node.serf.shutdown();
+      this.ended(node);
+    });
+  }
+
   /** Sends a user event. `name` should be unique, because checkers identify events by name. */
   sendEvent(sender: SimulatedNode, name: string, payload: Uint8Array, coalesce = false): void {
     sender.command(() => {
       if (!sender.isUp) return;
       const event = { name, sender, atMs: this.nowMs };
       this.notifyCheckers((checker) => checker.eventSent?.(event));
-      sender.serf.userEvent(name, payload, coalesce);
+      sender.serf.userEvent(name, payload, coalesce, (error) => {
+        if (error === undefined) this.notifyCheckers((checker) => checker.eventAccepted?.(event));
+      });
     });
   }
 
@@ -236,6 +253,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
 
   /** Replaces the tags of a node. */
   setTags(node: SimulatedNode, tags: Tags): void {
+    if (!node.isUp) return;
     node.command(() => {
       if (!node.isUp) return;
       node.serf.setTags(tags, () => undefined);
@@ -296,7 +314,10 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     this.trace.addNumber(this.nowMs);
     this.trace.addNumber(this.network.traffic.packetBytes);
     this.trace.addWord(node.id * turnCauses.length + turnCauses.indexOf(cause));
-    if (node.joinedMs === undefined && node.serf.memberlist.aliveCount > 1) node.joinedMs = this.nowMs;
+    if (node.joinedMs === undefined && node.serf.joining.hasJoined) {
+      node.joinedMs = this.nowMs;
+      node.joinedEventTime = node.serfInside.events.clock.time;
+    }
     this.watches[node.id]?.check();
     for (const checker of this.turnCheckers) checker.turned!(node);
   }

@@ -90,6 +90,7 @@ class Swarm {
     return {
       about: `a swarm of ${this.names.length}`,
       snapshots: this.chance(0.5),
+      replay: this.chance(0.35),
       encrypted: this.encrypted,
       network: { latency: this.latency() },
       serf: { memberlist: this.memberlist },
@@ -163,6 +164,15 @@ const faults: Readonly<Record<string, Draw>> = {
     const share = swarm.pick([0.02, 0.1, 0.25, 0.5]);
     return swarm.chance(0.5) ? network({ loss: share, streamLoss: share / 2 }) : link(swarm, { loss: share });
   },
+  /** A firewall drops all packets, but lets streams pass. */
+  blockedUdp: (swarm) => {
+    const nodes = swarm.some(1);
+    const sides = swarm.pick([[{ to: nodes }], [{ from: nodes }], [{ to: nodes }, { from: nodes }], [{}]]);
+    return {
+      begin: sides.map((side): Step => ({ kind: "conditions", conditions: { loss: 1 }, ...side })),
+      end: [{ kind: "repair" }],
+    };
+  },
   duplication: (swarm) => network({ duplication: swarm.pick([0.05, 0.5]) }),
   reordering: (swarm) => network({ reordering: swarm.pick([0.1, 0.5]), reorderingMs: swarm.pick([50, 500, 3_000]) }),
   fragments: (swarm) => network({ mtuBytes: 576, dropsFragments: swarm.chance(0.5), loss: 0.02 }),
@@ -189,6 +199,53 @@ const faults: Readonly<Record<string, Draw>> = {
   },
   bounce: (swarm) => ({ begin: [{ kind: "restart", nodes: swarm.some(0.2) }], end: [] }),
   move: (swarm) => ({ begin: [{ kind: "restart", nodes: [swarm.pick(swarm.names)], address: "new" }], end: [] }),
+  /** A short job: a node sends just before it stops, and as soon as it has started again. */
+  job: (swarm) => {
+    const node = swarm.pick(swarm.names);
+    const nodes = [node];
+    const storage = swarm.pick(["kept", "lost"] as const);
+    const address = swarm.chance(0.3) ? "new" : "same";
+    const send: Step[] = [
+      { kind: "event", node, count: 1 + swarm.random.below(3) },
+      { kind: "query", node },
+    ];
+    return {
+      begin: [...send, { kind: "shutdown", nodes }],
+      end: [{ kind: "restart", nodes, storage, address }, ...send],
+    };
+  },
+  /** Nodes without seeds and snapshot restart. The others find them, or an operator joins them later. */
+  founder: (swarm) => {
+    const nodes = swarm.some(0.3);
+    const restart: Step = { kind: "restart", nodes, storage: "lost", seeds: false };
+    return { begin: [restart, { kind: "wait", ms: swarm.between(0, 45_000) }, { kind: "join", nodes }], end: [] };
+  },
+  /** Members miss an event in a short partition, and an operator joins them again. */
+  joinAgain: (swarm) => {
+    const nodes = swarm.some(0.4);
+    return {
+      begin: [
+        { kind: "partition", groups: [nodes, swarm.names.filter((name) => !nodes.includes(name))] },
+        { kind: "event", node: swarm.pick(swarm.names) },
+        { kind: "wait", ms: swarm.between(500, 10_000) },
+        { kind: "heal" },
+        { kind: "join", nodes },
+      ],
+      end: [],
+    };
+  },
+  /** The address of a failed member goes to another cluster. The member may return at a new one. */
+  takeOver: (swarm) => {
+    const nodes = [swarm.pick(swarm.names)];
+    return {
+      begin: [
+        { kind: "crash", nodes },
+        { kind: "wait", ms: 60_000 },
+        { kind: "takeOver", nodes },
+      ],
+      end: swarm.chance(0.5) ? [{ kind: "restart", nodes }] : [],
+    };
+  },
   pause: (swarm) => ({
     begin: [{ kind: "pause", nodes: swarm.some(0.3), forMs: swarm.between(500, 40_000) }],
     end: [],

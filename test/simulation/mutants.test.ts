@@ -3,12 +3,15 @@
  * scenario passes.
  */
 
+import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { BroadcastQueue } from "../../src/memberlist/gossip/broadcast-queue.ts";
+import { Dissemination } from "../../src/memberlist/gossip/dissemination.ts";
 import { Inbox } from "../../src/memberlist/gossip/inbox.ts";
 import { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import { Membership } from "../../src/memberlist/members/membership.ts";
 import { Suspicions } from "../../src/memberlist/probe/suspicions.ts";
+import { PushPull } from "../../src/memberlist/sync/push-pull.ts";
 import { EventOrder } from "../../src/serf/events/event-order.ts";
 import { ReceivedEvents } from "../../src/serf/events/received-events.ts";
 import { LamportBuffer } from "../../src/serf/lamport-buffer.ts";
@@ -18,6 +21,7 @@ import { OpenQuery } from "../../src/serf/queries/open-query.ts";
 import { ReceivedQueries } from "../../src/serf/queries/received-queries.ts";
 import { Snapshot } from "../../src/serf/snapshots/snapshot.ts";
 import { SnapshotWriter } from "../../src/serf/snapshots/snapshot-writer.ts";
+import { Upkeep } from "../../src/serf/upkeep.ts";
 import { runScenario, type Scenario, type Step } from "../../src/simulator/index.ts";
 
 /** A day on which everything happens to five nodes, and nothing that the protocol does not get over. */
@@ -59,6 +63,10 @@ function complaints(scenario: Scenario = eventful): string[] {
     if (violations.length > 0) return violations.map(({ checker }) => checker);
   }
   return [];
+}
+
+function regression(name: string): Scenario {
+  return JSON.parse(readFileSync(new URL(`regressions/${name}.json`, import.meta.url), "utf8"));
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: methods and fields of all kinds are broken here
@@ -242,6 +250,26 @@ describe("a planted bug is found:", () => {
     });
     mutate(Suspicions.prototype, "begin", () => undefined);
     expect(complaints().length).toBeGreaterThan(0);
+  });
+
+  test("a reconnect that accepts any name", () => {
+    mutate(PushPull.prototype, "checkName", (_, __, [, , done]) => done(undefined));
+    expect(complaints(regression("address-taken-by-another-cluster"))).toContain("separation");
+  });
+
+  test("a restarted node that takes old events for new", () => {
+    mutate(ReceivedEvents.prototype, "merge", (real, _, [remote, , slice]) => real(remote, {}, slice));
+    expect(complaints(regression("restart-without-seeds"))).toContain("old-events");
+  });
+
+  test("a shutdown that drops an accepted event", () => {
+    mutate(Dissemination.prototype, "stop", (_, self) => self.use("none"));
+    expect(complaints(regression("event-just-before-a-shutdown"))).toContain("user-events");
+  });
+
+  test("a timer that outlives its node", () => {
+    mutate(Upkeep.prototype, "stop", () => undefined);
+    expect(complaints()).toContain("timers");
   });
 
   test("an exception", () => {

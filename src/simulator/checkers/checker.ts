@@ -60,8 +60,10 @@ export interface Checker {
   memberChanged?(change: MemberChange): void;
   /** Called when a node has reported an event to its application. */
   told?(node: SimulatedNode, event: SerfEvent): void;
-  /** Called when the sender has accepted a user event. */
+  /** Called when a node is asked to send a user event. */
   eventSent?(event: SentEvent): void;
+  /** Called when the sender has reported success to its application. */
+  eventAccepted?(event: SentEvent): void;
   /** Called when an answer or ack has reached the node that sent the query. `payload` is undefined for an ack. */
   answered?(query: AskedQuery, from: string, payload: string | undefined): void;
   /** Called when the query has ended and accepts no more answers. */

@@ -6,9 +6,12 @@ import { earlyDeaths } from "./early-deaths.ts";
 import { eventOrder } from "./event-order.ts";
 import { incarnations } from "./incarnations.ts";
 import { lamportClocks } from "./lamport-clocks.ts";
+import { oldEvents } from "./old-events.ts";
 import { ownLife } from "./own-life.ts";
 import { queryAnswers } from "./query-answers.ts";
+import { separation } from "./separation.ts";
 import { snapshots } from "./snapshots.ts";
+import { timers } from "./timers.ts";
 import { transitions } from "./transitions.ts";
 import { userEvents } from "./user-events.ts";
 
@@ -22,8 +25,11 @@ export const allCheckers: readonly CheckerFactory[] = [
   bounds,
   lamportClocks,
   userEvents,
+  oldEvents,
   eventOrder,
   queryAnswers,
   snapshots,
+  separation,
+  timers,
   agreement,
 ];

@@ -1,0 +1,18 @@
+import type { CheckerFactory } from "./checker.ts";
+
+/** The simulated disk ends the last writes to the snapshot by timers. */
+const lastWriteMs = 20;
+
+/** Checks that no timer of a node fires later than the node's shutdown. */
+export const timers: CheckerFactory = {
+  name: "timers",
+  create: (_, report) => ({
+    name: "timers",
+    turned(node) {
+      const { endedMs, host } = node;
+      if (endedMs === undefined || host.process.cause !== "timer" || host.resumedMs > endedMs) return;
+      const lateMs = host.clock.monotonicMs() - endedMs;
+      if (lateMs > lastWriteMs) report(`ran a timer ${Math.round(lateMs)} ms after its shutdown`, node);
+    },
+  }),
+};

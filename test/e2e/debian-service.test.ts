@@ -41,6 +41,13 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     expect(run(`stat -c %U /proc/${show("MainPID")}`)).toBe("serf\n");
   });
 
+  test("counts as started only when the agent answers", () => {
+    run("systemctl restart serf && serf wait -timeout=0");
+    run(`echo '{"start_join": ["127.0.0.1:1"]}' >/etc/serf/serf.json`);
+    expect(system.run("systemctl restart serf").status).not.toBe(0);
+    run("rm /etc/serf/serf.json && systemctl reset-failed serf && systemctl restart serf");
+  });
+
   test("takes over a changed configuration on reload", async () => {
     run(`echo '{"tags": {"role": "web"}}' >/etc/serf/serf.json && systemctl reload serf`);
     await waitFor(() => run("serf members").includes("role=web"), { what: "the tag of the changed file" });

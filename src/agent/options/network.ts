@@ -11,7 +11,7 @@ export const networkOptions = {
   bind: {
     type: text(),
     default: "0.0.0.0",
-    doc: "Address to listen on for other members, over UDP and TCP: host, host:port, [IPv6]:port or :port. The default port is 7946. Port 0 chooses a free port. `[::]` listens on all IPv6 and IPv4 addresses.",
+    doc: "Address to listen on for other members, over UDP and TCP: host, host:port, [IPv6]:port or :port. The default port is 7946. Port 0 chooses a free port. 0.0.0.0 and `[::]` listen on all IPv4 and IPv6 addresses.",
     flag: "bind",
     valueName: "address",
     key: "bind",

@@ -89,7 +89,7 @@ const lateModulesOfCommand = { "node:net": forwardCalls("node:net", ["connect"])
 const builtPage = {
   name: "built-page",
   setup(bundle) {
-    bundle.onLoad({ filter: /\/dashboard\/page\/index\.ts$/ }, async () => {
+    bundle.onLoad({ filter: /[/\\]dashboard[/\\]page[/\\]index\.ts$/ }, async () => {
       const { buildPage } = await loadSource("src/dashboard/page/build-page.ts");
       const { files, sources } = buildPage(join(root, "src/dashboard/page/browser"));
       for (const path of sources) bundled.add(path);

@@ -97,7 +97,7 @@ const windows: System = {
     const { status } = spawnSync(win32.join(system32, "taskkill.exe"), tree, { stdio: "ignore", windowsHide: true });
     return status === 0 || child.kill();
   },
-  lockAddress: (hostName) => ({ path: `\\\\.\\pipe\\serf-ts-${hostName}` }),
+  lockAddress: macos.lockAddress,
   defaultInterface: () => undefined,
   addressesOfIdleInterface: () => undefined,
 };

@@ -5,6 +5,7 @@ import { Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import { goSignalNames } from "../../base/go-signals.ts";
 import { OutputTail } from "../../base/output-tail.ts";
+import { system } from "../../host/system.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { type ScriptTrigger, scriptEnvironment, scriptInput } from "./script-input.ts";
 import { type ShellProcess, startShell } from "./shell-process.ts";
@@ -158,16 +159,9 @@ function leaveOpen(shell: ShellProcess, closed: Promise<unknown>): void {
 }
 
 function stopGroup({ child, outputs }: ShellProcess, closed: Promise<unknown>, graceMs: number): void {
-  const signal = (name: "SIGTERM" | "SIGKILL"): void => {
-    try {
-      process.kill(process.platform === "win32" ? child.pid! : -child.pid!, name);
-    } catch {
-      // All processes of the group have already ended.
-    }
-  };
-  signal("SIGTERM");
+  system.signalGroup(child, "SIGTERM");
   const force = setTimeout(() => {
-    signal("SIGKILL");
+    system.signalGroup(child, "SIGKILL");
     // Processes that have left the group may keep the pipes open, so this does not wait for them.
     for (const stream of outputs) stream.destroy();
   }, graceMs).unref();

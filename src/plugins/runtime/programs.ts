@@ -7,6 +7,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { ProcessResult, RunOptions, StartOptions } from "../plugin.ts";
+import { system } from "../shared/system.ts";
 import { LineReader } from "./line-reader.ts";
 
 export interface ProgramListener {
@@ -32,7 +33,7 @@ export class Programs {
     { readonly id: number | undefined; readonly exited: Promise<void> }
   >();
   /** Process groups that outlived their leader. */
-  private readonly orphaned = new Set<number>();
+  private readonly orphaned = new Set<ChildProcess>();
   private closed = false;
 
   constructor({ graceMs = graceMsDefault }: { readonly graceMs?: number } = {}) {
@@ -86,7 +87,7 @@ export class Programs {
    * an unknown signal.
    */
   signal(id: number, signal: string): void {
-    for (const [child, known] of this.running) if (known.id === id) signalGroup(child.pid, signal as NodeJS.Signals);
+    for (const [child, known] of this.running) if (known.id === id) signalGroup(child, signal as NodeJS.Signals);
   }
 
   /**
@@ -96,20 +97,20 @@ export class Programs {
   async endAll(): Promise<void> {
     this.closed = true;
     await Promise.all([...this.running.keys()].map((child) => this.end(child)));
-    for (const pid of this.orphaned) signalGroup(pid, "SIGKILL");
+    for (const child of this.orphaned) signalGroup(child, "SIGKILL");
     this.orphaned.clear();
   }
 
   /** Kills all programs at once, because the agent's process is about to exit. */
   killAll(): void {
     this.closed = true;
-    for (const pid of [...this.pids, ...this.orphaned]) signalGroup(pid, "SIGKILL");
+    for (const child of [...this.running.keys(), ...this.orphaned]) signalGroup(child, "SIGKILL");
   }
 
   private async end(child: ChildProcess): Promise<void> {
     const exited = this.running.get(child)?.exited;
-    signalGroup(child.pid, "SIGTERM");
-    const timer = setTimeout(() => signalGroup(child.pid, "SIGKILL"), this.graceMs);
+    signalGroup(child, "SIGTERM");
+    const timer = setTimeout(() => signalGroup(child, "SIGKILL"), this.graceMs);
     await exited;
     clearTimeout(timer);
   }
@@ -124,8 +125,7 @@ export class Programs {
         ...(options.cwd !== undefined && { cwd: options.cwd }),
         env: { ...withSystemPath(process.env), ...options.env },
         stdio: [hasInput ? "pipe" : "ignore", "pipe", "pipe"],
-        detached: true,
-        windowsHide: true,
+        ...system.spawnOptions(command, true),
       });
     } catch (error) {
       throw notStarted(file, messageOf(error));
@@ -148,28 +148,25 @@ export class Programs {
     this.running.delete(child);
     // A program of `run` may leave a service behind, for instance after a reload. A program of `start` must end with
     // its whole process group.
-    if (known?.id === undefined || child.pid === undefined || !signalGroup(child.pid, "SIGTERM")) return;
-    if (this.closed) signalGroup(child.pid, "SIGKILL");
-    else this.orphaned.add(child.pid);
+    if (known?.id === undefined || !signalGroup(child, "SIGTERM")) return;
+    if (this.closed) signalGroup(child, "SIGKILL");
+    else this.orphaned.add(child);
   }
 }
 
 /** Servers such as HAProxy and nginx are in folders that the PATH of an ordinary user lacks. They are searched last. */
 function withSystemPath(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  if (process.platform === "win32") return env;
+  if (!system.isUnix) return env;
   const folders = (env["PATH"] || "/usr/local/bin:/usr/bin:/bin").split(":");
   return { ...env, PATH: [...new Set([...folders, "/usr/local/sbin", "/usr/sbin", "/sbin"])].join(":") };
 }
 
 /** Returns whether the process group still exists. */
-function signalGroup(pid: number | undefined, signal: NodeJS.Signals): boolean {
-  if (pid === undefined) return false;
+function signalGroup(child: ChildProcess, signal: NodeJS.Signals): boolean {
   try {
-    process.kill(-pid, signal);
-    return true;
+    return system.signalGroup(child, signal);
   } catch (error) {
-    if (error instanceof TypeError) throw new SerfError("INVALID_OPTION", error.message, { cause: error });
-    return false;
+    throw new SerfError("INVALID_OPTION", messageOf(error), { cause: error });
   }
 }
 

@@ -6,6 +6,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { commandLoaders } from "../../../src/cli/commands/index.ts";
 import { requirePeer } from "../../support/peers.ts";
+import { serfCommand } from "../../support/serf-command.ts";
 import { documentedDifferences } from "./deviations.ts";
 import { stages } from "./stages/index.ts";
 import type { Step } from "./step.ts";
@@ -18,35 +19,22 @@ test("every deviation that the scenario allows is a row of docs/DIFFERENCES.md",
   expect([...new Set(allowed)].filter((row) => !documentedDifferences.has(row))).toEqual([]);
 });
 
-/** Flags that only ours has, or that are shown elsewhere with Debian's agent. */
-const elsewhere: Readonly<Record<string, readonly string[]>> = {
-  agent: [
-    "label",
-    "log-format",
-    "mdns-iface",
-    "mdns-disable-ipv4",
-    "mdns-disable-ipv6",
-    "discover",
-    "syslog",
-    "plugin-dir",
-    "coalesce",
-    "dissemination",
-    "flap-damping",
-    "confirm-deaths",
-    "disable-fast-failure",
-  ],
-};
+/** Flags that other test files compare with HashiCorp Serf. */
+const elsewhere = ["discover", "syslog"];
 
-/** Commands that HashiCorp's does not have. */
-const onlyOurs = ["completion", "dashboard", "dev", "healthcheck", "plugin", "simulate", "wait"];
-const shared = Object.entries(commandLoaders).filter(([name]) => !onlyOurs.includes(name));
-
-test.each(shared)("every flag of serf %s is in the scenario", async (name, load) => {
-  const used = stages.flatMap(({ steps }) => steps.flatMap((step) => wordsOf(step, name)));
-  const flags = Object.values((await load()).options).flatMap(({ flag }) => flag ?? []);
-  const missing = flags.filter((flag) => !used.some((word) => word.replace(/^--?([^=]+).*$/s, "$1") === flag));
-  expect(missing.filter((flag) => !elsewhere[name]?.includes(flag))).toEqual([]);
-});
+test.skipIf(skip).each(Object.entries(commandLoaders))(
+  "the scenario has each flag of serf %s that HashiCorp Serf has too",
+  async (name, load) => {
+    const used = stages.flatMap(({ steps }) => steps.flatMap((step) => wordsOf(step, name)));
+    const flags = Object.values((await load()).options).flatMap(({ flag }) => flag ?? []);
+    const missing = flags.filter((flag) => !used.some((word) => word.replace(/^--?([^=]+).*$/s, "$1") === flag));
+    for (const flag of missing.filter((flag) => !elsewhere.includes(flag))) {
+      // The last flag keeps the command from running. An unknown command exits with 127.
+      const { code, stdout, stderr } = await serfCommand("debian", [name, `-${flag}=1`, "-no-such-flag"]);
+      if (code !== 127) expect(stdout + stderr).toContain(`flag provided but not defined: -${flag}\n`);
+    }
+  },
+);
 
 function wordsOf(step: Step, command: string): readonly string[] {
   if (step.do === "run" || step.do === "follow") return step.words[0] === command ? step.words.slice(1) : [];

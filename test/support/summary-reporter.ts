@@ -16,7 +16,7 @@ export class SummaryReporter implements Reporter {
       ...tests.filter((test) => test.diagnostic()?.flaky).map(describeRetry),
       reason === "interrupted" ? `interrupted after ${counts}` : counts,
     ];
-    console.log(lines.join("\n"));
+    console.log(modules.length === 0 ? "no test has run" : lines.join("\n"));
   }
 }
 

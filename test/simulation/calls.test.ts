@@ -202,6 +202,14 @@ test("an upload fails if its handler fails after the last byte", async () => {
   );
 });
 
+test("the opener gets the error that a handler throws while it reads", async () => {
+  const { a, b } = await setUp();
+  b.serveStream("file", async ({ stream }) => {
+    for await (const chunk of stream) throw new Error(`cannot store ${chunk}`);
+  });
+  await expect(pipeline(["x"], await a.openStream("b", "file"))).rejects.toThrow("cannot store x");
+});
+
 test("uploads, downloads and answers close both ends without an error", async () => {
   const { a, b } = await setUp();
   const closed: Promise<unknown>[] = [];

@@ -23,6 +23,7 @@ export class ChannelDuplex extends Duplex {
   private receipt: "held" | "due" | "sent";
   private afterDrain: (() => void) | undefined;
   private afterReceipt: (() => void) | undefined;
+  private handlerError: unknown;
   private hasSentEnd = false;
 
   /** `subject` names the stream in errors. */
@@ -64,6 +65,7 @@ export class ChannelDuplex extends Duplex {
       if (this.readableEnded && !isPipedInto) this.end();
       this.releaseReceipt();
     } catch (error) {
+      this.handlerError = error;
       this.destroy(error instanceof Error ? error : new Error(messageOf(error)));
     }
   }
@@ -100,7 +102,9 @@ export class ChannelDuplex extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    if (!this.isComplete) this.channel.abort(error === null ? "the stream was destroyed" : messageOf(error));
+    // A handler that throws in a loop over the stream destroys it first. Its own error follows, and is the better reason.
+    const abort = () => this.channel.abort(messageOf(this.handlerError ?? error ?? "the stream was destroyed"));
+    if (!this.isComplete) this.deps.timers.after(0, abort);
     this.deps.used();
     const failure = error ?? toError(this.subject, { code: "CALL_RESULT_UNKNOWN", reason: "the stream was destroyed" });
     this.continueAfter("afterDrain", failure);
@@ -142,6 +146,7 @@ export class ChannelDuplex extends Duplex {
   }
 
   private settle(): void {
+    if (this.destroyed) return;
     if (this.receipt === "due" && this.readableEnded) {
       this.receipt = "sent";
       this.channel.send(Uint8Array.of(types.receipt));

@@ -69,6 +69,7 @@ async function generate(target) {
     entryFileName: "README",
   });
   ignoreInferredTypes(app.logger);
+  app.options.setValue("blockTags", [...app.options.getValue("blockTags"), "@ts-ignore"]);
   // Set it here, because choosing the output resets it.
   app.options.setValue("router", "module");
   const project = await app.convert();

@@ -4,8 +4,8 @@ evaluation_interval: 1m
 tests:
   - interval: 1m
     input_series:
-      - series: 'serf_members{status="failed"}'
-        values: "0 0 2x10"
+      - series: 'serf_member_failed{member="web-3"}'
+        values: "_ _ 1x10"
       - series: 'serf_member_events_total{event="failed"}'
         values: "0x30"
       - series: 'serf_agent_up{instance="10.0.0.5:7380"}'
@@ -16,10 +16,10 @@ tests:
       - eval_time: 4m
         alertname: SerfMemberFailed
         exp_alerts:
-          - exp_labels: { severity: warning, status: failed }
+          - exp_labels: { severity: warning, member: web-3 }
             exp_annotations:
-              summary: "Failed members: 2"
-              description: "List them with `serf members -status=failed`."
+              summary: "web-3 has failed"
+              description: "Its page in the dashboard shows why."
       - eval_time: 4m
         alertname: SerfAgentDown
       - eval_time: 8m
@@ -43,3 +43,65 @@ tests:
             exp_annotations:
               summary: "15 failures in 15 minutes"
               description: "Members fail and return. Check the network and the load of their hosts."
+  - interval: 1m
+    input_series:
+      - { series: 'serf_member_missing{member="web-3"}', values: "1x10" }
+      - { series: 'serf_member_missing{member="db-1",instance="b"}', values: "1x10" }
+      - { series: 'serf_agent_joining{instance="b"}', values: "1x10" }
+      - { series: 'serf_member_unhealthy{member="web-3"}', values: "1x10" }
+      - { series: 'serf_member_unhealthy{member="web-4"}', values: "1x10" }
+      - { series: 'serf_service_down{member="web-4",service="api"}', values: "1x10" }
+      - { series: 'serf_service_available{service="api"}', values: "0x10" }
+      - { series: 'serf_service_available{service="db"}', values: "1x10" }
+      - { series: 'serf_member_recent_failures{member="web-3"}', values: "3x10" }
+      - { series: 'serf_history_unsaved', values: "1x10" }
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: SerfMemberMissing
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-3 }
+            exp_annotations:
+              summary: "web-3 is missing"
+              description: "It failed or left while the agent restarted. If it left, forget it in the dashboard."
+      - eval_time: 8m
+        alertname: SerfCheckFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-3 }
+            exp_annotations:
+              summary: "A check fails on web-3"
+              description: "Its page in the dashboard shows the output."
+      - eval_time: 8m
+        alertname: SerfServiceDown
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-4, service: api }
+            exp_annotations:
+              summary: "api is down on web-4"
+              description: "The member's page in the dashboard shows the output of the check."
+      - eval_time: 8m
+        alertname: SerfServiceUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical, service: api }
+            exp_annotations:
+              summary: "No instance of api is available"
+              description: "List the instances with `serf services`."
+      - eval_time: 8m
+        alertname: SerfMemberFlapping
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-3 }
+            exp_annotations:
+              summary: "web-3 fails again and again"
+              description: "Check its network and the load of its host."
+      - eval_time: 8m
+        alertname: SerfAgentNotJoined
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations:
+              summary: "The agent has not joined its cluster"
+              description: "The cluster is not observed. `serf info` shows the last failure."
+      - eval_time: 8m
+        alertname: SerfHistoryUnsaved
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "The dashboard cannot save its history"
+              description: "Check the space and the permissions of its data directory."

@@ -3,13 +3,69 @@ groups:
   - name: serf
     rules:
       - alert: SerfMemberFailed
-        expr: serf_members{status="failed"} > 0
+        expr: serf_member_failed > 0
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "Failed members: {{ $value }}"
-          description: "List them with `serf members -status=failed`."
+          summary: "{{ $labels.member }} has failed"
+          description: "Its page in the dashboard shows why."
+      - alert: SerfMemberMissing
+        expr: serf_member_missing > 0 unless ignoring (member) serf_agent_joining == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} is missing"
+          description: "It failed or left while the agent restarted. If it left, forget it in the dashboard."
+      - alert: SerfCheckFailed
+        expr: serf_member_unhealthy > 0 unless ignoring (service) serf_service_down
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A check fails on {{ $labels.member }}"
+          description: "Its page in the dashboard shows the output."
+      - alert: SerfServiceDown
+        expr: serf_service_down > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.service }} is down on {{ $labels.member }}"
+          description: "The member's page in the dashboard shows the output of the check."
+      - alert: SerfServiceUnavailable
+        expr: serf_service_available == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No instance of {{ $labels.service }} is available"
+          description: "List the instances with `serf services`."
+      - alert: SerfMemberFlapping
+        expr: serf_member_recent_failures > 2
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} fails again and again"
+          description: "Check its network and the load of its host."
+      - alert: SerfAgentNotJoined
+        expr: serf_agent_joining == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The agent has not joined its cluster"
+          description: "The cluster is not observed. `serf info` shows the last failure."
+      - alert: SerfHistoryUnsaved
+        expr: serf_history_unsaved == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The dashboard cannot save its history"
+          description: "Check the space and the permissions of its data directory."
       - alert: SerfMembersFlapping
         expr: increase(serf_member_events_total{event="failed"}[15m]) > 5
         for: 5m

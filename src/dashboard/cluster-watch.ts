@@ -1,10 +1,16 @@
 import { messageOf } from "../base/errors.ts";
+import { isLooking, notJoinedText } from "../base/join-state.ts";
 import type { ClientEvent } from "../client/events.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { Cluster } from "./cluster.ts";
+import type { DataDirectory } from "./history/data-directory.ts";
+import { History, type Topic } from "./history/history.ts";
+import { memberEvents } from "./history/member-events.ts";
+import { Roster } from "./history/roster.ts";
 import { Journal } from "./journal.ts";
 import { payloadJson, toJson } from "./json.ts";
-import { type MemberChange, MemberMap } from "./member-map.ts";
+import { type AppliedChange, type MemberChange, MemberMap } from "./member-map.ts";
+import type { ClusterEvent } from "./page/cluster-event.ts";
 
 /** How many events have been seen, by kind. */
 export type EventCounts = Readonly<Record<string, number>>;
@@ -22,8 +28,6 @@ const answerMsDefault = 5_000;
 const listShareMax = 0.02;
 /** A list is at most this old, whatever it costs. */
 const listAgeMsMax = 60_000;
-/** Members in one entry of the journal. A larger event takes several. */
-const membersPerEntryMax = 100;
 const journalLimits = { entriesMax: 4_096, charactersMax: 8_000_000 };
 
 /**
@@ -34,6 +38,10 @@ export class ClusterWatch {
   readonly members = new MemberMap();
   /** Events as JSON, for any number of readers. */
   readonly events = new Journal(journalLimits);
+  readonly history: History;
+  /** Called with the names of members that have just failed. */
+  onFailed: ((names: readonly string[]) => void) | undefined;
+  private readonly roster: Roster;
   private readonly cluster: Cluster;
   private readonly pollMs: number;
   private readonly answerMs: number;
@@ -46,21 +54,29 @@ export class ClusterWatch {
   private listDueMs = 0;
   /** Events may have been lost since the last list. */
   private hasMissed = false;
-  /** Changes while the agent is asked for a list. They may be newer than the list. */
-  private newerChanges: MemberChange[] | undefined;
+  /** Counts the connections to the agent. Each new one may lead to an agent that has restarted. */
+  private connection = 1;
+  private listedConnection = 0;
+  /** The members with an event while the agent is asked for a list. The event may be newer than the list. */
+  private newer: Set<string> | undefined;
 
-  private constructor(cluster: Cluster, { pollMs = pollMsDefault, answerMs = answerMsDefault }: WatchOptions) {
+  private constructor(
+    cluster: Cluster,
+    { pollMs = pollMsDefault, answerMs = answerMsDefault }: WatchOptions,
+    directory?: DataDirectory,
+  ) {
+    this.history = new History(directory);
+    this.roster = new Roster(directory);
     this.cluster = cluster;
     this.pollMs = pollMs;
     this.answerMs = answerMs;
   }
 
   /** Resolves when the member list is known. Rejects if the agent refuses. */
-  static async start(cluster: Cluster, options: WatchOptions = {}): Promise<ClusterWatch> {
-    const watch = new ClusterWatch(cluster, options);
+  static async start(cluster: Cluster, options: WatchOptions = {}, directory?: DataDirectory): Promise<ClusterWatch> {
+    const watch = new ClusterWatch(cluster, options, directory);
     const events = cluster.events({ signal: watch.stopping.signal });
-    watch.latestStats = await cluster.stats();
-    watch.members.replace(await cluster.members());
+    await watch.resume();
     void watch.follow(events);
     watch.pollLater(watch.pollMs);
     return watch;
@@ -86,6 +102,23 @@ export class ClusterWatch {
     return this.latestProblem;
   }
 
+  /** Why the member list says nothing about the cluster now; undefined if it does. */
+  get doubt(): string | undefined {
+    if (this.latestProblem !== undefined) return `The agent does not answer: ${this.latestProblem}`;
+    const { last_failure: lastFailure, state } = this.latestStats["join"] ?? {};
+    return isLooking(state) ? `The agent ${notJoinedText(lastFailure)}.` : undefined;
+  }
+
+  /** The members that were alive before a restart of the agent, and that it has not met since. */
+  get missing(): readonly string[] {
+    return this.roster.missing;
+  }
+
+  /** Stops expecting those of the members that the agent does not list. */
+  forget(names: readonly string[]): void {
+    this.applyChange({ kind: "member-reap", members: this.roster.forget(names) });
+  }
+
   get counts(): EventCounts {
     return this.eventCounts;
   }
@@ -93,6 +126,20 @@ export class ClusterWatch {
   stop(): void {
     clearTimeout(this.timer);
     this.stopping.abort();
+  }
+
+  /** Continues from the members of an earlier process, so that the changes since then are reported. */
+  private async resume(): Promise<void> {
+    const { present } = this.roster;
+    this.members.replace(present);
+    const changes = await this.readMembers();
+    const reason = "the dashboard was not running";
+    if (present.length > 0) this.history.add("failures", { timeMs: Date.now(), kind: "missed", reason });
+    for (const change of changes) {
+      if (present.length > 0) this.reportChange(change);
+      else this.roster.note(change);
+    }
+    this.listDueMs = 0;
   }
 
   private async follow(events: AsyncIterable<ClientEvent>): Promise<void> {
@@ -104,47 +151,57 @@ export class ClusterWatch {
   }
 
   private take(event: ClientEvent): void {
+    const timeMs = Date.now();
     switch (event.kind) {
       case "missed":
+        if (event.reconnected) {
+          this.connection += 1;
+          this.report("failures", { timeMs, kind: "missed", reason: "the connection to the agent was lost" });
+        } else this.report("messages", { timeMs, kind: "missed", count: event.count });
         this.hasMissed = true;
         void this.poll();
         break;
       case "user":
       case "query": {
         const { kind, lamportTime, name, payload } = event;
-        this.report({ kind, name, ...payloadJson(payload), lamportTime });
+        this.report("messages", { timeMs, kind, name, ...payloadJson(payload), lamportTime });
         break;
       }
       default:
-        this.newerChanges?.push(event);
+        for (const { name } of event.members) this.newer?.add(name);
         this.applyChange(event);
     }
   }
 
   private applyChange(change: MemberChange): void {
-    this.reportChange({ kind: change.kind, members: this.members.apply(change) });
+    this.reportChange(this.members.apply(change));
   }
 
-  private reportChange({ kind, members }: MemberChange): void {
-    for (let start = 0; start < members.length; start += membersPerEntryMax)
-      this.report({ kind, members: members.slice(start, start + membersPerEntryMax) });
+  private reportChange(change: AppliedChange): void {
+    this.roster.note(change);
+    for (const [topic, event] of memberEvents(change, Date.now())) this.report(topic, event);
+    if (change.kind === "member-failed") this.onFailed?.(change.members.map(({ name }) => name));
   }
 
-  private report(event: {
-    readonly kind: string;
-    readonly members?: readonly unknown[];
-    readonly [key: string]: unknown;
-  }) {
-    const { kind, members } = event;
-    this.eventCounts[kind] = (this.eventCounts[kind] ?? 0) + (members?.length ?? 1);
-    this.events.append(toJson({ timeMs: Date.now(), ...event }));
+  private report(topic: Topic, event: ClusterEvent): void {
+    if (this.stopping.signal.aborted) return;
+    const { kind } = event;
+    this.eventCounts[kind] = (this.eventCounts[kind] ?? 0) + ("members" in event ? event.members.length : 1);
+    this.history.add(topic, event);
+    this.events.append(toJson(event));
   }
 
   private connectionChanged(problem: string | undefined): void {
     const wasConnected = this.latestProblem === undefined;
     this.latestProblem = problem;
     const isConnected = problem === undefined;
-    if (wasConnected !== isConnected) this.report({ kind: "agent", connected: isConnected, problem });
+    if (wasConnected !== isConnected)
+      this.report("failures", {
+        timeMs: Date.now(),
+        kind: "agent",
+        connected: isConnected,
+        ...(problem && { problem }),
+      });
   }
 
   private pollLater(delayMs: number): void {
@@ -167,8 +224,9 @@ export class ClusterWatch {
       this.answerMs,
     );
     try {
-      this.latestStats = await this.cluster.stats();
-      if (this.hasMissed || performance.now() >= this.listDueMs) await this.readMembers();
+      const isDue = this.hasMissed || performance.now() >= this.listDueMs;
+      if (isDue) for (const change of await this.readMembers()) this.reportChange(change);
+      else this.latestStats = await this.cluster.stats();
       this.connectionChanged(undefined);
     } catch (error) {
       this.hasMissed = true;
@@ -179,17 +237,28 @@ export class ClusterWatch {
     }
   }
 
-  private async readMembers(): Promise<void> {
+  /** Reads the member list and the statistics. Returns what has changed. */
+  private async readMembers(): Promise<readonly AppliedChange[]> {
+    const { connection, members, roster } = this;
     const startMs = performance.now();
+    const newer = new Set<string>();
     this.hasMissed = false;
-    const newerChanges: MemberChange[] = [];
-    this.newerChanges = newerChanges;
-    const list = await this.cluster.members().finally(() => {
-      this.newerChanges = undefined;
-    });
-    for (const change of this.members.replace(list)) this.reportChange(change);
-    for (const change of newerChanges) this.applyChange(change);
-    const endMs = performance.now();
-    this.listDueMs = endMs + Math.min(listAgeMsMax, (endMs - startMs) / listShareMax);
+    this.newer = newer;
+    try {
+      const list = await this.cluster.members();
+      // After the list: if that came over a new connection, the stream of events has reported it by then.
+      this.latestStats = await this.cluster.stats();
+      const current = [
+        ...list.filter(({ name }) => !newer.has(name)),
+        ...[...newer].flatMap((name) => members.get(name) ?? []),
+      ];
+      const changes = members.replace(roster.complete(current, this.connection !== this.listedConnection, Date.now()));
+      const endMs = performance.now();
+      this.listedConnection = connection;
+      this.listDueMs = endMs + Math.min(listAgeMsMax, (endMs - startMs) / listShareMax);
+      return changes;
+    } finally {
+      this.newer = undefined;
+    }
   }
 }

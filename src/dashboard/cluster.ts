@@ -1,7 +1,7 @@
 import type { SerfClient } from "../client/client.ts";
 
-/** The calls that agents answer at once, which share one connection. All others go through the `ConnectionPool`. */
+/** The calls that hold up no others on a shared connection. The rest goes through the `ConnectionPool`. */
 export type Cluster = Pick<
   SerfClient,
-  "coordinate" | "events" | "members" | "monitor" | "query" | "stats" | "telemetry"
+  "coordinate" | "events" | "members" | "monitor" | "query" | "run" | "runResult" | "stats" | "telemetry"
 >;

@@ -2,8 +2,11 @@ import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import type { Coordinates } from "./coordinates.ts";
+import type { Diagnostics } from "./diagnostics.ts";
+import type { DataDirectory } from "./history/data-directory.ts";
 import type { LogFeed } from "./log-feed.ts";
 import type { ClusterMetrics } from "./metrics.ts";
+import type { Runs } from "./runs.ts";
 
 /** What the routes work with. */
 export interface Dashboard {
@@ -13,6 +16,9 @@ export interface Dashboard {
   readonly coordinates: Coordinates;
   readonly metrics: ClusterMetrics;
   readonly logs: LogFeed;
+  readonly diagnostics: Diagnostics;
+  readonly runs: Runs;
+  readonly directory: DataDirectory | undefined;
   /** Begins the ids of events, so that an id of an earlier process is recognized. */
   readonly epoch: string;
   readonly rpcAddress: string;

@@ -6,6 +6,7 @@ import { describeValues } from "./openapi.ts";
 import { isRepeatable } from "./request-check.ts";
 import type { AnswerDeclaration, Route } from "./route.ts";
 import { routes } from "./routes/index.ts";
+import { outputCharactersMax, runsAtOnceMax } from "./runs.ts";
 
 const address = "http://127.0.0.1:7380";
 const lineLengthMax = 120;
@@ -13,7 +14,7 @@ const lineLengthMax = 120;
 /** The whole page. */
 export function renderHttpPage(): string {
   const sections = [...new Set(routes.map(({ path }) => path))].map(renderPath);
-  return `${[introduction, renderOverview(), access, proxy, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
+  return `${[introduction, renderOverview(), access, proxy, restarts, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
 }
 
 const introduction = `# HTTP API
@@ -52,6 +53,15 @@ location /serf/ {
 }
 \`\`\``;
 
+const restarts = `## Restarts
+
+With \`-data-dir\`, history and members survive a restart or \`kill -9\` of the server. While the disk is full, new events
+wait in memory, and the page shows a warning.
+
+A restarted agent learns only of living members, so the server remembers the others for 24 hours. Failed members stay
+failed. Members that were alive and do not return are *missing*. Remove either kind on the page or with
+\`POST /v1/force-leave/{name}\`: \`serf force-leave\` does not reach the server.`;
+
 const prometheus = `## Prometheus
 
 \`\`\`yaml
@@ -78,6 +88,8 @@ function renderLimits(): string {
     ["Requests per second to one route, of all clients together", limitsDefault.requestsPerSecond, "429"],
     ["Requests at once after a pause", limitsDefault.requestsAtOnceMax, "429"],
     ["Open streams", limitsDefault.streamsMax, "503"],
+    ["Runs at once", runsAtOnceMax, "503"],
+    ["Characters of output in one run", outputCharactersMax, "the end is kept"],
     ["Connections", limitsDefault.connectionsMax, "closed"],
   ];
   const lines = rows.map(([what, most, status]) => `| ${what} | ${most.toLocaleString("en-US")} | ${status} |`);
@@ -100,12 +112,13 @@ function renderText({ description = "", method, summary }: Route): string {
   return fill(`\`${method}\`: ${summary}. ${description}`.trimEnd().split(" "));
 }
 
-/** Calls the route once for each type of answer. */
+/** Calls the route once for each type of answer. Routes that share their answers show them once. */
 function renderExamples(route: Route): readonly string[] {
   const [first, ...others] = route.answers;
-  const url = `${address}${route.path.replace("{name}", exampleName(route.path))}`;
+  const url = `${address}${route.path.replace("{name}", exampleName(route))}`;
   const call = `${requestOptions(route)}${url}`;
-  if (first === undefined) return [`$ curl ${call}`];
+  const isShown = routes.find(({ answers }) => answers === route.answers) !== route;
+  if (first === undefined || isShown) return [`$ curl ${call}`];
   return [
     `$ curl ${first.type === "text/event-stream" ? "-N " : ""}${call}`,
     renderAnswer(first),
@@ -120,7 +133,9 @@ function requestOptions({ body, bodyExample, method }: Route): string {
 }
 
 /** A name that fits the route. */
-function exampleName(path: string): string {
+function exampleName({ method, path }: Route): string {
+  if (path.includes("runs")) return method === "POST" ? "deploy" : "ID";
+  if (path.includes("services")) return "api";
   if (path.includes("events")) return "deploy";
   return path.includes("queries") ? "load" : "web-1";
 }

@@ -1,6 +1,7 @@
 /** An HTTP server that shows a cluster: a page, an API, and metrics. */
 
 import { randomBytes } from "node:crypto";
+import { setMaxListeners } from "node:events";
 import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -11,12 +12,16 @@ import type { Cluster } from "./cluster.ts";
 import { ClusterWatch, type WatchOptions } from "./cluster-watch.ts";
 import { ConnectionPool } from "./connection-pool.ts";
 import { Coordinates } from "./coordinates.ts";
+import type { Dashboard } from "./dashboard.ts";
+import { Diagnostics } from "./diagnostics.ts";
 import { checkExposure, readPublicUrl } from "./exposure.ts";
+import { DataDirectory } from "./history/data-directory.ts";
 import { Access } from "./http/access.ts";
 import { createListener } from "./http/app.ts";
 import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
+import { Runs } from "./runs.ts";
 
 export { readTls } from "./exposure.ts";
 
@@ -34,6 +39,9 @@ export interface DashboardOptions extends WatchOptions {
   readonly readOnly?: boolean;
   /** Certificate and key in PEM. */
   readonly tls?: { readonly cert: string; readonly key: string } | undefined;
+  /** Keeps history and members across restarts. Empty: they are only in memory. */
+  readonly dataDirectory?: string;
+  readonly warn?: (message: string) => void;
   readonly limits?: Partial<Limits>;
 }
 
@@ -48,10 +56,12 @@ export interface DashboardServer {
 /** How long a client can take to send its headers, and a whole request. */
 const headersMs = 10_000;
 const requestMs = 60_000;
+/** How often old events are dropped, and files are written again after an error. */
+const upkeepMs = 10_000;
 
 /** Resolves when the server listens and knows the members. Rejects with a SerfError. */
 export async function startDashboard(options: DashboardOptions): Promise<DashboardServer> {
-  const { cluster, listen, readOnly = false, rpcAddress, rpcAuthKey: authKey = "", tls, token = "" } = options;
+  const { listen, tls, token = "" } = options;
   const endpoint = checkExposure({ listen, token, hasTls: tls !== undefined });
   const publicUrl = readPublicUrl(options.publicUrl ?? "");
   const limits = { ...limitsDefault, ...options.limits };
@@ -59,31 +69,74 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
   const socketOptions = { maxHeaderSize: limits.headerBytesMax, headersTimeout: headersMs, requestTimeout: requestMs };
   const server = tls === undefined ? createHttpServer(socketOptions) : createHttpsServer({ ...socketOptions, ...tls });
   server.maxConnections = limits.connectionsMax;
-  const watch = await ClusterWatch.start(cluster, options);
-  const coordinates = new Coordinates(cluster, watch.members);
-  const epoch = randomBytes(4).toString("hex");
-  const metrics = new ClusterMetrics(cluster, watch, coordinates);
-  const logs = new LogFeed(cluster);
-  const pool = new ConnectionPool((signal) => connectSerf({ address: rpcAddress, authKey, signal }));
-  const dashboard = { cluster, pool, watch, coordinates, metrics, logs, epoch, rpcAddress, publicUrl, readOnly };
-  server.on("request", createListener(dashboard, new Access(token, scheme, publicUrl), limits));
-  try {
-    await bind(server, endpoint);
-  } catch (error) {
-    watch.stop();
+  // First the port: a second server with the same options must not touch the files of the first.
+  await bind(server, endpoint);
+  const closing = new AbortController();
+  setMaxListeners(0, closing.signal);
+  const close = async (): Promise<void> => {
+    closing.abort();
+    const closed = new Promise((resolve) => server.close(resolve));
+    server.closeAllConnections();
+    await closed;
+  };
+  const access = new Access(token, scheme, publicUrl);
+  const ready = openDashboard(options, publicUrl, closing.signal).then((parts) =>
+    createListener(parts, access, limits),
+  );
+  server.on("request", (request, response) => {
+    ready.then((listener) => request.destroyed || listener(request, response)).catch(() => response.destroy());
+  });
+  await ready.catch(async (error) => {
+    await close();
     throw error;
-  }
+  });
   const { port } = server.address() as AddressInfo;
+  return { url: `${scheme}://${formatEndpoint({ ...endpoint, port })}`, isOpen: token === "", close };
+}
+
+/** Follows the cluster until `closed` fires. */
+async function openDashboard(
+  options: DashboardOptions,
+  publicUrl: URL | undefined,
+  closed: AbortSignal,
+): Promise<Dashboard> {
+  const { cluster, dataDirectory, readOnly = false, rpcAddress, rpcAuthKey: authKey = "", warn } = options;
+  const directory = dataDirectory ? new DataDirectory(dataDirectory) : undefined;
+  const watch = await ClusterWatch.start(cluster, options, directory);
+  const pool = new ConnectionPool((signal) => connectSerf({ address: rpcAddress, authKey, signal }));
+  const coordinates = new Coordinates(cluster, watch.members);
+  const diagnostics = new Diagnostics(pool, watch, closed);
+  watch.onFailed = (names) => void diagnostics.recordFailures(names);
+  let warned: string | undefined;
+  const keepUp = (): void => {
+    watch.history.expire(Date.now());
+    directory?.repair();
+    const problem = directory?.problem;
+    if (problem !== undefined && warned === undefined) warn?.(`History is only kept in memory for now: ${problem}`);
+    warned = problem;
+  };
+  keepUp();
+  const upkeep = setInterval(keepUp, upkeepMs);
+  closed.addEventListener("abort", () => {
+    clearInterval(upkeep);
+    watch.stop();
+    pool.close();
+    directory?.repair();
+  });
   return {
-    url: `${scheme}://${formatEndpoint({ ...endpoint, port })}`,
-    isOpen: token === "",
-    async close() {
-      watch.stop();
-      const closed = new Promise((resolve) => server.close(resolve));
-      server.closeAllConnections();
-      await closed;
-      pool.close();
-    },
+    cluster,
+    pool,
+    watch,
+    coordinates,
+    diagnostics,
+    directory,
+    rpcAddress,
+    publicUrl,
+    readOnly,
+    metrics: new ClusterMetrics(cluster, watch, coordinates, directory),
+    logs: new LogFeed(cluster),
+    runs: new Runs(cluster, watch.history, closed),
+    epoch: randomBytes(4).toString("hex"),
   };
 }
 

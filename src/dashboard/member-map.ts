@@ -1,5 +1,5 @@
-import type { AgentMember } from "../rpc/views.ts";
 import { toJson } from "./json.ts";
+import type { Member } from "./page/member.ts";
 
 /** A change of members, as `GET /v1/events` reports it. */
 export interface MemberChange {
@@ -10,7 +10,12 @@ export interface MemberChange {
     | "member-update"
     | "member-reap"
     | "member-suspicion";
-  readonly members: readonly AgentMember[];
+  readonly members: readonly Member[];
+}
+
+/** A change with the former state of its members, by name. */
+export interface AppliedChange extends MemberChange {
+  readonly before: { get(name: string): Member | undefined };
 }
 
 /** Selects members. Absent parts match all members. */
@@ -22,7 +27,7 @@ export interface MemberChoice {
 }
 
 interface Entry {
-  readonly member: AgentMember;
+  readonly member: Member;
   readonly json: string;
 }
 
@@ -40,11 +45,11 @@ export class MemberMap {
     return this.entries.size;
   }
 
-  get(name: string): AgentMember | undefined {
+  get(name: string): Member | undefined {
     return this.entries.get(name)?.member;
   }
 
-  *[Symbol.iterator](): Iterator<AgentMember> {
+  *[Symbol.iterator](): Iterator<Member> {
     for (const { member } of this.entries.values()) yield member;
   }
 
@@ -56,18 +61,19 @@ export class MemberMap {
   }
 
   /** Applies an event. Returns only the members that were different before. */
-  apply({ kind, members }: MemberChange): readonly AgentMember[] {
+  apply({ kind, members }: MemberChange): AppliedChange {
+    const before = new Map(members.map(({ name }) => [name, this.get(name)]));
     const changed = members.filter((member) =>
       kind === "member-reap" ? this.entries.delete(member.name) : this.update(member, kind === "member-update"),
     );
     if (changed.length > 0) this.changes += 1;
-    return changed;
+    return { kind, before, members: changed.map((member) => this.get(member.name) ?? member) };
   }
 
   /** Takes over a complete list. Returns the differences as the events that would have caused them. */
-  replace(list: readonly AgentMember[]): readonly MemberChange[] {
-    const found = new Map<MemberChange["kind"], AgentMember[]>();
-    const add = (kind: MemberChange["kind"], member: AgentMember): void => {
+  replace(list: readonly Member[]): readonly AppliedChange[] {
+    const found = new Map<MemberChange["kind"], Member[]>();
+    const add = (kind: MemberChange["kind"], member: Member): void => {
       const members = found.get(kind);
       if (members === undefined) found.set(kind, [member]);
       else members.push(member);
@@ -83,11 +89,15 @@ export class MemberMap {
     }
     for (const [name, { member }] of before) if (!this.entries.has(name)) add("member-reap", member);
     if (found.size > 0) this.changes += 1;
-    return [...found].map(([kind, members]) => ({ kind, members }));
+    return [...found].map(([kind, members]) => ({
+      kind,
+      members,
+      before: { get: (name) => before.get(name)?.member },
+    }));
   }
 
   /** Events have no suspicions. An update of the tags does not end one. */
-  private update(member: AgentMember, keepsSuspicion: boolean): boolean {
+  private update(member: Member, keepsSuspicion: boolean): boolean {
     const old = this.entries.get(member.name);
     const suspicion = keepsSuspicion ? old?.member.suspicion : undefined;
     const entry = toEntry(suspicion === undefined ? member : { ...member, suspicion });
@@ -98,7 +108,7 @@ export class MemberMap {
 }
 
 /** With its tags in alphabetical order, because agents in Go send them in a random one. */
-function toEntry(member: AgentMember): Entry {
+function toEntry(member: Member): Entry {
   const { suspicion, ...rest } = member;
   const tags = Object.fromEntries(Object.entries(member.tags).sort(([one], [other]) => (one < other ? -1 : 1)));
   return { member, json: toJson({ ...rest, tags, suspicion }) };
@@ -110,22 +120,22 @@ const kindsByStatus: Readonly<Record<string, MemberChange["kind"]>> = {
   left: "member-leave",
 };
 
-function kindOf(before: AgentMember | undefined, now: AgentMember): MemberChange["kind"] {
+function kindOf(before: Member | undefined, now: Member): MemberChange["kind"] {
   if (before?.status !== now.status) return kindsByStatus[now.status] ?? "member-update";
   return withoutSuspicion(before) === withoutSuspicion(now) ? "member-suspicion" : "member-update";
 }
 
-function withoutSuspicion({ suspicion: _, ...rest }: AgentMember): string {
+function withoutSuspicion({ suspicion: _, ...rest }: Member): string {
   return toEntry(rest).json;
 }
 
-function isChosen(member: AgentMember, { status, name, tag }: MemberChoice): boolean {
+function isChosen(member: Member, { status, name, tag }: MemberChoice): boolean {
   if (status !== undefined && !status.includes(member.status)) return false;
   if (name !== undefined && !name.includes(member.name)) return false;
   return tag === undefined || tag.every((wanted) => hasTag(member, wanted));
 }
 
-function hasTag({ tags }: AgentMember, wanted: string): boolean {
+function hasTag({ tags }: Member, wanted: string): boolean {
   const [key = "", ...value] = wanted.split("=");
   return Object.hasOwn(tags, key) && (value.length === 0 || tags[key] === value.join("="));
 }

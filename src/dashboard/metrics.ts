@@ -2,16 +2,21 @@
 
 import { Histogram } from "prom-client";
 import { SerfError } from "../base/errors.ts";
+import { isLooking } from "../base/join-state.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import { type Coordinates, type Place, roundTripTimes } from "./coordinates.ts";
+import type { DataDirectory } from "./history/data-directory.ts";
 import { counter, type Family, gauge, renderFamilies, type Sample } from "./metric-family.ts";
+import { describeFailing, type Member, stateOf } from "./page/member.ts";
+import { groupServices } from "./page/services.ts";
 
 const statuses = ["alive", "leaving", "left", "failed"] as const;
 const memberEvents = ["join", "leave", "failed", "update", "reap"] as const;
+const recentMs = 15 * 60_000;
 const roundTripBounds = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
 /** Numbers among the statistics of an agent, by their key there. HashiCorp Serf agents have the same. */
@@ -26,6 +31,7 @@ export class ClusterMetrics {
   private readonly cluster: Pick<Cluster, "telemetry">;
   private readonly watch: ClusterWatch;
   private readonly coordinates: Coordinates;
+  private readonly directory: DataDirectory | undefined;
   private readonly roundTrips = new Histogram({
     name: "serf_round_trip_seconds",
     help: "Estimated round-trip times from the agent to the living members, observed every 30 seconds at most.",
@@ -35,7 +41,13 @@ export class ClusterMetrics {
   private hasTelemetry = true;
   private observed: readonly Place[] = [];
 
-  constructor(cluster: Pick<Cluster, "telemetry">, watch: ClusterWatch, coordinates: Coordinates) {
+  constructor(
+    cluster: Pick<Cluster, "telemetry">,
+    watch: ClusterWatch,
+    coordinates: Coordinates,
+    directory?: DataDirectory,
+  ) {
+    this.directory = directory;
     this.cluster = cluster;
     this.watch = watch;
     this.coordinates = coordinates;
@@ -51,7 +63,19 @@ export class ClusterMetrics {
     const events = memberEvents.map((event) => ({ labels: { event }, value: counts[`member-${event}`] ?? 0 }));
     return renderFamilies([
       gauge("serf_agent_up", "1 if the agent answers.", problem === undefined ? 1 : 0),
+      gauge(
+        "serf_agent_joining",
+        "1 while the agent has not found its cluster.",
+        Number(isLooking(stats["join"]?.["state"])),
+      ),
+      gauge(
+        "serf_history_unsaved",
+        "1 while history cannot be written to its directory.",
+        Number(this.directory?.problem !== undefined),
+      ),
+      counter("serf_event_gaps_total", "Times at which events of the agent were lost.", counts["missed"] ?? 0),
       ...this.countMembers(),
+      ...this.nameTroubles(),
       counter("serf_member_events_total", "Changes of members, by event.", events),
       counter("serf_user_events_total", "User events received.", counts["user"] ?? 0),
       counter("serf_queries_total", "Queries received.", counts["query"] ?? 0),
@@ -73,6 +97,61 @@ export class ClusterMetrics {
     return [
       gauge("serf_members", "Members, by status.", samples),
       gauge("serf_members_suspected", "Living members that others cannot reach.", suspected),
+    ];
+  }
+
+  /** Only members in trouble have a series, so a large cluster that is well has few. */
+  private nameTroubles(): readonly Family[] {
+    const { history, missing } = this.watch;
+    const members = [...this.watch.members];
+    const named = (member: string): Sample => ({ labels: { member }, value: 1 });
+    const those = (test: (member: Member) => boolean) => members.filter(test).map(({ name }) => named(name));
+    const failures = history.find({ topic: ["failures"], kind: ["member-failed"], since: Date.now() - recentMs });
+    const services = groupServices(members);
+    const instances = services.flatMap((service) => service.instances);
+    return [
+      gauge(
+        "serf_member_failed",
+        "1 for each failed member.",
+        those(({ status }) => status === "failed"),
+      ),
+      gauge(
+        "serf_member_unhealthy",
+        "1 for each living member with a failing check.",
+        those((one) => describeFailing(one) !== ""),
+      ),
+      gauge(
+        "serf_member_maintenance",
+        "1 for each member in maintenance.",
+        those((one) => stateOf(one) === "maintenance"),
+      ),
+      gauge(
+        "serf_member_missing",
+        "1 for each member that the agent has not met since its restart.",
+        missing.map(named),
+      ),
+      gauge(
+        "serf_member_recent_failures",
+        "Failures of a member in the last 15 minutes.",
+        failures.flatMap((entry) => entry.members.map(named)),
+      ),
+      gauge(
+        "serf_service_instances",
+        "Instances of a service, by health.",
+        instances.map(({ health, service }) => ({ labels: { service, health }, value: 1 })),
+      ),
+      gauge(
+        "serf_service_available",
+        "Instances of a service that take requests.",
+        services.map(({ available, name }) => ({ labels: { service: name }, value: available })),
+      ),
+      gauge(
+        "serf_service_down",
+        "1 for each instance whose check fails.",
+        instances
+          .filter(({ health }) => health === "down")
+          .map(({ node, service }) => ({ labels: { service, member: node }, value: 1 })),
+      ),
     ];
   }
 

@@ -25,12 +25,43 @@ export const duration = v.pipe(
   }),
 );
 
-/** "role=web", several times, as an object. */
-export const pairs = v.pipe(
+const pairList = v.pipe(
   v.array(v.pipe(v.string(), v.regex(/^[^=]+=/, "use the form key=value"))),
   v.description("`key=expression`, such as `role=^web$`"),
-  v.transform((texts) => Object.fromEntries(texts.map((text) => text.split(/=(.*)/s).slice(0, 2) as [string, string]))),
+  v.transform((texts) => texts.map((text) => text.split(/=(.*)/s).slice(0, 2) as [string, string])),
+);
+
+/** "role=web", several times, as an object. */
+export const pairs = v.pipe(
+  ...pairList.pipe,
+  v.transform((list) => Object.fromEntries(list)),
+);
+
+/** The same with all values of each key. */
+export const pairLists = v.pipe(
+  ...pairList.pipe,
+  v.transform((list) => {
+    const lists = new Map<string, string[]>(list.map(([key]) => [key, []]));
+    for (const [key, value] of list) lists.get(key)!.push(value);
+    return Object.fromEntries(lists);
+  }),
 );
 
 /** For streams. */
 export const follow = v.optional(describedFlag("`false` ends the answer instead of waiting"));
+
+export const wholeNumber = v.pipe(
+  v.string(),
+  v.regex(/^\d{1,15}$/, "use a whole number"),
+  v.description("a number"),
+  v.transform(Number),
+);
+
+/** In milliseconds since 1970. An unencoded "+" of a time zone arrives as a space. */
+export const time = v.pipe(
+  v.string(),
+  v.regex(/^\d{4}-\d\d-\d\dT[\d:.]+(Z|[-+ ]\d\d:\d\d)$/, "use a time such as 2026-01-31T03:00Z"),
+  v.description("a time, such as `2026-01-31T03:00Z`"),
+  v.transform((text) => Date.parse(text.replace(" ", "+"))),
+  v.check((timeMs) => !Number.isNaN(timeMs), "use a time that exists"),
+);

@@ -22,6 +22,7 @@ export class Problem extends Error {
 const statusByCode: Readonly<Record<string, number>> = {
   AGENT_ERROR: 400,
   INVALID_OPTION: 400,
+  NOT_SUPPORTED: 501,
   KEYS_FAILED: 502,
   CONNECTION_FAILED: 503,
   CONNECTION_CLOSED: 503,

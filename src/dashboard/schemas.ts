@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 
-const timeMs = v.pipe(v.number(), v.description("Milliseconds since 1970."));
+export const timeMs = v.pipe(v.number(), v.description("Milliseconds since 1970."));
 const count = v.pipe(v.number(), v.integer(), v.minValue(0));
 export const tags = v.record(v.string(), v.string());
 
@@ -23,6 +23,10 @@ export const member = v.object({
   suspicion: v.pipe(
     v.exactOptional(v.object({ sinceMs: timeMs, accusers: v.array(v.object({ name: v.string(), sinceMs: timeMs })) })),
     v.description("Only while other members cannot reach this member. HashiCorp Serf agents do not report it."),
+  ),
+  unlistedSinceMs: v.pipe(
+    v.exactOptional(timeMs),
+    v.description("Only for a failed member that the agent has forgotten in a restart."),
   ),
 });
 
@@ -60,10 +64,36 @@ export const event = v.variant("kind", [
       "member-suspicion",
     ]),
     members: v.array(member),
+    tagChanges: v.exactOptional(
+      v.array(v.object({ tag: v.string(), from: v.exactOptional(v.string()), to: v.exactOptional(v.string()) })),
+    ),
   }),
   v.object({ timeMs, kind: v.picklist(["user", "query"]), name: v.string(), ...payload, lamportTime: count }),
   v.object({ timeMs, kind: v.literal("agent"), connected: v.boolean(), problem: v.exactOptional(v.string()) }),
-  v.object({ timeMs, kind: v.literal("missed"), count: v.exactOptional(count) }),
+  v.object({ timeMs, kind: v.literal("missed"), count: v.exactOptional(count), reason: v.exactOptional(v.string()) }),
+]);
+
+export const failure = v.object({
+  atMs: timeMs,
+  declaredBy: v.string(),
+  accusers: v.pipe(
+    v.array(v.object({ name: v.string(), sinceMs: timeMs })),
+    v.description("The first has reported it, the others have confirmed it."),
+  ),
+  cause: v.pipe(
+    v.picklist(["refused", "no-answer", "unknown"]),
+    v.description("How the agent's own connection to the member ended, at `causeMs`."),
+  ),
+  causeMs: timeMs,
+});
+
+export const runState = v.picklist(["running", "ok", "failed"]);
+
+/** The history has two more kinds than the stream of events. */
+export const historyEvent = v.union([
+  event,
+  v.object({ timeMs, kind: v.literal("failure"), name: v.string(), failure }),
+  v.object({ timeMs, kind: v.literal("run"), name: v.string(), id: v.string(), state: runState, summary: v.string() }),
 ]);
 
 export const problem = v.object({ title: v.string(), status: count, detail: v.string() });

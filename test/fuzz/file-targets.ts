@@ -12,6 +12,8 @@ import { SerfError } from "../../src/base/errors.ts";
 import { findRepeatedKey, parseJson } from "../../src/base/json-problem.ts";
 import { servicesOf } from "../../src/base/services.ts";
 import { decodeText } from "../../src/base/text-encoding.ts";
+import { historyRecord } from "../../src/dashboard/history/history.ts";
+import { parseRecords } from "../../src/dashboard/history/record-file.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
@@ -122,6 +124,15 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: (input) => parseEventHandler(utf8Decode(input)),
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 20_000 + 400 * bytes,
+  },
+  history: {
+    ...shortText,
+    seeds: asSaved(
+      '{"format":"serf-dashboard","version":1}\n{"droppedMs":0}\n{"number":1,"event":{"timeMs":1,"kind":"missed"}}\n{"num',
+    ),
+    decode: (input) => parseRecords(input, historyRecord),
+    isRefusal: (result) => result === undefined,
+    resultBytesMax: (bytes) => 2000 + 300 * bytes,
   },
   snapshot: {
     ...shortText,

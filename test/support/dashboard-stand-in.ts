@@ -52,7 +52,6 @@ export class DashboardStandIn {
   /** The agent's, by section. */
   readonly stats: Record<string, Record<string, string>> = { serf: { health_score: "0", encrypted: "true" } };
   private readonly events: string[] = [];
-  private readonly streams = new Set<ServerResponse>();
   private server: Server | undefined;
   private port = 0;
 
@@ -90,7 +89,6 @@ export class DashboardStandIn {
       }
     }
     this.events.push(JSON.stringify(event));
-    for (const stream of this.streams) stream.write(this.render(this.events.length));
   }
 
   private render(number: number): string {
@@ -114,8 +112,7 @@ export class DashboardStandIn {
       response.writeHead(200, { "Content-Type": "text/event-stream" }).write(": events\n\n");
       for (let number = Number(last.split("-")[1]) + 1; number <= this.events.length; number++)
         response.write(this.render(number));
-      this.streams.add(response);
-      response.once("close", () => this.streams.delete(response));
+      response.end();
     } else {
       const json = this.read(pathname);
       response.writeHead(json === undefined ? 404 : 200, { "Content-Type": "application/json" });
@@ -132,12 +129,16 @@ export class DashboardStandIn {
       response.write(`${JSON.stringify({ kind: "response", from, payload: `load of ${from}: 0.42` })}\n`);
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    response.end(`${JSON.stringify({ kind: "end", acks: names.length, responses: names.length })}\n`);
+    response.end(
+      `${JSON.stringify({ kind: "end", acks: names.length, responses: names.length, unanswered: ["web-4"] })}\n`,
+    );
   }
 
   private read(path: string): unknown {
     const members = [...this.members.values()];
     if (path === "/v1/members") return { members, lastEventId: `a1-${this.events.length}` };
+    if (path === "/v1/history")
+      return { entries: this.events.map((json, number) => ({ number, event: JSON.parse(json) })).reverse() };
     if (path === "/v1/coordinates") return { coordinates: members.filter(isAlive).map(madeUpCoordinate) };
     if (path === "/v1/agent") {
       const { stats } = this;

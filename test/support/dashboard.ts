@@ -103,5 +103,5 @@ export async function serveDashboard(options: Partial<DashboardOptions> = {}, ag
   const common = { cluster, listen: "127.0.0.1:0", rpcAddress: server.address, pollMs: 20 };
   const { url, close } = await startDashboard({ ...common, ...options });
   onTestFinished(close);
-  return { agent, server, cluster, url };
+  return { agent, server, cluster, url, close };
 }

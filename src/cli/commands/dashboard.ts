@@ -23,6 +23,14 @@ const options = {
     flag: "public-url",
     valueName: "url",
   },
+  dataDirectory: {
+    type: text(),
+    default: "",
+    doc: "Directory that keeps history and failed members across restarts. Each dashboard needs its own.",
+    flag: "data-dir",
+    suggests: "files",
+    valueName: "directory",
+  },
   ...rpcOptions,
   token: {
     type: { ...text(), isSecret: true },
@@ -34,7 +42,7 @@ const options = {
   readOnly: {
     type: boolean(),
     default: false,
-    doc: "Refuse all requests that change something or show keys: events, queries, tags, keys, join and force-leave.",
+    doc: "Refuse all requests that change something or show keys: events, queries, runs, tags, keys, join and force-leave.",
     flag: "read-only",
   },
   open: { type: boolean(), default: false, doc: "Open the page in the browser.", flag: "open" },
@@ -97,6 +105,8 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
     listen: httpAddress,
     rpcAddress: agentAddress(flags, terminal),
     rpcAuthKey: flags.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"] || "",
+    dataDirectory: flags.dataDirectory,
+    warn: (message) => terminal.printError(message),
     publicUrl: flags.publicUrl,
     token: flags.token || terminal.environment["SERF_HTTP_TOKEN"] || "",
     readOnly,

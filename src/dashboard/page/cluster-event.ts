@@ -1,8 +1,10 @@
+import type { MemberFailure } from "../../base/member-failure.ts";
 import type { Member } from "./member.ts";
+import type { Run } from "./run.ts";
 
-/** What `GET /v1/events` sends. */
+/** What `GET /v1/events` sends. Only the history has the kinds "failure" and "run". */
 export type ClusterEvent = { readonly timeMs: number } & (
-  | { readonly kind: MemberEventKind; readonly members: readonly Member[] }
+  | { readonly kind: MemberEventKind; readonly members: readonly Member[]; readonly tagChanges?: readonly TagChange[] }
   | {
       readonly kind: "user" | "query";
       readonly name: string;
@@ -11,8 +13,17 @@ export type ClusterEvent = { readonly timeMs: number } & (
       readonly lamportTime: number;
     }
   | { readonly kind: "agent"; readonly connected: boolean; readonly problem?: string }
-  | { readonly kind: "missed"; readonly count?: number }
+  | { readonly kind: "missed"; readonly count?: number; readonly reason?: string }
+  | { readonly kind: "failure"; readonly name: string; readonly failure: MemberFailure }
+  | ({ readonly kind: "run"; readonly summary: string } & Pick<Run, "id" | "name" | "state">)
 );
+
+/** A change that all members of an event have. A new tag has no `from`, and a removed one no `to`. */
+export interface TagChange {
+  readonly tag: string;
+  readonly from?: string;
+  readonly to?: string;
+}
 
 export type MemberEventKind =
   | "member-join"
@@ -22,13 +33,11 @@ export type MemberEventKind =
   | "member-reap"
   | "member-suspicion";
 
-/** An event in the log of the page. */
+/** An event of the history. */
 export interface LogEntry {
   /** Different for each entry. */
   readonly number: number;
   readonly event: ClusterEvent;
-  /** What an update has changed, if it is known. */
-  readonly changes: string;
 }
 
 /** True for an event about members. */
@@ -36,17 +45,15 @@ export function isMemberEvent(event: ClusterEvent): event is Extract<ClusterEven
   return "members" in event;
 }
 
-/** "version 1.2 → 1.3, canary added" */
-export function describeTagChanges(before: Member["tags"], now: Member["tags"]): string {
-  const old = new Map(Object.entries(before));
-  const current = new Map(Object.entries(now));
-  const changes: string[] = [];
-  for (const [tag, value] of current) {
-    if (!old.has(tag)) changes.push(`${tag}=${value} added`);
-    else if (old.get(tag) !== value) changes.push(`${tag} ${old.get(tag)} → ${value}`);
-  }
-  for (const tag of old.keys()) if (!current.has(tag)) changes.push(`${tag} removed`);
-  return changes.join(", ");
+/** The names of the members that an event is about. */
+export function membersIn(event: ClusterEvent): readonly string[] {
+  if (isMemberEvent(event)) return event.members.map(({ name }) => name);
+  return event.kind === "failure" ? [event.name] : [];
+}
+
+function describeTagChange({ from, tag, to }: TagChange): string {
+  if (from === undefined) return `${tag}=${to} added`;
+  return to === undefined ? `${tag}=${from} removed` : `${tag} ${from} → ${to}`;
 }
 
 /** An event in words: who, and what happened. */
@@ -65,7 +72,7 @@ const memberTexts: Readonly<Record<MemberEventKind, string>> = {
   "member-suspicion": "",
 };
 
-export function describeEvent({ changes, event }: LogEntry): EventText {
+export function describeEvent(event: ClusterEvent): EventText {
   switch (event.kind) {
     case "user":
       return { names: [event.name], text: "event", payload: event.payload };
@@ -76,12 +83,24 @@ export function describeEvent({ changes, event }: LogEntry): EventText {
         ? { names: [], text: "The agent answers again" }
         : { names: [], text: "The agent does not answer", payload: event.problem ?? "" };
     case "missed":
+      if (event.reason !== undefined) return { names: [], text: `Events may be missing here: ${event.reason}` };
       return { names: [], text: `${event.count ?? "Some"} events are missing here` };
+    case "failure":
+      return { names: [event.name], text: describeFailure(event.failure) };
+    case "run":
+      return { names: [event.name], text: event.state === "running" ? "run started" : `run ended: ${event.summary}` };
     default: {
+      const changes = event.tagChanges?.map(describeTagChange).join(", ") ?? "";
       const text = event.kind === "member-suspicion" ? describeSuspicion(event.members) : memberTexts[event.kind];
       return { names: event.members.map(({ name }) => name), text: changes === "" ? text : `${text}: ${changes}` };
     }
   }
+}
+
+function describeFailure({ accusers, cause, declaredBy }: MemberFailure): string {
+  const [reporter = declaredBy, ...others] = accusers.map(({ name }) => name);
+  const what = { refused: "refused connections", "no-answer": "did not answer", unknown: "was unreachable" }[cause];
+  return `${what}: reported by ${reporter}${others.length === 0 ? "" : `, confirmed by ${others.join(", ")}`}`;
 }
 
 function describeSuspicion([first]: readonly Member[]): string {
@@ -89,13 +108,12 @@ function describeSuspicion([first]: readonly Member[]): string {
   return accusers.length === 0 ? "reachable again" : `suspected by ${accusers.join(", ")}`;
 }
 
-/** What happened to one member. Events about several members are reduced to this one. */
+/** Reduces events about several members to one of them. */
 export function historyOf(entries: readonly LogEntry[], name: string): readonly LogEntry[] {
-  return entries.flatMap((entry) => {
-    const { event } = entry;
-    const member = isMemberEvent(event) ? event.members.find((one) => one.name === name) : undefined;
-    return isMemberEvent(event) && member !== undefined ? [{ ...entry, event: { ...event, members: [member] } }] : [];
-  });
+  return entries.map(({ event, number }) => ({
+    number,
+    event: isMemberEvent(event) ? { ...event, members: event.members.filter((one) => one.name === name) } : event,
+  }));
 }
 
 /** When members last failed, by name. Members whose failure is older than the entries are absent. */
@@ -106,33 +124,4 @@ export function failureTimes(entries: readonly LogEntry[]): ReadonlyMap<string, 
     for (const { name } of event.members) if (!times.has(name)) times.set(name, event.timeMs);
   }
   return times;
-}
-
-/** The kinds of events, as people choose them. */
-export const eventGroups = {
-  all: { title: "All events", kinds: undefined },
-  members: {
-    title: "Members",
-    kinds: ["member-join", "member-leave", "member-update", "member-reap", "member-failed", "member-suspicion"],
-  },
-  trouble: { title: "Failures and suspicions", kinds: ["member-failed", "member-suspicion", "agent", "missed"] },
-  user: { title: "User events", kinds: ["user"] },
-  query: { title: "Queries", kinds: ["query"] },
-} as const satisfies Readonly<Record<string, { title: string; kinds: readonly ClusterEvent["kind"][] | undefined }>>;
-
-/** Which events the timeline shows. */
-export interface EventChoice {
-  /** In a name, a payload or a description. */
-  readonly text: string;
-  readonly group: keyof typeof eventGroups;
-}
-
-export function filterLog(entries: readonly LogEntry[], { group, text }: EventChoice): readonly LogEntry[] {
-  const kinds: readonly string[] | undefined = eventGroups[group].kinds;
-  const wanted = text.trim().toLowerCase();
-  return entries.filter((entry) => {
-    if (kinds !== undefined && !kinds.includes(entry.event.kind)) return false;
-    const { names, payload = "", text: description } = describeEvent(entry);
-    return [...names, description, payload].some((part) => part.toLowerCase().includes(wanted));
-  });
 }

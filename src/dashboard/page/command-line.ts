@@ -19,18 +19,32 @@ export interface QueryToSend {
   readonly timeout: string;
 }
 
+export interface RunToStart extends QueryToSend {
+  /** "2" or "25%"; empty: all at once. */
+  readonly batch: string;
+  readonly waitHealthy: boolean;
+}
+
 export function eventCommand({ coalesce, name, payload }: EventToSend, rpcAddress: string): string {
   return commandLine(["event", ...rpcFlag(rpcAddress), ...(coalesce ? [] : ["-coalesce=false"])], [name, payload]);
 }
 
-export function queryCommand({ name, nodes, payload, tags, timeout }: QueryToSend, rpcAddress: string): string {
-  const flags = [
+export function queryCommand(query: QueryToSend, rpcAddress: string): string {
+  return commandLine(["query", ...targetFlags(query, rpcAddress)], [query.name, query.payload]);
+}
+
+export function runCommand(run: RunToStart, rpcAddress: string): string {
+  const flags = [...(run.batch === "" ? [] : [`-batch=${run.batch}`]), ...(run.waitHealthy ? ["-wait-healthy"] : [])];
+  return commandLine(["run", ...targetFlags(run, rpcAddress), ...flags], [run.name, run.payload]);
+}
+
+function targetFlags({ nodes, tags, timeout }: QueryToSend, rpcAddress: string): readonly string[] {
+  return [
     ...rpcFlag(rpcAddress),
     ...(timeout === "" ? [] : [`-timeout=${timeout}`]),
     ...nodes.map((node) => `-node=${node}`),
     ...tags.map((tag) => `-tag=${tag}`),
   ];
-  return commandLine(["query", ...flags], [name, payload]);
 }
 
 export function forceLeaveCommand(name: string, rpcAddress: string): string {

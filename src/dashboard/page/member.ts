@@ -1,3 +1,5 @@
+import { isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+
 /** A member as the API sends it. */
 export interface Member {
   readonly name: string;
@@ -18,24 +20,51 @@ export interface Member {
     readonly sinceMs: number;
     readonly accusers: readonly { readonly name: string; readonly sinceMs: number }[];
   };
+  /** Only for a member that the agent has forgotten in a restart. */
+  readonly unlistedSinceMs?: number;
 }
 
-/** The states that the page shows, the worst first. "suspected" is an alive member that other members cannot reach. */
-export const memberStates = ["failed", "suspected", "leaving", "alive", "left"] as const;
+/**
+ * The states that the page shows, the worst first. Three divide the alive members: "unhealthy" has a failing check,
+ * "suspected" cannot be reached by other members, and "maintenance" was taken out of service.
+ */
+export const memberStates = ["failed", "unhealthy", "suspected", "maintenance", "leaving", "alive", "left"] as const;
+
+/** The states that need an operator. */
+export const troubleStates: readonly MemberState[] = ["failed", "unhealthy", "suspected"];
 
 export type MemberState = (typeof memberStates)[number];
 
 /** The state of a member. An unknown status counts as failed, so that it is looked at. */
-export function stateOf({ status, suspicion }: Member): MemberState {
-  if (status === "alive") return suspicion === undefined ? "alive" : "suspected";
-  return memberStates.find((state) => state === status) ?? "failed";
+export function stateOf(member: Member): MemberState {
+  const { status, suspicion } = member;
+  if (status !== "alive") return status === "leaving" || status === "left" ? status : "failed";
+  if (describeFailing(member) !== "") return "unhealthy";
+  if (suspicion !== undefined) return "suspected";
+  return maintenanceOf(member) === undefined ? "alive" : "maintenance";
+}
+
+/** Sorting asks for each member many times. */
+const failingTexts = new WeakMap<Member, string>();
+
+/** "api is down". Empty unless a check fails on a member that is alive and in service. */
+export function describeFailing(member: Member): string {
+  if (member.status !== "alive" || maintenanceOf(member) !== undefined) return "";
+  if (!isServing(member)) return "A check fails";
+  let text = failingTexts.get(member);
+  if (text === undefined) {
+    const down = servicesOf(member).flatMap(({ health, service }) => (health === "down" ? [service] : []));
+    text = down.length === 0 ? "" : `${down.sort().join(", ")} ${down.length === 1 ? "is" : "are"} down`;
+    failingTexts.set(member, text);
+  }
+  return text;
 }
 
 /** How many members are in each state. */
 export type StateCounts = Readonly<Record<MemberState, number>>;
 
 export function countStates(members: Iterable<Member>): StateCounts {
-  const counts = { failed: 0, suspected: 0, leaving: 0, alive: 0, left: 0 };
+  const counts = { failed: 0, unhealthy: 0, maintenance: 0, suspected: 0, leaving: 0, alive: 0, left: 0 };
   for (const member of members) counts[stateOf(member)] += 1;
   return counts;
 }
@@ -48,7 +77,7 @@ export interface TagGroup {
   readonly counts: StateCounts;
 }
 
-/** The members by the values of a tag: groups with failed or suspected members first, then the largest. */
+/** The members by the values of a tag: groups with members in trouble first, then the largest. */
 export function groupByTag(members: readonly Member[], tag: string): readonly TagGroup[] {
   const groups = new Map<string | undefined, Member[]>();
   for (const member of members) {
@@ -57,7 +86,7 @@ export function groupByTag(members: readonly Member[], tag: string): readonly Ta
     if (group === undefined) groups.set(value, [member]);
     else group.push(member);
   }
-  const troubled = ({ counts }: TagGroup): number => counts.failed + counts.suspected;
+  const troubled = ({ counts }: TagGroup): number => counts.failed + counts.unhealthy + counts.suspected;
   return [...groups]
     .map(([value, some]) => ({ value, size: some.length, counts: countStates(some) }))
     .sort((one, other) => troubled(other) - troubled(one) || other.size - one.size);

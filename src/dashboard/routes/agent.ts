@@ -23,6 +23,14 @@ export const showAgent = defineRoute({
         connected: v.boolean(),
         problem: v.pipe(v.exactOptional(v.string()), v.description("Why the agent does not answer.")),
         readOnly: v.pipe(v.boolean(), v.description("The server refuses all changes.")),
+        missing: v.pipe(
+          v.exactOptional(v.array(v.string())),
+          v.description("Members that were alive before a restart of the agent, and that it has not met since."),
+        ),
+        history: v.pipe(
+          v.exactOptional(v.object({ problem: v.exactOptional(v.string()) })),
+          v.description("Only if history is kept on disk. `problem` says why it cannot be saved."),
+        ),
         stats: v.record(v.string(), v.record(v.string(), v.string())),
       }),
       example: {
@@ -34,9 +42,18 @@ export const showAgent = defineRoute({
       },
     },
   ],
-  handle(_, { readOnly, rpcAddress, watch }) {
-    const { problem, selfName, stats } = watch;
-    return json({ name: selfName, rpcAddress, connected: problem === undefined, problem, readOnly, stats });
+  handle(_, { directory, readOnly, rpcAddress, watch }) {
+    const { missing, problem, selfName, stats } = watch;
+    return json({
+      name: selfName,
+      rpcAddress,
+      connected: problem === undefined,
+      problem,
+      readOnly,
+      ...(missing.length > 0 && { missing }),
+      history: directory && { problem: directory.problem },
+      stats,
+    });
   },
 });
 
@@ -53,12 +70,12 @@ export const showReadiness = defineRoute({
   method: "GET",
   path: "/readyz",
   summary: "Check that the agent has joined a cluster",
-  description: "Returns status 503 if the agent does not answer, or if it sees no other living member.",
+  description: "Returns status 503 if the agent does not answer, has not joined, or sees no other living member.",
   isOpen: true,
   answers: [ok],
   handle(_, { watch }) {
-    const { members, problem, selfName } = watch;
-    if (problem !== undefined) throw new Problem(503, `The agent does not answer: ${problem}`);
+    const { doubt, members, selfName } = watch;
+    if (doubt !== undefined) throw new Problem(503, doubt);
     for (const { name, status } of members) if (status === "alive" && name !== selfName) return json({ status: "ok" });
     const join = watch.stats["join"];
     if (isLooking(join?.["state"])) throw new Problem(503, `The agent ${notJoinedText(join?.["last_failure"])}.`);

@@ -59,8 +59,21 @@ export const forceLeave = defineRoute({
   changes: true,
   query: { prune: v.optional(flag) },
   answers: [],
-  async handle({ name, query, signal }, { pool }) {
+  async handle({ name, query, signal }, { pool, watch }) {
     await pool.use(signal, (client) => client.forceLeave(name, { prune: query.prune ?? false }));
+    watch.forget([name]);
+    return {};
+  },
+});
+
+export const forgetMissing = defineRoute({
+  method: "DELETE",
+  path: "/v1/missing",
+  summary: "Forget the missing members",
+  changes: true,
+  answers: [],
+  handle(_, { watch }) {
+    watch.forget(watch.missing);
     return {};
   },
 });
@@ -70,7 +83,7 @@ export const listKeys = defineRoute({
   path: "/v1/keys",
   summary: "List the encryption keys of the cluster",
   description:
-    "`nodes` counts the members that have a key, and `primaryNodes` those that encrypt with it. HashiCorp Serf agents do not report `primaryNodes`. Refused with -read-only, because the keys are secret.",
+    "`nodes` counts the members that have a key, and `primaryNodes` those that encrypt with it. HashiCorp Serf agents do not report `primaryNodes`. Refused with -read-only, because the keys are secret. After a change, the header `Serf-Unsaved` counts the members on which a restart undoes it.",
   changes: true,
   answers: [
     {
@@ -102,8 +115,8 @@ function changeKey(method: "POST" | "PUT" | "DELETE", operation: "install" | "us
     bodyExample: { key: operation === "remove" ? oldKey : newKey },
     answers: [],
     async handle({ body, signal }, { pool }) {
-      await pool.use(signal, (client) => client.requestKeys(operation, body.key));
-      return {};
+      const { unsaved } = await pool.use(signal, (client) => client.requestKeys(operation, body.key));
+      return unsaved === undefined ? {} : { headers: { "Serf-Unsaved": String(unsaved.length) } };
     },
   });
 }

@@ -1,29 +1,51 @@
 import type { Route } from "../route.ts";
 import { showAgent, showHealth, showReadiness } from "./agent.ts";
-import { changeTags, forceLeave, installKey, joinMembers, listKeys, removeKey, useKey } from "./changes.ts";
+import {
+  changeTags,
+  forceLeave,
+  forgetMissing,
+  installKey,
+  joinMembers,
+  listKeys,
+  removeKey,
+  useKey,
+} from "./changes.ts";
 import { describeRoutes } from "./description.ts";
+import { showDiagnosis } from "./doctor.ts";
 import { streamEvents } from "./events.ts";
+import { listHistory } from "./history.ts";
 import { streamLogs } from "./logs.ts";
 import { listCoordinates, listMembers, showMember } from "./members.ts";
 import { showMetrics } from "./metrics.ts";
 import { listPlugins } from "./plugins.ts";
+import { showRun, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
+import { listChecks, listServices, showService } from "./services.ts";
 
 const described: readonly Route[] = [
   listMembers,
   showMember,
+  listServices,
+  showService,
+  listChecks,
   listCoordinates,
+  listHistory,
   streamEvents,
   sendEvent,
   sendQuery,
+  startRun,
+  showRun,
+  stopRun,
   changeTags,
   joinMembers,
   forceLeave,
+  forgetMissing,
   listKeys,
   installKey,
   useKey,
   removeKey,
   showAgent,
+  showDiagnosis,
   streamLogs,
   listPlugins,
   showHealth,

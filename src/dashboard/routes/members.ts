@@ -2,7 +2,7 @@ import * as v from "valibot";
 import { roundTripTimes } from "../coordinates.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
-import { exampleMember, member } from "../schemas.ts";
+import { exampleMember, failure, member } from "../schemas.ts";
 
 const list = v.object({
   members: v.array(member),
@@ -48,18 +48,24 @@ export const showMember = defineRoute({
   path: "/v1/members/{name}",
   summary: "Show one member",
   description:
-    "The answer has the estimated round-trip times to the other living members, the nearest first. There are none if the agent has no network coordinates for them.",
+    "The answer has the estimated round-trip times to the other living members, the nearest first. There are none if the agent has no network coordinates for them. A failed member has `failure`: the cause, who reported it, and when.",
   answers: [
     {
       type: "application/json",
-      schema: v.object({ member, roundTripTimes: v.array(v.object({ name: v.string(), ms: v.number() })) }),
+      schema: v.object({
+        member,
+        failure: v.exactOptional(failure),
+        roundTripTimes: v.array(v.object({ name: v.string(), ms: v.number() })),
+      }),
       example: { member: exampleMember, roundTripTimes: [{ name: "db-1", ms: 0.42 }] },
     },
   ],
-  async handle({ name }, { coordinates, watch }) {
+  async handle({ name, signal }, { coordinates, diagnostics, watch }) {
     const found = watch.members.get(name);
     if (found === undefined)
       throw new Problem(404, `No member has the name "${name}". GET /v1/members lists all members.`);
+    if (found.status === "failed")
+      return json({ member: found, failure: await diagnostics.failureOf(name, signal), roundTripTimes: [] });
     return json({ member: found, roundTripTimes: roundTripTimes(await coordinates.list(), name) });
   },
 });

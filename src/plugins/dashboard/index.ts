@@ -22,8 +22,9 @@ const options = {
   readOnly: option(
     boolean(),
     false,
-    "Refuse all requests that change something or show keys: events, queries, tags, keys, join and force-leave.",
+    "Refuse all requests that change something or show keys: events, queries, runs, tags, keys, join and force-leave.",
   ),
+  saveHistory: option(boolean(), true, "Keep history on disk. This needs the agent's `-plugin-dir` or `-data-dir`."),
   tlsCert: option(
     text(4096),
     "",
@@ -39,12 +40,26 @@ export const plugin = definePlugin({
   description: "Serves a page, an HTTP API and metrics of the cluster",
   options,
   checkOptions,
-  async start({ agent, logger, options, setStatus }) {
+  async start({ agent, dataDirectory, logger, options, setStatus }) {
     const { listen, publicUrl, readOnly, tlsCert, tlsKey, token } = options;
     const access = await agent.rpcAccess();
     // A module of its own, so that the threads of other plugins do not load it.
     const { readTls, serveAgent } = await import("../../dashboard/index.ts");
-    const server = await serveAgent(access, { listen, publicUrl, token, readOnly, tls: readTls(tlsCert, tlsKey) });
+    const warn = (message: string): void => logger.warn(message);
+    const inMemory = (error: unknown): string => {
+      warn(`History is only kept in memory: ${messageOf(error)}`);
+      return "";
+    };
+    const directory = options.saveHistory ? await dataDirectory().catch(inMemory) : "";
+    const server = await serveAgent(access, {
+      listen,
+      publicUrl,
+      token,
+      readOnly,
+      dataDirectory: directory,
+      warn,
+      tls: readTls(tlsCert, tlsKey),
+    });
     const isGuarded = access.authKey !== "" || access.address.startsWith("unix:");
     if (server.isOpen && isGuarded && !readOnly)
       logger.warn("Everyone on this machine can now use the agent through the dashboard. Set token to prevent that.");

@@ -1,7 +1,10 @@
 /** Requests to the server that the page came from. */
 
-import type { EventToSend, QueryToSend } from "../command-line.ts";
+import type { MemberFailure } from "../../../base/member-failure.ts";
+import type { LogEntry } from "../cluster-event.ts";
+import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";
+import type { Run } from "../run.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {
@@ -9,6 +12,9 @@ export interface AgentInfo {
   readonly rpcAddress: string;
   readonly connected: boolean;
   readonly readOnly: boolean;
+  readonly missing?: readonly string[];
+  /** Absent if history is only in memory. */
+  readonly history?: { readonly problem?: string };
   /** Sections as `serf info` prints them. */
   readonly stats: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
@@ -18,6 +24,12 @@ export interface MemberList {
   readonly lastEventId: string;
 }
 
+export interface HistoryPage {
+  readonly entries: readonly LogEntry[];
+  readonly more: boolean;
+  readonly droppedMs?: number;
+}
+
 export interface RoundTripTime {
   readonly name: string;
   readonly ms: number;
@@ -25,6 +37,7 @@ export interface RoundTripTime {
 
 export interface MemberDetails {
   readonly member: Member;
+  readonly failure?: MemberFailure;
   /** To the other living members, the nearest first. */
   readonly roundTripTimes: readonly RoundTripTime[];
 }
@@ -33,11 +46,35 @@ export interface MemberDetails {
 export type QueryLine =
   | { readonly kind: "ack"; readonly from: string }
   | { readonly kind: "response"; readonly from: string; readonly payload: string }
-  | { readonly kind: "end"; readonly acks: number; readonly responses: number };
+  | { readonly kind: "end"; readonly acks: number; readonly responses: number; readonly unanswered: readonly string[] };
 
 export async function getJson<T>(path: string, signal?: AbortSignal): Promise<T> {
   const response = await request(path, signal === undefined ? {} : { signal });
   return (await response.json()) as T;
+}
+
+/** Reads a stream of server-sent events that ends by itself. */
+export async function getRecords<T>(path: string, signal: AbortSignal): Promise<readonly { id: string; data: T }[]> {
+  const text = await (await request(path, { signal })).text();
+  const records = text.matchAll(/(?:\nid: ([^\n]*))?\ndata: ([^\n]*)/g);
+  return Array.from(records, ([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as T }));
+}
+
+/** Resolves when the run has begun. */
+export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
+  const options = withTargets(run, { wait: "false", dryRun: String(dryRun), waitHealthy: String(run.waitHealthy) });
+  if (run.batch !== "") options.set("batch", run.batch);
+  // With a final line feed, as `serf run` sends it.
+  const body = run.payload.replace(/[^\n]$/, "$&\n");
+  return (await request(`/v1/runs/${encodeURIComponent(run.name)}?${options}`, { method: "POST", body })).json();
+}
+
+export async function stopRun(id: string): Promise<void> {
+  await request(`/v1/runs/${encodeURIComponent(id)}`, { method: "DELETE" });
+}
+
+export async function forgetMissing(): Promise<void> {
+  await request("/v1/missing", { method: "DELETE" });
 }
 
 export async function sendEvent({ coalesce, name, payload }: EventToSend): Promise<void> {
@@ -50,10 +87,7 @@ export async function forceLeave(name: string): Promise<void> {
 
 /** Sends a query. The answers come one by one until the time is up. */
 export async function* sendQuery(query: QueryToSend): AsyncGenerator<QueryLine> {
-  const options = new URLSearchParams({ ack: "true" });
-  if (query.timeout !== "") options.set("timeout", query.timeout);
-  for (const node of query.nodes) options.append("node", node);
-  for (const tag of query.tags) options.append("tag", tag);
+  const options = withTargets(query, { ack: "true" });
   const response = await request(`/v1/queries/${encodeURIComponent(query.name)}?${options}`, {
     method: "POST",
     headers: { Accept: "application/x-ndjson" },
@@ -72,6 +106,14 @@ export async function* sendQuery(query: QueryToSend): AsyncGenerator<QueryLine> 
   } finally {
     void reader.cancel(); // if nobody wants the other answers
   }
+}
+
+function withTargets({ nodes, tags, timeout }: QueryToSend, others: Record<string, string>): URLSearchParams {
+  const options = new URLSearchParams(others);
+  if (timeout !== "") options.set("timeout", timeout);
+  for (const node of nodes) options.append("node", node);
+  for (const tag of tags) options.append("tag", tag);
+  return options;
 }
 
 /** Throws an error with the server's own words if it refuses. */

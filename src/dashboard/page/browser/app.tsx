@@ -1,19 +1,28 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import { countStates } from "../member.ts";
+import { judgeCluster, type Verdict } from "../verdict.ts";
 import type { Connection } from "./connection.ts";
+import { DoctorPage } from "./doctor-page.tsx";
 import { EventsPage } from "./events-page.tsx";
+import { LogPage } from "./log-page.tsx";
 import { MapPage } from "./map-page.tsx";
 import { MemberPage } from "./member-page.tsx";
 import { MembersPage } from "./members-page.tsx";
 import { Overview } from "./overview.tsx";
 import { linkTo, readPlace } from "./place.ts";
+import { RunPage } from "./run-page.tsx";
+import { RunsPage } from "./runs-page.tsx";
+import { ServicesPage } from "./services-page.tsx";
 import { StateShape } from "./state-mark.tsx";
 
 const views = [
   { path: "", title: "Overview" },
   { path: "members", title: "Members" },
+  { path: "services", title: "Services" },
   { path: "events", title: "Events" },
+  { path: "runs", title: "Runs" },
+  { path: "doctor", title: "Doctor" },
+  { path: "log", title: "Log" },
   { path: "map", title: "Map" },
 ] as const;
 
@@ -26,14 +35,18 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const main = useRef<HTMLElement>(null);
   const isStart = useRef(true);
   const { members } = connection.view;
-  const { failed } = useMemo(() => countStates(members), [members]);
+  const { agent, doubt, state } = connection;
+  const missing = agent?.missing?.length ?? 0;
+  const verdict = useMemo(() => judgeCluster(members, missing, doubt), [members, missing, doubt]);
+  const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   useEffect(() => {
     // Seen while the page is in the background.
-    document.title = `${failed > 0 ? `(${failed} failed) ` : ""}${title} · Serf`;
-  }, [failed, title]);
+    document.title = `${alarm}${title} · Serf`;
+  }, [alarm, title]);
   useEffect(() => {
     // Screen readers continue with the new view.
-    if (!isStart.current) main.current?.focus();
+    if (!isStart.current) main.current?.focus({ preventScroll: true });
+    scrollTo(0, 0);
     isStart.current = false;
   }, [title]);
   return (
@@ -51,11 +64,12 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
         </nav>
         <ConnectionState connection={connection} />
       </header>
-      <main ref={main} tabIndex={-1} aria-label={title}>
+      <main ref={main} tabIndex={-1} aria-label={title} class={doubt === undefined ? undefined : "stale"}>
+        {agent?.history?.problem && <p class="warning text">History is not being saved: {agent.history.problem}</p>}
         {connection.state === "starting" ? (
           <p class="notice">Reading the members …</p>
         ) : (
-          <View view={view.path} name={name} parts={parts} connection={connection} />
+          <View view={view.path} name={name} parts={parts} connection={connection} verdict={verdict} />
         )}
       </main>
     </>
@@ -64,33 +78,45 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
 
 interface ViewProps {
   readonly view: (typeof views)[number]["path"];
-  /** Of a member; undefined if the address names none. */
+  /** Of a member, a service or a run; undefined if the address names none. */
   readonly name: string | undefined;
+  readonly verdict: Verdict;
   readonly parts: URLSearchParams;
   readonly connection: Connection;
 }
 
-function View({ connection, name, parts, view }: ViewProps): JSX.Element {
-  if (view === "") return <Overview connection={connection} parts={parts} />;
-  if (view === "events") return <EventsPage connection={connection} />;
+function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Element {
+  if (view === "") return <Overview verdict={verdict} connection={connection} parts={parts} />;
+  if (view === "events") return <EventsPage connection={connection} parts={parts} />;
+  if (view === "services") return <ServicesPage members={connection.view.members} name={name} />;
+  if (view === "runs")
+    return name === undefined ? (
+      <RunsPage agent={connection.agent} />
+    ) : (
+      <RunPage key={name} id={name} agent={connection.agent} />
+    );
+  if (view === "doctor") return <DoctorPage cluster={verdict} />;
+  if (view === "log") return <LogPage key={parts.get("text")} wanted={parts.get("text") ?? ""} />;
   if (view === "map") return <MapPage members={connection.view.members} parts={parts} />;
   if (name !== undefined) return <MemberPage key={name} name={name} connection={connection} />;
   return <MembersPage members={connection.view.members} parts={parts} />;
 }
 
-function ConnectionState({ connection: { agent, state } }: { readonly connection: Connection }): JSX.Element {
+function ConnectionState({ connection: { agent, doubt, state } }: { readonly connection: Connection }): JSX.Element {
   const isLost = state === "lost";
   const isAgentLost = agent?.connected === false;
-  const isLive = state === "live" && !isAgentLost;
+  const isLive = doubt === undefined;
   const text = isLost
     ? "No connection to the server. Trying again …"
     : isAgentLost
       ? `The agent at ${agent.rpcAddress} does not answer. Trying again …`
       : isLive
         ? "Live"
-        : "Connecting …";
+        : state === "live"
+          ? "The agent has not joined its cluster"
+          : "Connecting …";
   return (
-    <p class={isLost || isAgentLost ? "connection lost" : "connection"} role="status">
+    <p class={!isLive && state !== "starting" ? "connection lost" : "connection"} role="status">
       {isLive && <StateShape state="alive" />} {text}
     </p>
   );

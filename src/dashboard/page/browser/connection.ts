@@ -1,126 +1,72 @@
+import { isLooking, notJoinedText } from "../../../base/join-state.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
-import { type AgentInfo, getJson, type MemberList } from "./api.ts";
+import { type AgentInfo, getJson, getRecords, type MemberList } from "./api.ts";
 
-const retryMs = 2_000;
-const agentPollMs = 5_000;
-/** Changes within this time are drawn together. */
-const drawMs = 50;
+/** The time between two requests of the tab that has the focus, and of the others. */
+const focusedPollMs = 500;
+const pollMs = 2_000;
+/** A server that takes longer counts as lost until it answers. */
+const overdueMs = 5_000;
+const answerMsMax = 30_000;
 
-/** Keeps the page's view of the cluster up to date, and goes on by itself after a lost connection. */
+/**
+ * Keeps the page's view of the cluster up to date, and goes on by itself after a lost connection. It polls, because all
+ * tabs share six connections to a server: with a stream for each, the seventh tab would never load.
+ */
 export class Connection {
   readonly view = new ClusterView();
   agent: AgentInfo | undefined;
   /** "starting" until the members are known. */
   state: "starting" | "live" | "lost" = "starting";
   private readonly onChange: () => void;
-  private waiting: { readonly event: ClusterEvent; readonly isPast: boolean }[] = [];
-  private stream: EventSource | undefined;
-  private drawTimer: number | undefined;
-  /** The newest event that the member list contains. */
-  private listedId: EventId = { process: "", number: 0 };
-  private lastId = "";
+  /** The newest event that the view contains. */
+  private lastId: string | undefined;
+  private agentDueMs = 0;
 
-  /** `onChange` is called after changes, at most 20 times a second. */
   constructor(onChange: () => void) {
     this.onChange = onChange;
   }
 
-  start(): void {
-    void this.open();
-    void this.pollAgent();
+  /** Why the view may not be the state of the cluster. Undefined if it is. */
+  get doubt(): string | undefined {
+    if (this.state !== "live" || !this.agent?.connected) return "The connection is lost. This is the last known state.";
+    const { last_failure: lastFailure, state } = this.agent.stats["join"] ?? {};
+    return isLooking(state) ? `The agent ${notJoinedText(lastFailure)}.` : undefined;
   }
 
-  private async open(): Promise<void> {
-    await this.readMembers();
-    this.follow();
-  }
-
-  /** Tries until the server answers. */
-  private async readMembers(): Promise<void> {
-    try {
-      const { lastEventId, members } = await getJson<MemberList>("/v1/members");
-      this.applyWaiting();
-      this.view.replace(members);
-      this.listedId = parseId(lastEventId);
-      this.setState("live");
-    } catch {
-      this.setState("lost");
-      await new Promise((resolve) => setTimeout(resolve, retryMs));
-      await this.readMembers();
+  /** Never ends. */
+  async run(): Promise<void> {
+    let wake = (): void => undefined;
+    document.addEventListener("visibilitychange", () => wake());
+    for (;;) {
+      const overdue = setTimeout(() => this.setState("lost"), overdueMs);
+      await this.update(AbortSignal.timeout(answerMsMax)).catch(() => this.setState("lost"));
+      clearTimeout(overdue);
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+        setTimeout(resolve, document.hasFocus() && this.state === "live" ? focusedPollMs : pollMs);
+      });
     }
   }
 
-  /** Continues after the last event. At first, it gets all events that the server remembers: those after number 0. */
-  private follow(): void {
-    const after = this.lastId || `${this.listedId.process}-0`;
-    const stream = new EventSource(`v1/events?after=${encodeURIComponent(after)}`);
-    this.stream = stream;
-    stream.onopen = () => this.setState("live");
-    stream.onmessage = ({ data, lastEventId }: MessageEvent<string>) => {
-      this.lastId = lastEventId;
-      this.take(JSON.parse(data) as ClusterEvent, parseId(lastEventId));
-    };
-    stream.onerror = () => {
-      this.setState("lost");
-      // The browser itself connects again after a lost connection, but not after a refusal.
-      if (stream.readyState === EventSource.CLOSED) setTimeout(() => void this.open(), retryMs);
-    };
-  }
-
-  private take(event: ClusterEvent, { number, process }: EventId): void {
-    const isPast = process === this.listedId.process && number <= this.listedId.number;
-    if (event.kind === "missed") {
-      if (isPast) return;
-      void this.readMembers();
-    }
-    if (event.kind === "agent") void this.readAgent();
-    this.waiting.push({ event, isPast });
-    this.drawSoon();
-  }
-
-  private async pollAgent(): Promise<void> {
-    await this.readAgent();
-    setTimeout(() => void this.pollAgent(), agentPollMs);
-  }
-
-  /** Also finds out if the server has disappeared from the network, which the stream of events does not show. */
-  private async readAgent(): Promise<void> {
-    try {
-      this.agent = await getJson<AgentInfo>("/v1/agent", AbortSignal.timeout(agentPollMs));
-      if (this.stream?.readyState === EventSource.OPEN) this.state = "live";
-      this.drawSoon();
-    } catch {
-      this.setState("lost");
-    }
+  /** Changes members and agent in one step: a list that has shrunk must not be drawn without the missing members. */
+  private async update(signal: AbortSignal): Promise<void> {
+    const { lastId, view } = this;
+    const events = lastId ? await getRecords<ClusterEvent>(`/v1/events?follow=false&after=${lastId}`, signal) : [];
+    if (events.length === 0 && this.state === "live" && performance.now() < this.agentDueMs) return;
+    const hasGap = lastId === undefined || events.some(({ data }) => data.kind === "missed");
+    const list = hasGap ? await getJson<MemberList>("/v1/members", signal) : undefined;
+    this.agent = await getJson<AgentInfo>("/v1/agent", signal);
+    this.agentDueMs = performance.now() + pollMs;
+    for (const { data } of events) view.apply(data);
+    if (list !== undefined) view.replace(list.members);
+    this.lastId = list?.lastEventId ?? events.at(-1)?.id ?? lastId;
+    this.setState("live");
   }
 
   private setState(state: Connection["state"]): void {
     this.state = state;
-    this.drawSoon();
+    this.onChange();
   }
-
-  /** By a timer: frames stand still while the page is in the background. */
-  private drawSoon(): void {
-    this.drawTimer ??= setTimeout(() => {
-      this.drawTimer = undefined;
-      this.applyWaiting();
-      this.onChange();
-    }, drawMs);
-  }
-
-  private applyWaiting(): void {
-    if (this.waiting.length > 0) this.view.apply(this.waiting.splice(0));
-  }
-}
-
-/** "PROCESS-NUMBER": numbers grow, and begin anew with each process of the server. */
-interface EventId {
-  readonly process: string;
-  readonly number: number;
-}
-
-function parseId(id: string): EventId {
-  const dash = id.lastIndexOf("-");
-  return { process: id.slice(0, dash), number: Number(id.slice(dash + 1)) };
 }

@@ -1,8 +1,10 @@
 import type { JSX } from "preact";
 import { type ClusterEvent, describeEvent, isMemberEvent, type LogEntry } from "../cluster-event.ts";
 import { stateOf } from "../member.ts";
+import { runStates } from "../run.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
+import { linkTo } from "./place.ts";
 import { StateShape } from "./state-mark.tsx";
 
 const namesMax = 3;
@@ -32,21 +34,25 @@ export function EventList({ entries, hasAges = false, isFiltered = false }: Even
 
 function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge: boolean }): JSX.Element {
   const { event } = entry;
-  const { names, payload, text } = describeEvent(entry);
+  const { names, payload, text } = describeEvent(event);
   const rest = names.length - namesMax;
   return (
     <li>
       <Moment timeMs={event.timeMs} isAge={hasAge} />
       <EventShape event={event} />
       <span class="what text">
-        {isMemberEvent(event)
+        {isMemberEvent(event) || event.kind === "failure"
           ? names.slice(0, namesMax).map((name, i) => (
               <span key={name}>
                 {i > 0 && ", "}
                 <MemberLink name={name} />
               </span>
             ))
-          : names.map((name) => <strong key={name}>{name}</strong>)}
+          : names.map((name) => (
+              <strong key={name}>
+                {event.kind === "run" ? <a href={linkTo(["runs", event.id])}>{name}</a> : name}
+              </strong>
+            ))}
         {rest > 0 && ` and ${rest} more`} {text}
         {payload && <code>{payload}</code>}
       </span>
@@ -60,6 +66,8 @@ function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {
     const isRemoved = event.kind === "member-reap" || first === undefined;
     return <StateShape state={isRemoved ? "left" : stateOf(first)} />;
   }
+  if (event.kind === "failure") return <StateShape state="failed" />;
+  if (event.kind === "run") return <StateShape state={runStates[event.state]} />;
   const isTrouble = event.kind === "missed" || (event.kind === "agent" && !event.connected);
   return (
     <svg class={isTrouble ? "shape suspected" : "shape sent"} viewBox="0 0 16 16" aria-hidden="true">

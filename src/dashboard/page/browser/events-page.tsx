@@ -1,22 +1,47 @@
 import type { JSX } from "preact";
-import { useMemo, useState } from "preact/hooks";
-import { type EventChoice, eventGroups, filterLog, type LogEntry } from "../cluster-event.ts";
-import { count } from "../format.ts";
+import { useState } from "preact/hooks";
+import type { LogEntry } from "../cluster-event.ts";
+import { count, fullTime } from "../format.ts";
+import { Shown, useHistory } from "./answer.tsx";
+import { getJson, type HistoryPage } from "./api.ts";
 import type { Connection } from "./connection.ts";
 import { EventList } from "./event-list.tsx";
+import { linkTo, replacePlace } from "./place.ts";
 import { SendForm } from "./send-form.tsx";
 
 /** The browser draws so many quickly. */
 const rowsAtOnce = 200;
 
-/** The live timeline of the cluster, and a form that sends events and queries. */
-export function EventsPage({ connection: { agent, view } }: { readonly connection: Connection }): JSX.Element {
-  const { log } = view;
-  const [paused, setPaused] = useState<readonly LogEntry[]>();
-  const [choice, setChoice] = useState<EventChoice>({ text: "", group: "all" });
+/** The topics of the history, as people choose them. */
+const groups = [
+  ["", "All events"],
+  ["failures health", "Failures, checks and suspicions"],
+  ["failures health members", "Members"],
+  ["messages", "User events and queries"],
+  ["runs", "Runs"],
+] as const;
+
+interface EventsPageProps {
+  readonly connection: Connection;
+  /** The parameters of `/v1/history`, so that a time range can be linked. */
+  readonly parts: URLSearchParams;
+}
+
+/** The timeline of the cluster, and a form that sends events and queries. */
+export function EventsPage({ connection: { agent, view }, parts }: EventsPageProps): JSX.Element {
+  const [pausedAt, setPausedAt] = useState<number>();
   const [rowsMax, setRowsMax] = useState(rowsAtOnce);
-  const entries = useMemo(() => filterLog(paused ?? log, choice), [paused ?? log, choice]);
-  const newEvents = paused === undefined ? 0 : (log[0]?.number ?? 0) - (paused[0]?.number ?? 0);
+  const [problem, setProblem] = useState("");
+  const isPaused = pausedAt !== undefined;
+  const history = useHistory(`${parts}&limit=${rowsMax}`, isPaused);
+  const { droppedMs, more } = history.value ?? {};
+  const save = (): void => {
+    setProblem("");
+    getJson<HistoryPage>(`/v1/history?${parts}&limit=1000000`).then(
+      ({ entries }) => download(entries),
+      ({ message }: Error) => setProblem(message),
+    );
+  };
   return (
     <div class="columns events-page">
       <section aria-labelledby="timeline">
@@ -24,32 +49,15 @@ export function EventsPage({ connection: { agent, view } }: { readonly connectio
           Events
         </h1>
         <search class="filters">
-          <input
-            type="search"
-            aria-label="Search events"
-            placeholder="Search names and payloads"
-            value={choice.text}
-            onInput={(event) => setChoice({ ...choice, text: event.currentTarget.value })}
-          />
-          <select
-            aria-label="Kind of events"
-            value={choice.group}
-            onChange={(event) => setChoice({ ...choice, group: event.currentTarget.value as EventChoice["group"] })}
-          >
-            {Object.entries(eventGroups).map(([group, { title }]) => (
-              <option key={group} value={group}>
-                {title}
-              </option>
-            ))}
-          </select>
+          <EventFilter parts={parts} />
           <button
             type="button"
-            aria-pressed={paused !== undefined}
-            onClick={() => setPaused(paused === undefined ? log : undefined)}
+            aria-pressed={isPaused}
+            onClick={() => setPausedAt(isPaused ? undefined : view.eventCount)}
           >
             Pause
           </button>
-          <button type="button" disabled={entries.length === 0} onClick={() => download(entries)}>
+          <button type="button" onClick={save}>
             Export
           </button>
           {/* Only where the form is below the timeline. */}
@@ -60,14 +68,18 @@ export function EventsPage({ connection: { agent, view } }: { readonly connectio
           )}
         </search>
         <p class="found" role="status">
-          {paused !== undefined && `Paused. ${count(newEvents, "new event")}.`}
+          {problem || (isPaused && `Paused. ${count(view.eventCount - pausedAt, "new event")}.`)}
         </p>
-        <EventList entries={entries.slice(0, rowsMax)} isFiltered={log.length > 0} />
-        {entries.length > rowsMax && (
+        <Shown answer={history}>{({ entries }) => <EventList entries={entries} isFiltered={parts.size > 0} />}</Shown>
+        {more && (
           <button type="button" onClick={() => setRowsMax(rowsMax + rowsAtOnce)}>
             Show older events
           </button>
         )}
+        <p class="more muted">
+          {droppedMs !== undefined && `Some events up to ${fullTime(droppedMs)} were dropped for their size or age. `}
+          {agent?.history === undefined && "History begins with the start of the dashboard. Set -data-dir to keep it."}
+        </p>
       </section>
       {agent?.readOnly ? (
         <p class="muted">This server is read-only: it does not send events or queries.</p>
@@ -76,6 +88,55 @@ export function EventsPage({ connection: { agent, view } }: { readonly connectio
       )}
     </div>
   );
+}
+
+function EventFilter({ parts }: Pick<EventsPageProps, "parts">): JSX.Element {
+  const change = (name: string, ...values: readonly string[]): void => {
+    const next = new URLSearchParams(parts);
+    next.delete(name);
+    for (const value of values) if (value !== "") next.append(name, value);
+    replacePlace(linkTo(["events"], next.toString()));
+  };
+  return (
+    <>
+      <input
+        type="search"
+        class="long"
+        aria-label="Search events"
+        placeholder="Search names, payloads and changes"
+        value={parts.get("text") ?? ""}
+        onInput={(event) => change("text", event.currentTarget.value)}
+      />
+      <select
+        aria-label="Kind of events"
+        value={parts.getAll("topic").join(" ")}
+        onChange={(event) => change("topic", ...event.currentTarget.value.split(" "))}
+      >
+        {groups.map(([topics, title]) => (
+          <option key={topics} value={topics}>
+            {title}
+          </option>
+        ))}
+      </select>
+      {Object.entries({ since: "From", until: "Until" }).map(([name, label]) => (
+        <label key={name} class="check">
+          {label}
+          <input
+            type="datetime-local"
+            max="9999-12-31T23:59"
+            value={localTime(parts.get(name) ?? "")}
+            onChange={(event) => change(name, new Date(event.currentTarget.value).toJSON() ?? "")}
+          />
+        </label>
+      ))}
+    </>
+  );
+}
+
+/** For a field of date and time. A year has leading zeros while it is typed. */
+function localTime(text: string): string {
+  const timeMs = Date.parse(text);
+  return Number.isNaN(timeMs) ? "" : fullTime(timeMs).slice(0, -3).replace(" ", "T").padStart(16, "0");
 }
 
 /** Saves the events as a file with one JSON document a line, the oldest first. */

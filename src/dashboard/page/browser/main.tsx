@@ -8,4 +8,4 @@ const connection = new Connection(draw);
 
 addEventListener("hashchange", draw);
 draw();
-connection.start();
+void connection.run();

@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { count } from "../format.ts";
 import { groupingTags, type Member } from "../member.ts";
 import { groupCoordinates, type NamedCoordinate } from "../network-map.ts";
-import { getJson } from "./api.ts";
+import { useAnswer } from "./answer.tsx";
 import { NetworkMap } from "./network-map-view.tsx";
 import { linkTo, replacePlace } from "./place.ts";
 import { TimeTable } from "./time-table.tsx";
@@ -20,7 +20,11 @@ interface MapPageProps {
 
 /** The members placed so that distance is latency, and the same as numbers. */
 export function MapPage({ members, parts }: MapPageProps): JSX.Element {
-  const { coordinates, problem } = useCoordinates();
+  const { problem = "", value: answer } = useAnswer<{ readonly coordinates: readonly NamedCoordinate[] }>(
+    "/v1/coordinates",
+    { againMs: () => refreshMs },
+  );
+  const coordinates = answer?.coordinates;
   const tags = useMemo(() => groupingTags(members), [members]);
   const wanted = parts.get("by") ?? "";
   const tag = tags.includes(wanted) ? wanted : (tags.find((one) => placeTags.test(one)) ?? tags[0]);
@@ -65,24 +69,4 @@ export function MapPage({ members, parts }: MapPageProps): JSX.Element {
       )}
     </div>
   );
-}
-
-function useCoordinates(): { readonly coordinates: readonly NamedCoordinate[] | undefined; readonly problem: string } {
-  const [coordinates, setCoordinates] = useState<readonly NamedCoordinate[]>();
-  const [problem, setProblem] = useState("");
-  useEffect(() => {
-    const read = (): void => {
-      getJson<{ readonly coordinates: readonly NamedCoordinate[] }>("/v1/coordinates").then(
-        (answer) => {
-          setCoordinates(answer.coordinates);
-          setProblem("");
-        },
-        (error: Error) => setProblem(error.message),
-      );
-    };
-    read();
-    const timer = setInterval(read, refreshMs);
-    return () => clearInterval(timer);
-  }, []);
-  return { coordinates, problem };
 }

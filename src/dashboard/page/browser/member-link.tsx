@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { linkTo } from "./place.ts";
+import { useRows } from "./rows.tsx";
 
 /** The name of a member, with a link to it. */
 export function MemberLink({ name }: { readonly name: string }): JSX.Element {
@@ -7,5 +8,18 @@ export function MemberLink({ name }: { readonly name: string }): JSX.Element {
     <a class="text" title={name} href={linkTo(["members", name])}>
       {name}
     </a>
+  );
+}
+
+/** Any number of names in a row. */
+export function MemberLinks({ names }: { readonly names: readonly string[] }): JSX.Element {
+  const [shown, more] = useRows(names, 20);
+  return (
+    <p class="common">
+      {shown.map((name) => (
+        <MemberLink key={name} name={name} />
+      ))}
+      {more}
+    </p>
   );
 }

@@ -1,13 +1,14 @@
 import type { JSX } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
 import { historyOf } from "../cluster-event.ts";
 import { clockTime } from "../format.ts";
 import { type Member, stateOf } from "../member.ts";
 import { writeFilter } from "../member-filter.ts";
-import { getJson, type MemberDetails, type RoundTripTime } from "./api.ts";
+import { Shown, useAnswer, useHistory } from "./answer.tsx";
+import type { MemberDetails } from "./api.ts";
 import type { Connection } from "./connection.ts";
 import { EventList } from "./event-list.tsx";
 import { ForceLeave } from "./force-leave.tsx";
+import { MemberHealth } from "./member-health.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
 import { RoundTripTimes } from "./round-trip-times.tsx";
@@ -20,9 +21,10 @@ interface MemberPageProps {
 
 /** Everything about one member. */
 export function MemberPage({ connection: { agent, view }, name }: MemberPageProps): JSX.Element {
-  const { log } = view;
   const member = view.get(name);
-  const history = useMemo(() => historyOf(log, name), [log, name]);
+  const history = useHistory(`member=${encodeURIComponent(name)}&limit=20`);
+  const isMissing = agent?.missing?.includes(name) === true;
+  const search = `text=${encodeURIComponent(name)}`;
   return (
     <div class="member">
       <p>
@@ -34,18 +36,29 @@ export function MemberPage({ connection: { agent, view }, name }: MemberPageProp
       <div class="columns">
         <div>
           {member === undefined ? (
-            <p class="muted">This member is not in the member list.</p>
+            <p class="muted">This member is {isMissing ? "missing since a restart" : "not in the member list"}.</p>
           ) : (
-            <MemberFacts member={member} />
+            <>
+              <MemberHealth member={member} />
+              <MemberFacts member={member} />
+            </>
           )}
-          {member?.status === "failed" && agent?.readOnly === false && (
-            <ForceLeave name={name} rpcAddress={agent.rpcAddress} />
+          {(member?.status === "failed" || isMissing) && agent?.readOnly === false && (
+            <ForceLeave
+              isListed={!isMissing && member?.unlistedSinceMs === undefined}
+              name={name}
+              rpcAddress={agent.rpcAddress}
+            />
           )}
         </div>
         <div>
           <section aria-labelledby="history">
             <h2 id="history">History</h2>
-            <EventList entries={history} />
+            <Shown answer={history}>{({ entries }) => <EventList entries={historyOf(entries, name)} />}</Shown>
+            <p class="more inline">
+              {history.value?.more && <a href={linkTo(["events"], search)}>Older events</a>}
+              <a href={linkTo(["log"], search)}>Search the agent's log</a>
+            </p>
           </section>
           {member?.status === "alive" && <Distances name={name} />}
         </div>
@@ -124,25 +137,11 @@ function MemberFacts({ member }: { readonly member: Member }): JSX.Element {
 
 /** Read when the member is opened: they change slowly. */
 function Distances({ name }: { readonly name: string }): JSX.Element {
-  const [times, setTimes] = useState<readonly RoundTripTime[]>();
-  const [problem, setProblem] = useState("");
-  useEffect(() => {
-    const closed = new AbortController();
-    getJson<MemberDetails>(`/v1/members/${encodeURIComponent(name)}`, closed.signal)
-      .then(({ roundTripTimes }) => setTimes(roundTripTimes))
-      .catch((error: Error) => closed.signal.aborted || setProblem(error.message));
-    return () => closed.abort();
-  }, [name]);
+  const answer = useAnswer<MemberDetails>(`/v1/members/${encodeURIComponent(name)}`);
   return (
     <section aria-labelledby="times">
       <h2 id="times">Round-trip times</h2>
-      {problem !== "" ? (
-        <p class="problem">{problem}</p>
-      ) : times === undefined ? (
-        <p class="muted">Reading …</p>
-      ) : (
-        <RoundTripTimes times={times} />
-      )}
+      <Shown answer={answer}>{({ roundTripTimes }) => <RoundTripTimes times={roundTripTimes} />}</Shown>
     </section>
   );
 }

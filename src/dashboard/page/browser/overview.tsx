@@ -1,13 +1,18 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { count } from "../format.ts";
-import { countStates, type Member, memberStates, type StateCounts, stateOf } from "../member.ts";
+import { countStates, type Member, memberStates, stateOf, troubleStates } from "../member.ts";
 import { sortMembers, writeFilter } from "../member-filter.ts";
+import type { Verdict } from "../verdict.ts";
+import { Action } from "./action.tsx";
+import { Shown, useHistory } from "./answer.tsx";
+import { forgetMissing } from "./api.ts";
 import type { Connection } from "./connection.ts";
 import { EventList } from "./event-list.tsx";
-import { MemberLink } from "./member-link.tsx";
+import { MemberLink, MemberLinks } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
-import { StateMark, StateShape, stateLabels } from "./state-mark.tsx";
+import { ServiceSummary } from "./services-page.tsx";
+import { Headline, StateMark, StateShape, stateLabels } from "./state-mark.tsx";
 import { TagTable } from "./tag-table.tsx";
 import { Troubled } from "./troubled.tsx";
 
@@ -17,21 +22,25 @@ const namesMax = 40;
 
 interface OverviewProps {
   readonly connection: Connection;
+  readonly verdict: Verdict;
   readonly parts: URLSearchParams;
 }
 
 /** Is the cluster well, what has just changed, who is affected. */
-export function Overview({ connection, parts }: OverviewProps): JSX.Element {
+export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Element {
   const { agent, view } = connection;
-  const { log, members } = view;
+  const { members } = view;
+  const history = useHistory(`limit=${4 * eventsMax}`);
   const counts = useMemo(() => countStates(members), [members]);
   // HashiCorp Serf is written in Go. Its agents do not report suspicions.
   const isHashiCorp = agent?.stats["runtime"]?.["version"]?.startsWith("go") === true;
-  const states = memberStates.filter((state) => state !== "suspected" || !isHashiCorp);
-  const isCurrent = connection.state === "live" && agent?.connected !== false;
+  const states = memberStates.filter((state) =>
+    state === "maintenance" ? counts[state] > 0 : state !== "suspected" || !isHashiCorp,
+  );
+  const isCurrent = connection.doubt === undefined;
   return (
     <div class="overview">
-      <Verdict counts={counts} isCurrent={isCurrent} />
+      <Headline {...verdict} />
       <ul class="counts" aria-label="Members by status">
         {states.map((state) => (
           <li key={state}>
@@ -48,15 +57,24 @@ export function Overview({ connection, parts }: OverviewProps): JSX.Element {
       <div class="columns">
         <section aria-labelledby="latest">
           <h2 id="latest">Latest events</h2>
-          <EventList entries={log.slice(0, eventsMax)} hasAges />
-          {log.length > eventsMax && (
+          <Shown answer={history}>
+            {({ entries }) => (
+              <EventList
+                entries={entries.filter(({ event }) => event.kind !== "failure").slice(0, eventsMax)}
+                hasAges
+              />
+            )}
+          </Shown>
+          {(history.value?.entries.length ?? 0) > eventsMax && (
             <p class="more">
               <a href={linkTo(["events"])}>Show all events</a>
             </p>
           )}
         </section>
         <div>
-          <Troubled members={members} log={log} />
+          {troubleStates.some((state) => counts[state] > 0) && <Troubled members={members} />}
+          {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
+          <ServiceSummary members={members} />
           <TagTable members={members} wanted={parts.get("by") ?? ""} />
           {members.length <= namesMax && <Names members={members} />}
           <Versions members={members} />
@@ -67,45 +85,21 @@ export function Overview({ connection, parts }: OverviewProps): JSX.Element {
   );
 }
 
-interface VerdictProps {
-  readonly counts: StateCounts;
-  /** False while the connection is lost. */
-  readonly isCurrent: boolean;
-}
-
-/** Is the cluster well? */
-function Verdict({ counts, isCurrent }: VerdictProps): JSX.Element {
-  const { failed, suspected } = counts;
-  const worst = !isCurrent ? "suspected" : failed > 0 ? "failed" : suspected > 0 ? "suspected" : "alive";
-  const { text, more } = isCurrent
-    ? describeCounts(counts)
-    : { text: "The state of the cluster is unknown", more: "The connection is lost. This is the last known state." };
+function Missing({
+  mayForget,
+  names,
+}: {
+  readonly names: readonly string[];
+  readonly mayForget: boolean;
+}): JSX.Element {
   return (
-    <h1 class={`verdict ${worst}`} aria-live="polite">
-      <StateShape state={worst} />
-      <span>
-        {text}
-        {more !== "" && <small>{more}</small>}
-      </span>
-    </h1>
+    <section aria-labelledby="missing" class="send">
+      <h2 id="missing">Missing members</h2>
+      <p>They were alive before a restart, and the agent does not list them. They may have failed or left meanwhile.</p>
+      <MemberLinks names={names} />
+      {mayForget && <Action label="Forget them" done="Forgotten." act={forgetMissing} />}
+    </section>
   );
-}
-
-function describeCounts({ alive, failed, leaving, suspected }: StateCounts): {
-  readonly text: string;
-  readonly more: string;
-} {
-  const unreachable = `${count(suspected, "member")} may be unreachable`;
-  if (failed > 0) {
-    const total = alive + failed + leaving + suspected;
-    return {
-      text: `${failed.toLocaleString("en")} of ${count(total, "member")} failed`,
-      more: suspected > 0 ? unreachable : "",
-    };
-  }
-  if (suspected > 0) return { text: unreachable, more: "" };
-  if (alive === 1) return { text: "The only member is alive", more: "" };
-  return { text: alive === 2 ? "Both members are alive" : `All ${count(alive, "member")} are alive`, more: "" };
 }
 
 function Names({ members }: { readonly members: readonly Member[] }): JSX.Element {

@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { eventCommand, queryCommand } from "../command-line.ts";
 import { type QueryLine, sendEvent, sendQuery } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
+import { Field, splitWords } from "./field.tsx";
 import { QueryAnswers } from "./query-answers.tsx";
 
 const emptyForm = { kind: "event", name: "", payload: "", coalesce: true, nodes: "", tags: "", timeout: "" };
@@ -124,10 +125,6 @@ function useSending(): Sending {
   return { lines, notice, problem, send };
 }
 
-function splitWords(text: string): readonly string[] {
-  return text.split(/\s+/).filter(Boolean);
-}
-
 interface ChoiceProps {
   readonly label: string;
   readonly isChosen: boolean;
@@ -139,31 +136,6 @@ function Choice({ choose, isChosen, label }: ChoiceProps): JSX.Element {
     <label class="check">
       <input type="radio" name="kind" checked={isChosen} onChange={choose} />
       {label}
-    </label>
-  );
-}
-
-interface FieldProps {
-  readonly label: string;
-  readonly value: string;
-  readonly id?: string;
-  readonly hint?: string;
-  readonly isRequired?: boolean;
-  set(value: string): void;
-}
-
-function Field({ hint, id, isRequired = false, label, set, value }: FieldProps): JSX.Element {
-  return (
-    <label>
-      {label}
-      <input
-        {...(id === undefined ? {} : { id })}
-        value={value}
-        placeholder={hint ?? ""}
-        required={isRequired}
-        autocomplete="off"
-        onInput={(event) => set(event.currentTarget.value)}
-      />
     </label>
   );
 }

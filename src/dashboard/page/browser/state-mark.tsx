@@ -4,6 +4,8 @@ import type { MemberState } from "../member.ts";
 /** What people read for each state. */
 export const stateLabels: Readonly<Record<MemberState, string>> = {
   failed: "Failed",
+  unhealthy: "Unhealthy",
+  maintenance: "Maintenance",
   suspected: "Suspected",
   leaving: "Leaving",
   alive: "Alive",
@@ -13,6 +15,8 @@ export const stateLabels: Readonly<Record<MemberState, string>> = {
 /** Each state has a shape of its own, so that it can be told without colours. */
 const shapes: Readonly<Record<MemberState, JSX.Element>> = {
   failed: <path d="M3 3l10 10M13 3L3 13" stroke="currentColor" stroke-width="3" stroke-linecap="round" />,
+  unhealthy: <path d="M8 1l7 7-7 7-7-7z" fill="currentColor" />,
+  maintenance: <path d="M5 3v10M11 3v10" stroke="currentColor" stroke-width="3" />,
   suspected: <path d="M8 2L15 14H1z" fill="none" stroke="currentColor" stroke-width="2.2" stroke-linejoin="round" />,
   leaving: (
     <path d="M2 8h10M8 3.5L12.5 8 8 12.5" fill="none" stroke="currentColor" stroke-width="2.2" stroke-linecap="round" />
@@ -31,11 +35,32 @@ export function StateShape({ state }: { readonly state: MemberState }): JSX.Elem
 }
 
 /** A state as shape and word. */
-export function StateMark({ state }: { readonly state: MemberState }): JSX.Element {
+export function StateMark({ label, state }: { readonly state: MemberState; readonly label?: string }): JSX.Element {
   return (
     <span class={`state ${state}`}>
       <StateShape state={state} />
-      {stateLabels[state]}
+      {label ?? stateLabels[state]}
     </span>
+  );
+}
+
+/** The answer to the question of a view. */
+export function Headline({
+  more,
+  state,
+  text,
+}: {
+  readonly state: MemberState;
+  readonly text: string;
+  readonly more: string;
+}): JSX.Element {
+  return (
+    <h1 class={`verdict ${state}`} aria-live="polite">
+      <StateShape state={state} />
+      <span class="text">
+        {text}
+        {more !== "" && <small>{more}</small>}
+      </span>
+    </h1>
   );
 }

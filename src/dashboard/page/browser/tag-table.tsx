@@ -1,7 +1,7 @@
 import type { JSX, TargetedEvent } from "preact";
 import { useMemo } from "preact/hooks";
 import { count } from "../format.ts";
-import { groupByTag, groupingTags, type Member, memberStates, type TagGroup } from "../member.ts";
+import { groupByTag, groupingTags, type Member, memberStates, type TagGroup, troubleStates } from "../member.ts";
 import { writeFilter } from "../member-filter.ts";
 import { linkTo, replacePlace } from "./place.ts";
 import { StateShape, stateLabels } from "./state-mark.tsx";
@@ -55,7 +55,7 @@ interface GroupRowProps {
 
 function GroupRow({ group: { counts, size, value }, largest, tag }: GroupRowProps): JSX.Element {
   const link = value === undefined ? undefined : linkTo(["members"], writeFilter({ tag: `${tag}=${value}` }));
-  const troubles = (["failed", "suspected"] as const).filter((state) => counts[state] > 0);
+  const troubles = troubleStates.filter((state) => counts[state] > 0);
   return (
     <tr>
       <th scope="row" class="text cut">

@@ -1,8 +1,9 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { failureTimes, type LogEntry } from "../cluster-event.ts";
-import { commonTags, type Member, stateOf } from "../member.ts";
+import { failureTimes } from "../cluster-event.ts";
+import { commonTags, describeFailing, type Member, stateOf, troubleStates } from "../member.ts";
 import { sortMembers, writeFilter } from "../member-filter.ts";
+import { useHistory } from "./answer.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
@@ -12,19 +13,20 @@ const rowsMax = 12;
 
 interface TroubledProps {
   readonly members: readonly Member[];
-  readonly log: readonly LogEntry[];
 }
 
-/** Who is affected: the failed and suspected members, the latest first, since when, and what they have in common. */
-export function Troubled({ log, members }: TroubledProps): JSX.Element | null {
+/** Who is affected: the members in trouble, the latest first, since when, and what they have in common. */
+export function Troubled({ members }: TroubledProps): JSX.Element {
   const { common, troubled } = useMemo(() => {
-    const found = members.filter((member) => ["failed", "suspected"].includes(stateOf(member)));
+    const found = members.filter((member) => troubleStates.includes(stateOf(member)));
     return { common: commonTags(found, members), troubled: sortMembers(found, "state") };
   }, [members]);
-  if (troubled.length === 0) return null;
-  const failures = failureTimes(log);
+  const failures = failureTimes(useHistory("topic=failures&text=failed&limit=20").value?.entries ?? []);
   const latest = troubled
-    .map((member) => ({ member, sinceMs: member.suspicion?.sinceMs ?? failures.get(member.name) }))
+    .map((member) => ({
+      member,
+      sinceMs: member.status === "failed" ? failures.get(member.name) : member.suspicion?.sinceMs,
+    }))
     .sort((one, other) => (other.sinceMs ?? 0) - (one.sinceMs ?? 0));
   const rest = troubled.length - rowsMax;
   return (
@@ -53,7 +55,7 @@ export function Troubled({ log, members }: TroubledProps): JSX.Element | null {
       </ul>
       {rest > 0 && (
         <p class="more">
-          <a href={linkTo(["members"], writeFilter({ states: ["failed", "suspected"] }))}>
+          <a href={linkTo(["members"], writeFilter({ states: troubleStates }))}>
             Show {rest.toLocaleString("en")} more
           </a>
         </p>
@@ -62,7 +64,9 @@ export function Troubled({ log, members }: TroubledProps): JSX.Element | null {
   );
 }
 
-function describe({ address, suspicion }: Member): string {
+function describe(member: Member): string {
+  const { address, suspicion } = member;
+  if (stateOf(member) === "unhealthy") return describeFailing(member);
   if (suspicion === undefined) return `Failed, ${address}`;
   const [first, ...others] = suspicion.accusers;
   return `Suspected by ${first?.name ?? "another member"}${others.length === 0 ? "" : ` and ${others.length} more`}`;

@@ -1,0 +1,92 @@
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeEach, expect, test } from "vitest";
+import type { Member } from "../page/member.ts";
+import { exampleMember } from "../schemas.ts";
+import { DataDirectory } from "./data-directory.ts";
+import { History, type HistoryChoice } from "./history.ts";
+import { Roster } from "./roster.ts";
+
+const dayMs = 86_400_000;
+let folder: string;
+let path: string;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "serf-ts-"));
+  path = join(folder, "history-messages.ndjson");
+  return () => rmSync(folder, { recursive: true });
+});
+
+/** Nothing is ever closed, so each call is a start after `kill -9`. */
+const open = (directory = new DataDirectory(folder)) =>
+  new History(directory, { topicBytesMax: 10_000, ageMsMax: dayMs });
+const send = (history: History, timeMs: number, payload = "") =>
+  history.add("messages", { timeMs, kind: "user", name: "deploy", payload, lamportTime: 1 });
+const times = (history: History, choice: HistoryChoice = {}) => history.find(choice).map(({ timeMs }) => timeMs);
+const member = (name: string, status: string): Member => ({ ...exampleMember, name, status });
+
+test("a torn line in the history costs no other event, before or after it", () => {
+  const history = open();
+  for (const timeMs of [1, 2]) send(history, timeMs);
+  appendFileSync(path, '{"number":3,"eve\0\0');
+  send(open(), 4);
+  expect(times(open())).toEqual([4, 2, 1]);
+});
+
+test("routine events neither push out a failure nor grow the file without bounds", () => {
+  const history = open();
+  history.add("failures", { timeMs: 1, kind: "member-failed", members: [member("a", "failed")] });
+  for (let timeMs = 2; timeMs <= 1_000; timeMs++) send(history, timeMs, "x".repeat(1_000));
+  expect(readFileSync(path).length).toBeLessThan(300_000);
+  const again = open();
+  expect(times(again)).toEqual(times(history));
+  expect(times(again, { until: 900 })).toEqual([1]);
+  expect(again.droppedMs({})).toBe(times(again).at(-2)! - 1);
+  expect(again.droppedMs({ topic: ["failures"] })).toBeUndefined();
+});
+
+test("old events are removed from the disk", () => {
+  const history = open();
+  send(history, 1, "secret");
+  send(history, dayMs);
+  history.expire(dayMs + 2);
+  expect(readFileSync(path, "utf8")).not.toContain("secret");
+  expect(times(open())).toEqual([dayMs]);
+});
+
+test("events that cannot be written are reported, and are saved later", () => {
+  const directory = new DataDirectory(folder);
+  const history = open(directory);
+  send(history, 1);
+  rmSync(path);
+  mkdirSync(path);
+  send(history, 2);
+  directory.repair();
+  expect(directory.problem).toContain(path);
+  rmSync(path, { recursive: true });
+  directory.repair();
+  expect(directory.problem).toBeUndefined();
+  expect(times(open())).toEqual([2, 1]);
+});
+
+test("a history of a later version is reported and left as it is", () => {
+  const text = '{"format":"serf-dashboard","version":2}\n';
+  writeFileSync(path, text);
+  const directory = new DataDirectory(folder);
+  send(open(directory), 1);
+  directory.repair();
+  expect(directory.problem).toContain("unknown format or version");
+  expect(readFileSync(path, "utf8")).toBe(text);
+});
+
+test("members that the agent has forgotten are expected for a day, across restarts", () => {
+  const roster = () => new Roster(new DataDirectory(folder));
+  roster().note({ kind: "member-join", members: ["alive", "failed", "left"].map((status) => member(status, status)) });
+  for (const nowMs of [0, dayMs]) {
+    expect(roster().complete([], true, nowMs)).toMatchObject([{ name: "failed", unlistedSinceMs: 0 }]);
+    expect(roster().missing).toEqual(["alive"]);
+  }
+  expect(roster().complete([], false, dayMs + 1)).toEqual([]);
+  expect(roster().missing).toEqual([]);
+});

@@ -1,0 +1,143 @@
+import * as v from "valibot";
+import { toJson } from "../json.ts";
+import { type ClusterEvent, describeEvent, membersIn } from "../page/cluster-event.ts";
+import { historyEvent } from "../schemas.ts";
+import type { DataDirectory } from "./data-directory.ts";
+import type { RecordFile } from "./record-file.ts";
+
+/** Each topic has its own limit, so that routine events never push out failures. */
+export const topics = ["failures", "health", "members", "messages", "runs"] as const;
+export type Topic = (typeof topics)[number];
+
+export const historyLimits = { topicBytesMax: 4_000_000, ageMsMax: 30 * 86_400_000 };
+/** Events expire together, so that a file is rewritten for them at most once in this time. */
+const expiryStepMs = 3_600_000;
+
+/** Selects events. Absent parts match all events. */
+export interface HistoryChoice {
+  readonly since?: number | undefined;
+  readonly until?: number | undefined;
+  /** Only events with a lower number. */
+  readonly before?: number | undefined;
+  readonly topic?: readonly Topic[] | undefined;
+  readonly kind?: readonly string[] | undefined;
+  readonly member?: string | undefined;
+  /** In a name, a payload or a description, in any letter case. */
+  readonly text?: string | undefined;
+}
+
+/** An event, ready to be searched and sent. */
+export interface Entry {
+  readonly number: number;
+  readonly timeMs: number;
+  readonly kind: string;
+  readonly members: readonly string[];
+  readonly words: string;
+  /** `{ number, event }` */
+  readonly json: string;
+}
+
+interface TopicLog {
+  readonly entries: Entry[];
+  readonly file: RecordFile | undefined;
+  bytes: number;
+  /** Events up to this time were dropped. */
+  droppedMs: number;
+}
+
+export const historyRecord = v.union([
+  v.object({ number: v.number(), event: historyEvent }),
+  v.strictObject({ droppedMs: v.number() }),
+]);
+
+/** The events of the past, bounded by size and age. They are in memory, with a copy on disk if there is a directory. */
+export class History {
+  private readonly logs = new Map<Topic, TopicLog>();
+  private readonly limits: typeof historyLimits;
+  private lastNumber = 0;
+
+  constructor(directory?: DataDirectory, limits = historyLimits) {
+    this.limits = limits;
+    for (const topic of topics) {
+      const snapshot = () => [toJson({ droppedMs: log.droppedMs }), ...log.entries.map(({ json }) => json)];
+      const log: TopicLog = {
+        entries: [],
+        bytes: 0,
+        droppedMs: 0,
+        file: directory?.open(`history-${topic}`, snapshot),
+      };
+      this.logs.set(topic, log);
+      for (const record of log.file?.read(historyRecord) ?? []) {
+        if ("event" in record) this.keep(log, record.number, record.event);
+        else log.droppedMs = record.droppedMs;
+      }
+    }
+  }
+
+  add(topic: Topic, event: ClusterEvent): void {
+    const log = this.logs.get(topic)!;
+    const { json } = this.keep(log, this.lastNumber + 1, event);
+    log.file?.append(json);
+  }
+
+  /** Drops old events, also from the disk. */
+  expire(nowMs: number): void {
+    const limitMs = nowMs - this.limits.ageMsMax;
+    for (const log of this.logs.values()) {
+      if ((log.entries[0]?.timeMs ?? nowMs) >= limitMs) continue;
+      dropWhile(log, ({ timeMs }) => timeMs < limitMs + expiryStepMs);
+      log.file?.rewrite();
+    }
+  }
+
+  /** The newest first. */
+  find(choice: HistoryChoice): readonly Entry[] {
+    const { before = Infinity, kind, member, since = -Infinity, until = Infinity } = choice;
+    const text = choice.text?.trim().toLowerCase() ?? "";
+    const isChosen = (entry: Entry): boolean =>
+      entry.number < before &&
+      entry.timeMs >= since &&
+      entry.timeMs <= until &&
+      (kind === undefined || kind.includes(entry.kind)) &&
+      (member === undefined || entry.members.includes(member)) &&
+      entry.words.includes(text);
+    return this.logsOf(choice)
+      .flatMap(({ entries }) => entries.filter(isChosen))
+      .sort((one, other) => other.number - one.number);
+  }
+
+  /** The time up to which chosen events may have been dropped. Undefined if none were. */
+  droppedMs(choice: HistoryChoice): number | undefined {
+    const timeMs = Math.max(...this.logsOf(choice).map(({ droppedMs }) => droppedMs));
+    return timeMs > 0 && timeMs >= (choice.since ?? 0) ? timeMs : undefined;
+  }
+
+  private logsOf({ topic = topics }: HistoryChoice): readonly TopicLog[] {
+    return [...new Set(topic)].map((one) => this.logs.get(one)!);
+  }
+
+  private keep(log: TopicLog, number: number, event: ClusterEvent): Entry {
+    const { names, payload = "", text } = describeEvent(event);
+    const words = [...names, text, payload].join("\n").toLowerCase();
+    const { kind, timeMs } = event;
+    const entry = { number, timeMs, kind, members: membersIn(event), words, json: toJson({ number, event }) };
+    this.lastNumber = Math.max(this.lastNumber, number);
+    log.entries.push(entry);
+    log.bytes += Buffer.byteLength(entry.json);
+    // A tenth at once, because each drop moves all other entries.
+    const { topicBytesMax } = this.limits;
+    if (log.bytes > topicBytesMax) dropWhile(log, () => log.bytes > 0.9 * topicBytesMax);
+    return entry;
+  }
+}
+
+function dropWhile(log: TopicLog, isDropped: (oldest: Entry) => boolean): void {
+  let count = 0;
+  for (const entry of log.entries) {
+    if (!isDropped(entry)) break;
+    count += 1;
+    log.bytes -= Buffer.byteLength(entry.json);
+    log.droppedMs = entry.timeMs;
+  }
+  log.entries.splice(0, count);
+}

@@ -1,0 +1,88 @@
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import * as v from "valibot";
+import { describeFileFailure } from "../../host/file-failure.ts";
+import { writeFileWhole } from "../../host/write-file.ts";
+
+const header = { format: "serf-dashboard", version: 1 } as const;
+const headerSchema = v.object({ format: v.literal(header.format), version: v.literal(header.version) });
+/** A smaller file is not worth compacting. */
+const compactBytesMin = 262_144;
+
+/**
+ * A copy on disk of state that lives in memory: a header with the version, then one JSON record a line. Each change is
+ * appended at once, so a killed process loses none. When the file has doubled, and after an error, it is replaced
+ * atomically by the current state. No method throws: see `problem`.
+ */
+export class RecordFile {
+  private readonly path: string;
+  private readonly snapshot: () => readonly string[];
+  private appendBytesLeft = 0;
+  private failure: string | undefined;
+  /** A file that could not be read is never replaced. */
+  private isRead = false;
+
+  /** `snapshot` returns the records of the current state. */
+  constructor(path: string, snapshot: () => readonly string[]) {
+    this.path = path;
+    this.snapshot = snapshot;
+  }
+
+  /** Why the file is behind the state. Undefined if it is not. */
+  get problem(): string | undefined {
+    return this.failure;
+  }
+
+  /** Call it once, before anything is written. */
+  read<T>(schema: v.GenericSchema<unknown, T>): readonly T[] {
+    try {
+      const records = parseRecords(readFileSync(this.path), schema);
+      this.isRead = records !== undefined;
+      if (!this.isRead) this.failure = `${this.path} has an unknown format or version. Move it away and restart.`;
+      return records ?? [];
+    } catch (error) {
+      this.isRead = (error as NodeJS.ErrnoException).code === "ENOENT";
+      if (!this.isRead) this.failure = describeFileFailure(error);
+      return [];
+    }
+  }
+
+  /** Call it after the state has changed. The first call rewrites the file, which removes a torn last line. */
+  append(record: string): void {
+    if (this.failure !== undefined) return;
+    this.appendBytesLeft -= Buffer.byteLength(record) + 1;
+    try {
+      if (this.appendBytesLeft < 0 || !existsSync(this.path)) this.rewrite();
+      else appendFileSync(this.path, `${record}\n`);
+    } catch (error) {
+      this.failure = describeFileFailure(error);
+    }
+  }
+
+  rewrite(): void {
+    if (!this.isRead) return;
+    const text = [JSON.stringify(header), ...this.snapshot(), ""].join("\n");
+    this.appendBytesLeft = Math.max(compactBytesMin, Buffer.byteLength(text));
+    try {
+      mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
+      this.failure = writeFileWhole(this.path, text, 0o600);
+    } catch (error) {
+      this.failure = describeFileFailure(error);
+    }
+  }
+}
+
+/** Skips lines that a crash has damaged. Undefined for another format or version. */
+export function parseRecords<T>(bytes: Uint8Array, schema: v.GenericSchema<unknown, T>): T[] | undefined {
+  if (bytes.length === 0) return [];
+  const [first, ...records] = new TextDecoder().decode(bytes).split("\n").map(parseLine);
+  return v.is(headerSchema, first) ? records.filter((record): record is T => v.is(schema, record)) : undefined;
+}
+
+function parseLine(line: string): unknown {
+  try {
+    return line.startsWith("{") ? JSON.parse(line) : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,86 @@
+import * as v from "valibot";
+import type { MemberChange } from "../member-map.ts";
+import type { Member } from "../page/member.ts";
+import { member as memberSchema } from "../schemas.ts";
+import type { DataDirectory } from "./data-directory.ts";
+import type { RecordFile } from "./record-file.ts";
+
+/** As long as an agent lists a failed member by default. */
+const unlistedMsMax = 24 * 3_600_000;
+
+const record = v.object({ set: v.array(memberSchema), remove: v.array(v.string()) });
+
+/**
+ * The members that the cluster should have. An agent that restarts learns only of living members, so its list would
+ * make an outage look well. A failed member that it has forgotten stays failed here. One that was alive is "missing":
+ * it may have failed or left meanwhile.
+ */
+export class Roster {
+  private readonly members = new Map<string, Member>();
+  private readonly file: RecordFile | undefined;
+
+  constructor(directory?: DataDirectory) {
+    this.file = directory?.open("roster", () => [JSON.stringify({ set: [...this.members.values()], remove: [] })]);
+    for (const { remove, set } of this.file?.read(record) ?? []) this.apply(set, remove);
+  }
+
+  get present(): readonly Member[] {
+    return [...this.members.values()].filter((member) => !isMissing(member));
+  }
+
+  get missing(): readonly string[] {
+    return [...this.members.values()].filter(isMissing).map(({ name }) => name);
+  }
+
+  note({ kind, members }: MemberChange): void {
+    if (kind !== "member-reap") this.change(members, []);
+    else
+      this.change(
+        [],
+        members.map(({ name }) => name).filter((name) => !isMissing(this.members.get(name))),
+      );
+  }
+
+  /** Returns the agent's list with the failed members that it has forgotten. */
+  complete(list: readonly Member[], mayHaveRestarted: boolean, nowMs: number): readonly Member[] {
+    const listed = new Set(list.map(({ name }) => name));
+    const absent = () => [...this.members.values()].filter(({ name }) => !listed.has(name));
+    const forgotten: Member[] = [];
+    const gone: string[] = [];
+    for (const member of absent()) {
+      const { name, status, unlistedSinceMs } = member;
+      if (unlistedSinceMs !== undefined) {
+        if (nowMs - unlistedSinceMs > unlistedMsMax) gone.push(name);
+      } else if (mayHaveRestarted && (status === "alive" || status === "failed"))
+        forgotten.push({ ...member, unlistedSinceMs: nowMs });
+      else gone.push(name);
+    }
+    this.change(forgotten, gone);
+    return [...list, ...absent().filter((member) => !isMissing(member))];
+  }
+
+  /** Stops expecting those of the members that the agent does not list, and returns them. */
+  forget(names: readonly string[]): readonly Member[] {
+    const known = names.flatMap((name) => this.members.get(name) ?? []);
+    const unlisted = known.filter(({ unlistedSinceMs }) => unlistedSinceMs !== undefined);
+    this.change(
+      [],
+      unlisted.map(({ name }) => name),
+    );
+    return unlisted;
+  }
+
+  private change(set: readonly Member[], remove: readonly string[]): void {
+    this.apply(set, remove);
+    if (set.length + remove.length > 0) this.file?.append(JSON.stringify({ set, remove }));
+  }
+
+  private apply(set: readonly Member[], remove: readonly string[]): void {
+    for (const member of set) this.members.set(member.name, member);
+    for (const name of remove) this.members.delete(name);
+  }
+}
+
+function isMissing(member: Member | undefined): boolean {
+  return member?.unlistedSinceMs !== undefined && member.status !== "failed";
+}

@@ -1,0 +1,35 @@
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+interface ActionProps {
+  readonly label: string;
+  /** Shown in the place of the button after a success. */
+  readonly done: string;
+  act(): Promise<void>;
+}
+
+/** A button that changes something, and the server's words if it refuses. */
+export function Action({ act, done, label }: ActionProps): JSX.Element {
+  const [problem, setProblem] = useState("");
+  const [isDone, setDone] = useState(false);
+  const click = (): void => {
+    setProblem("");
+    act().then(
+      () => setDone(true),
+      (error: Error) => setProblem(error.message),
+    );
+  };
+  if (isDone) return <p role="status">{done}</p>;
+  return (
+    <>
+      <button type="button" class="main" onClick={click}>
+        {label}
+      </button>
+      {problem !== "" && (
+        <p class="problem" role="alert">
+          {problem}
+        </p>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,69 @@
+/** Reads from the server for as long as a part of the page is shown. */
+
+import type { ComponentChildren } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { getJson, type HistoryPage } from "./api.ts";
+
+/** Has neither value nor problem until the first answer. */
+export interface Answer<T> {
+  readonly value?: T;
+  readonly problem?: string;
+}
+
+interface Reading<T> {
+  /** The time until the next request, or undefined for none. `last` is undefined after an error. */
+  readonly againMs?: (last: T | undefined) => number | undefined;
+  /** Keeps the last answer, until the path changes. */
+  readonly isPaused?: boolean;
+  readonly read?: (path: string, signal: AbortSignal) => Promise<T>;
+}
+
+/** An error replaces the value, so that an old answer does not look current. */
+export function useAnswer<T>(path: string, { againMs, isPaused = false, read = getJson }: Reading<T> = {}): Answer<T> {
+  const [answer, setAnswer] = useState<Answer<T>>({});
+  const paused = useRef(false);
+  paused.current = isPaused;
+  useEffect(() => {
+    const closed = new AbortController();
+    const { signal } = closed;
+    const ask = (): Promise<Answer<T>> =>
+      read(path, signal).then(
+        (value) => ({ value }),
+        ({ message }: Error) => ({ problem: message }),
+      );
+    const follow = async (): Promise<void> => {
+      let last = await ask();
+      if (!signal.aborted) setAnswer(last);
+      for (let ms = againMs?.(last.value); ms !== undefined && !signal.aborted; ms = againMs?.(last.value)) {
+        await new Promise((resolve) => setTimeout(resolve, ms));
+        if (paused.current || document.hidden) continue;
+        last = await ask();
+        if (!signal.aborted && !paused.current) setAnswer(last);
+      }
+    };
+    void follow();
+    return () => closed.abort();
+  }, [path]);
+  return answer;
+}
+
+/** Follows the events that the parameters of `/v1/history` choose. */
+export function useHistory(parameters: string, isPaused = false): Answer<HistoryPage> {
+  return useAnswer<HistoryPage>(`/v1/history?${parameters}`, { againMs: () => 1_000, isPaused });
+}
+
+interface ShownProps<T> {
+  readonly answer: Answer<T>;
+  readonly waiting?: string;
+  readonly children: (value: T) => ComponentChildren;
+}
+
+/** The value of an answer, or why there is none. */
+export function Shown<T>({
+  answer: { problem, value },
+  children,
+  waiting = "Reading …",
+}: ShownProps<T>): ComponentChildren {
+  if (problem !== undefined) return <p class="problem text">{problem}</p>;
+  return value === undefined ? <p class="muted">{waiting}</p> : children(value);
+}

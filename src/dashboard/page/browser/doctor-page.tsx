@@ -1,0 +1,62 @@
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import type { Diagnosis, Finding } from "../../../doctor/finding.ts";
+import { clockTime } from "../format.ts";
+import type { Verdict } from "../verdict.ts";
+import { Shown, useAnswer } from "./answer.tsx";
+import { MemberLinks } from "./member-link.tsx";
+import { Headline, StateMark } from "./state-mark.tsx";
+
+const verdictStates = { healthy: "alive", incomplete: "suspected", problems: "failed" } as const;
+const severityStates = { problem: "failed", unexamined: "suspected", note: "left" } as const;
+
+/** The findings of `serf doctor`. It asks many members, so it runs only on request. */
+export function DoctorPage({ cluster }: { readonly cluster: Verdict }): JSX.Element {
+  const [round, setRound] = useState(0);
+  return (
+    <div class={cluster.state === "alive" ? "send prose" : "send prose stale"}>
+      {/* The findings get old, and the agent does not know the members that only the server remembers. */}
+      {cluster.state !== "alive" && <p class="warning text">Now: {cluster.text}</p>}
+      <Examination key={round} />
+      <p>
+        <button type="button" onClick={() => setRound(round + 1)}>
+          Examine again
+        </button>
+      </p>
+    </div>
+  );
+}
+
+function Examination(): JSX.Element {
+  const answer = useAnswer<Diagnosis>("/v1/doctor");
+  const startMs = useMemo(Date.now, []);
+  return (
+    <Shown answer={answer} waiting="Examining the cluster …">
+      {({ agent, findings, summary, verdict }) => (
+        <>
+          <Headline state={verdictStates[verdict]} text={summary} more={`Seen by ${agent} at ${clockTime(startMs)}`} />
+          {findings.map((finding) => (
+            <FindingView key={finding.id + finding.title} finding={finding} />
+          ))}
+        </>
+      )}
+    </Shown>
+  );
+}
+
+function FindingView({
+  finding: { evidence, members, remedy, severity, title },
+}: {
+  readonly finding: Finding;
+}): JSX.Element {
+  return (
+    <article class="finding">
+      <h2 class="text">
+        <StateMark state={severityStates[severity]} label={`${severity}:`} /> {title}
+      </h2>
+      <MemberLinks names={members} />
+      {evidence.length > 0 && <pre>{evidence.join("\n")}</pre>}
+      <p class="text">{remedy}</p>
+    </article>
+  );
+}

@@ -1,0 +1,57 @@
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { Shown, useAnswer } from "./answer.tsx";
+import { getRecords } from "./api.ts";
+import { useRows } from "./rows.tsx";
+
+const levels = { debug: "All lines", info: "Without debug lines", warn: "Warnings and errors", err: "Errors" };
+const colours: Readonly<Record<string, string>> = { ERR: "failed", WARN: "suspected", DEBUG: "muted" };
+
+/** The last lines of the agent's log, the newest first. */
+export function LogPage({ wanted }: { readonly wanted: string }): JSX.Element {
+  const [text, setText] = useState(wanted);
+  const [level, setLevel] = useState("info");
+  const [isPaused, setPaused] = useState(false);
+  const read = getRecords<{ readonly level: string; readonly line: string }>;
+  const answer = useAnswer(`/v1/logs?follow=false&level=${level}`, { read, againMs: () => 2_000, isPaused });
+  const found = answer.value?.filter(({ data }) => data.line.toLowerCase().includes(text.toLowerCase())) ?? [];
+  const [lines, more] = useRows(found.reverse(), 200);
+  return (
+    <div>
+      <h1 class="hidden">Log</h1>
+      <search class="filters">
+        <input
+          type="search"
+          aria-label="Search the log"
+          placeholder="Search the log"
+          value={text}
+          onInput={(event) => setText(event.currentTarget.value)}
+        />
+        <select aria-label="Level" value={level} onChange={(event) => setLevel(event.currentTarget.value)}>
+          {Object.entries(levels).map(([value, title]) => (
+            <option key={value} value={value}>
+              {title}
+            </option>
+          ))}
+        </select>
+        <button type="button" aria-pressed={isPaused} onClick={() => setPaused(!isPaused)}>
+          Pause
+        </button>
+      </search>
+      <p class="found">The last lines of this agent, the newest first.</p>
+      <Shown answer={answer}>
+        {() => (
+          <ol class="log">
+            {lines.length === 0 && <li class="muted">No line matches.</li>}
+            {lines.map(({ data }, i) => (
+              <li key={i} class={colours[data.level]}>
+                <code class="text">{data.line}</code>
+              </li>
+            ))}
+          </ol>
+        )}
+      </Shown>
+      {more}
+    </div>
+  );
+}

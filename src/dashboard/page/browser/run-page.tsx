@@ -1,0 +1,56 @@
+import type { JSX } from "preact";
+import { type MemberState, memberStates } from "../member.ts";
+import { type Run, type RunRow, runStates, summarizeRun } from "../run.ts";
+import { Action } from "./action.tsx";
+import { Shown, useAnswer } from "./answer.tsx";
+import { type AgentInfo, stopRun } from "./api.ts";
+import { MemberLink } from "./member-link.tsx";
+import { useRows } from "./rows.tsx";
+import { Headline, StateMark } from "./state-mark.tsx";
+
+const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed" };
+
+/** Did the deploy work? The status and output of each member, failures first. */
+export function RunPage({ agent, id }: { readonly id: string; readonly agent: AgentInfo | undefined }): JSX.Element {
+  const answer = useAnswer<Run>(`/v1/runs/${encodeURIComponent(id)}`, {
+    againMs: (run) => (run === undefined ? 15_000 : run.state === "running" ? 1_000 : undefined),
+  });
+  return <Shown answer={answer}>{(run) => <RunResults run={run} mayStop={agent?.readOnly === false} />}</Shown>;
+}
+
+function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boolean }): JSX.Element {
+  const { dryRun, id, name, results, state } = run;
+  const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
+  const [rows, more] = useRows(
+    results.toSorted((one, other) => rank(one) - rank(other)),
+    50,
+  );
+  // Members may still be running a script that was started elsewhere.
+  const isOpen = state === "failed" && results.every((row) => stateOfRow(row) !== "failed") && name === "";
+  const text = `${dryRun ? "The dry run" : "The run"} ${name || id} ${isOpen ? "is not confirmed" : verbs[state]}`;
+  return (
+    <div class="send">
+      <Headline state={runStates[isOpen ? "unknown" : state]} text={text} more={summarizeRun(run)} />
+      {state === "running" && mayStop && !dryRun && (
+        <Action label="Start no more scripts" done="Waiting for the running scripts." act={() => stopRun(id)} />
+      )}
+      <ul class="rows">
+        {rows.map((row) => (
+          <li key={row.node}>
+            <StateMark state={stateOfRow(row)} label={row.status} />
+            <span class="text">
+              <MemberLink name={row.node} /> {row.reason}
+            </span>
+            <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
+            {row.output !== "" && <pre>{`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`}</pre>}
+          </li>
+        ))}
+      </ul>
+      <p>{more}</p>
+    </div>
+  );
+}
+
+function stateOfRow({ status }: RunRow): MemberState {
+  return runStates[status as keyof typeof runStates] ?? "failed";
+}

@@ -1,0 +1,118 @@
+import type { JSX } from "preact";
+import { useMemo } from "preact/hooks";
+import { formatEndpoint } from "../../../base/address.ts";
+import type { ServiceInstance } from "../../../base/services.ts";
+import type { Member } from "../member.ts";
+import { groupServices, healthStates, type Service } from "../services.ts";
+import { MemberLink } from "./member-link.tsx";
+import { linkTo } from "./place.ts";
+import { useRows } from "./rows.tsx";
+import { StateMark } from "./state-mark.tsx";
+
+const healths = Object.keys(healthStates);
+const collator = new Intl.Collator("en", { numeric: true });
+
+interface ServicesPageProps {
+  readonly members: readonly Member[];
+  /** Shows only this service. */
+  readonly name: string | undefined;
+}
+
+/** Which members provide each service, those in trouble first. */
+export function ServicesPage({ members, name }: ServicesPageProps): JSX.Element {
+  const all = useMemo(() => groupServices(members), [members]);
+  const [services, more] = useRows(name === undefined ? all : all.filter((one) => one.name === name), 30);
+  return (
+    <div>
+      <h1 class="hidden">Services</h1>
+      {services.length === 0 && (
+        <p class="notice text">
+          No member provides {name ?? "a service"}. Declare one with <code>serf agent -service api:9000</code>.
+        </p>
+      )}
+      <div class="columns flush">
+        {services.map((service) => (
+          <section key={`${service.name} ${name}`} aria-label={service.name}>
+            <h2 class="above">
+              <ServiceLink name={service.name} /> <Availability service={service} />
+            </h2>
+            <Instances instances={service.instances} atFirst={name === undefined ? 8 : 100} />
+          </section>
+        ))}
+      </div>
+      {more}
+    </div>
+  );
+}
+
+/** One line for each service. */
+export function ServiceSummary({ members }: { readonly members: readonly Member[] }): JSX.Element | null {
+  const [services, more] = useRows(
+    useMemo(() => groupServices(members), [members]),
+    8,
+  );
+  if (services.length === 0) return null;
+  return (
+    <section aria-labelledby="services">
+      <h2 id="services">Services</h2>
+      <ul>
+        {services.map((service) => (
+          <li key={service.name} class="above">
+            <ServiceLink name={service.name} /> <Availability service={service} />
+          </li>
+        ))}
+      </ul>
+      {more}
+    </section>
+  );
+}
+
+interface InstancesProps {
+  readonly instances: readonly ServiceInstance[];
+  readonly atFirst: number;
+  /** Names the services instead of the members. */
+  readonly isOfMember?: boolean;
+}
+
+export function Instances({ atFirst, instances, isOfMember }: InstancesProps): JSX.Element {
+  const [shown, more] = useRows(
+    useMemo(() => instances.toSorted(worstFirst), [instances]),
+    atFirst,
+  );
+  return (
+    <>
+      <ul class="rows">
+        {shown.map((one) => (
+          <li key={`${one.service} ${one.node}`}>
+            <StateMark state={healthStates[one.health]} label={one.health} />
+            {isOfMember ? <ServiceLink name={one.service} /> : <MemberLink name={one.node} />}
+            <span class="muted text">{formatEndpoint(one)}</span>
+          </li>
+        ))}
+      </ul>
+      {more}
+    </>
+  );
+}
+
+function worstFirst(one: ServiceInstance, other: ServiceInstance): number {
+  return healths.indexOf(one.health) - healths.indexOf(other.health) || collator.compare(one.node, other.node);
+}
+
+function ServiceLink({ name }: { readonly name: string }): JSX.Element {
+  return (
+    <a class="text" href={linkTo(["services", name])}>
+      {name}
+    </a>
+  );
+}
+
+function Availability({ service: { available, instances } }: { readonly service: Service }): JSX.Element {
+  const state = available === 0 ? "failed" : available < instances.length ? "suspected" : "alive";
+  return (
+    <StateMark
+      state={state}
+      label={`${available.toLocaleString("en")} of ${instances.length.toLocaleString("en")} available`}
+    />
+  );
+}

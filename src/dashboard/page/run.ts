@@ -1,0 +1,44 @@
+import type { MemberState } from "./member.ts";
+
+/** One member of a run. */
+export interface RunRow {
+  readonly node: string;
+  /** "waiting", "running" or "checking", and then a status of `serf run`. */
+  readonly status: string;
+  readonly exitCode?: number | undefined;
+  readonly reason: string;
+  readonly output: string;
+  /** The beginning of the output is missing. */
+  readonly outputCut: boolean;
+  readonly durationMs: number;
+}
+
+/** A run as the API sends it. */
+export interface Run {
+  readonly id: string;
+  /** Empty for a run that this server does not know. Its results are those that the members still have. */
+  readonly name: string;
+  readonly state: "running" | "ok" | "failed";
+  readonly dryRun: boolean;
+  readonly problem: string;
+  readonly results: readonly RunRow[];
+}
+
+/** "2 ok, 1 failed" */
+export function summarizeRun({ problem, results }: Run): string {
+  const counts = new Map<string, number>();
+  for (const { status } of results) counts.set(status, (counts.get(status) ?? 0) + 1);
+  const statuses = [...counts].map(([status, size]) => `${size.toLocaleString("en")} ${status}`).join(", ");
+  return [statuses, problem].filter(Boolean).join(". ");
+}
+
+/** The shape and colour of each status. All others are failures. */
+export const runStates = {
+  failed: "failed",
+  unknown: "suspected",
+  running: "leaving",
+  checking: "leaving",
+  ok: "alive",
+  waiting: "left",
+  skipped: "left",
+} as const satisfies Record<string, MemberState>;

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import type { Member } from "./member.ts";
+import { judgeCluster } from "./verdict.ts";
+
+const alive = (tags: Member["tags"]) => ({ name: "a", status: "alive", tags }) as Member;
+const up = { "svc.api": "9000:up" };
+const down = { "svc.api": "9000:down" };
+const maintenance = { ...up, "serf.maint": "", check: "down" };
+
+test.each([
+  [[up, up], "alive", "Both members are alive"],
+  [[up, maintenance], "alive", "Both members are alive"],
+  [[up, down], "failed", "Checks fail on 1 of 2 members"],
+  [[{}, { check: "down" }], "failed", "Checks fail on 1 of 2 members"],
+  [[down, down], "failed", "The service api is unavailable"],
+  [[{}, maintenance], "failed", "The service api is unavailable"],
+  [[up, { "svc.api": "9000:starting" }], "suspected", "1 service instance is starting"],
+  [[{ "serf.maint": "" }], "suspected", "No member is in service"],
+])("the headline for the tags %j has the state %s", (tags, state, text) => {
+  expect(judgeCluster(tags.map(alive), 0)).toMatchObject({ state, text });
+});
+
+test("the headline is not green with missing members, or if the list is in doubt", () => {
+  expect(judgeCluster([alive(up)], 2)).toMatchObject({ state: "suspected", text: "2 members are missing" });
+  expect(judgeCluster([alive(up)], 0, "not joined")).toMatchObject({ state: "suspected", more: "not joined" });
+});

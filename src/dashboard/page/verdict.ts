@@ -1,0 +1,45 @@
+import { count } from "./format.ts";
+import { countStates, type Member } from "./member.ts";
+import { groupServices } from "./services.ts";
+
+/** The headline. Only the state "alive" is green. */
+export interface Verdict {
+  readonly state: "failed" | "suspected" | "alive";
+  readonly text: string;
+  readonly more: string;
+}
+
+/** Is the cluster well? `doubt` says why the members may not be those of the cluster now. */
+export function judgeCluster(members: readonly Member[], missing: number, doubt?: string): Verdict {
+  if (doubt !== undefined) return { state: "suspected", text: "The state of the cluster is unknown", more: doubt };
+  const { failed, leaving, left, maintenance, suspected, unhealthy } = countStates(members);
+  const services = groupServices(members);
+  const out = services.filter(({ available }) => available === 0);
+  const starting = services.flatMap(({ instances }) => instances).filter(({ health }) => health === "starting").length;
+  const total = members.length - left + missing;
+  const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
+  const findings: readonly (readonly [size: number, state: Verdict["state"], text: string])[] = [
+    [
+      out.length,
+      "failed",
+      `${out.length === 1 ? `The service ${out[0]!.name} is` : are(out.length, "service")} unavailable`,
+    ],
+    [failed, "failed", `${share(failed)} failed`],
+    [unhealthy, "failed", `Checks fail on ${share(unhealthy)}`],
+    [missing, "suspected", `${are(missing, "member")} missing`],
+    [suspected, "suspected", `${count(suspected, "member")} may be unreachable`],
+    [starting, "suspected", `${are(starting, "service instance")} starting`],
+  ];
+  const [worst, ...others] = findings.filter(([size]) => size > 0);
+  const notes = maintenance > 0 ? [`${are(maintenance, "member")} in maintenance`] : [];
+  const more = [...others.map(([, , text]) => text), ...notes].join(" · ");
+  if (worst !== undefined) return { state: worst[1], text: worst[2], more };
+  const alive = total - leaving;
+  if (alive === maintenance) return { state: "suspected", text: "No member is in service", more };
+  const who = alive === 1 ? "The only member is" : alive === 2 ? "Both members are" : `All ${are(alive, "member")}`;
+  return { state: "alive", text: `${who} alive`, more };
+}
+
+function are(size: number, noun: string): string {
+  return `${count(size, noun)} ${size === 1 ? "is" : "are"}`;
+}

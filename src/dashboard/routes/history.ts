@@ -1,0 +1,43 @@
+import * as v from "valibot";
+import { historyLimits, topics } from "../history/history.ts";
+import { toJson } from "../json.ts";
+import { time, wholeNumber } from "../parameters.ts";
+import { defineRoute } from "../route.ts";
+import { historyEvent, timeMs } from "../schemas.ts";
+
+const limitDefault = 200;
+
+export const listHistory = defineRoute({
+  method: "GET",
+  path: "/v1/history",
+  summary: "List past events, the newest first",
+  description: `Each topic keeps ${historyLimits.topicBytesMax / 1e6} MB for ${historyLimits.ageMsMax / 86_400_000} days, so routine events do not push out failures. \`limit\` is ${limitDefault} by default. For more, give the last \`number\` as \`before\`.`,
+  query: {
+    since: v.optional(time),
+    until: v.optional(time),
+    topic: v.optional(v.array(v.picklist(topics))),
+    member: v.optional(v.string()),
+    text: v.optional(v.string()),
+    limit: v.optional(wholeNumber),
+    before: v.optional(wholeNumber),
+  },
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({
+        more: v.boolean(),
+        droppedMs: v.pipe(v.exactOptional(timeMs), v.description("Events up to this time may have been dropped.")),
+        entries: v.array(v.object({ number: v.number(), event: historyEvent })),
+      }),
+      example: { more: false, entries: [{ number: 7, event: { timeMs: 1_700_000_000_000, kind: "missed" } }] },
+    },
+  ],
+  hasEtag: true,
+  handle({ query: { limit = limitDefault, ...choice } }, { epoch, watch: { history } }) {
+    const found = history.find(choice);
+    const head = toJson({ more: found.length > limit, droppedMs: history.droppedMs(choice) });
+    const rows = found.slice(0, limit).map(({ json }, i) => (i === 0 ? json : `,${json}`));
+    const headers = { ETag: `W/"${epoch}-${found[0]?.number}-${found.length}"`, "Cache-Control": "private, no-cache" };
+    return { type: "application/json", headers, body: [`${head.slice(0, -1)},"entries":[`, ...rows, "]}"] };
+  },
+});

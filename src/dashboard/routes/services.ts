@@ -1,0 +1,74 @@
+import * as v from "valibot";
+import { messageOf } from "../../base/errors.ts";
+import { isAvailable, listServices as servicesOfAll } from "../../base/services.ts";
+import type { ClusterWatch } from "../cluster-watch.ts";
+import { Problem } from "../problem.ts";
+import { defineRoute, json } from "../route.ts";
+import { timeMs } from "../schemas.ts";
+
+const instance = v.object({
+  service: v.string(),
+  node: v.string(),
+  address: v.string(),
+  port: v.number(),
+  health: v.picklist(["up", "unchecked", "starting", "down", "maintenance", "leaving", "failed"]),
+  available: v.pipe(v.boolean(), v.description("It belongs in pools and DNS.")),
+});
+const example = { service: "api", node: "web-1", address: "10.0.0.5", port: 9000, health: "up", available: true };
+const answers = [
+  { type: "application/json", schema: v.object({ services: v.array(instance) }), example: { services: [example] } },
+];
+
+export const listServices = defineRoute({
+  method: "GET",
+  path: "/v1/services",
+  summary: "List the services",
+  description: "Returns status 503 while the agent does not answer or has not joined.",
+  answers,
+  handle: (_, { watch }) => json({ services: instancesOf(watch) }),
+});
+
+export const showService = defineRoute({
+  method: "GET",
+  path: "/v1/services/{name}",
+  summary: "Show one service",
+  answers,
+  handle({ name }, { watch }) {
+    const services = instancesOf(watch).filter(({ service }) => service === name.toLowerCase());
+    if (services.length > 0) return json({ services });
+    throw new Problem(404, `No member provides the service "${name}". GET /v1/services lists all services.`);
+  },
+});
+
+export const listChecks = defineRoute({
+  method: "GET",
+  path: "/v1/checks/{name}",
+  summary: "Show the checks of a member",
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({
+        checks: v.array(
+          v.object({ name: v.string(), service: v.string(), state: v.string(), result: v.string(), sinceMs: timeMs }),
+        ),
+      }),
+      example: {
+        checks: [{ name: "api", service: "api", state: "down", result: "status 500", sinceMs: 1_700_000_000_000 }],
+      },
+    },
+  ],
+  async handle({ name, signal }, { pool, watch }) {
+    if (watch.members.get(name) === undefined) throw new Problem(404, `No member has the name "${name}".`);
+    const checks = await pool
+      .use(signal, (client) => client.checks(name))
+      .catch((error) => {
+        throw new Problem(502, `Cannot read the checks of ${name}: ${messageOf(error)}`);
+      });
+    return json({ checks });
+  },
+});
+
+function instancesOf({ doubt, members }: ClusterWatch) {
+  if (doubt !== undefined) throw new Problem(503, doubt, { "Retry-After": "2" });
+  return servicesOfAll([...members]).map((one) => ({ ...one, available: isAvailable(one) }));
+}

@@ -1,0 +1,117 @@
+import type { RunOptions, RunProgress, RunReport } from "../client/runs/types.ts";
+import type { Cluster } from "./cluster.ts";
+import type { History } from "./history/history.ts";
+import { type Run, type RunRow, summarizeRun } from "./page/run.ts";
+import { Problem } from "./problem.ts";
+
+/** Runs and look-ups at the same time. Each can hold 32 MiB of output. */
+export const runsAtOnceMax = 4;
+/** Older runs are read from the members. */
+const keptMax = 16;
+/** Of one run. Each member has an equal share. */
+export const outputCharactersMax = 1_000_000;
+
+/** The runs of this server. They go on when their client has gone, so that a closed tab does not leave half a deploy. */
+export class Runs {
+  private readonly cluster: Pick<Cluster, "run" | "runResult">;
+  private readonly history: History;
+  private readonly closed: AbortSignal;
+  private readonly kept = new Map<string, RunTracker>();
+  private busy = 0;
+
+  constructor(cluster: Pick<Cluster, "run" | "runResult">, history: History, closed: AbortSignal) {
+    this.cluster = cluster;
+    this.history = history;
+    this.closed = closed;
+  }
+
+  /** Resolves at the end of the run. `begun` is called when its targets are known. Rejects if nothing has run. */
+  async run(name: string, payload: Uint8Array, options: RunOptions, begun: (run: Run) => void): Promise<Run> {
+    const tracker = new RunTracker(name, options.dryRun ?? false);
+    const onProgress = (progress: RunProgress): void => {
+      tracker.take(progress);
+      if (progress.kind === "targets" && progress.nodes.length > 0) begun(this.record(tracker));
+    };
+    const control = { user: "dashboard", onProgress, signal: this.closed, stopSignal: tracker.stopping.signal };
+    tracker.end(await this.limit(() => this.cluster.run(name, payload, { ...options, ...control })));
+    return this.record(tracker);
+  }
+
+  async find(id: string): Promise<Run> {
+    const known = this.kept.get(id);
+    if (known !== undefined) return known.view;
+    const tracker = new RunTracker("", false);
+    tracker.end(await this.limit(() => this.cluster.runResult(id)));
+    return tracker.view;
+  }
+
+  /** Starts no more scripts. Throws a Problem. */
+  stop(id: string): void {
+    const tracker = this.kept.get(id);
+    if (tracker === undefined) throw new Problem(404, `This server has no run "${id}". Stop it where it was started.`);
+    tracker.stopping.abort();
+  }
+
+  private record(tracker: RunTracker): Run {
+    const { view } = tracker;
+    const { dryRun, id, name, state } = view;
+    this.kept.delete(id);
+    this.kept.set(id, tracker);
+    for (const [oldId, old] of this.kept)
+      if (this.kept.size > keptMax && old.view.state !== "running") this.kept.delete(oldId);
+    const summary = state === "running" ? "" : summarizeRun(view);
+    if (!dryRun) this.history.add("runs", { timeMs: Date.now(), kind: "run", name, id, state, summary });
+    return view;
+  }
+
+  private async limit(call: () => Promise<RunReport>): Promise<RunReport> {
+    if (this.busy >= runsAtOnceMax)
+      throw new Problem(503, `${runsAtOnceMax} runs are under way, which is the limit. Try again later.`);
+    this.busy += 1;
+    try {
+      return await call();
+    } finally {
+      this.busy -= 1;
+    }
+  }
+}
+
+/** The state of one run, from its progress. */
+class RunTracker {
+  readonly stopping = new AbortController();
+  private head: Omit<Run, "results">;
+  private readonly rows = new Map<string, RunRow>();
+
+  constructor(name: string, dryRun: boolean) {
+    this.head = { id: "", name, state: "running", dryRun, problem: "" };
+  }
+
+  get view(): Run {
+    return { ...this.head, results: [...this.rows.values()] };
+  }
+
+  take(progress: RunProgress): void {
+    if (progress.kind === "targets") {
+      this.head = { ...this.head, id: progress.id };
+      for (const node of progress.nodes)
+        this.rows.set(node, { node, status: "waiting", reason: "", output: "", outputCut: false, durationMs: 0 });
+    } else if (progress.kind === "result") this.put(progress.result);
+    else {
+      const row = this.rows.get(progress.node)!;
+      if (progress.kind === "output") this.put({ ...row, output: row.output + progress.text });
+      else this.put({ ...row, status: progress.kind === "started" ? "running" : "checking" });
+    }
+  }
+
+  end({ id, ok, problem, results }: RunReport): void {
+    this.head = { ...this.head, id, problem, state: ok ? "ok" : "failed" };
+    for (const result of results) this.put(result, results.length);
+  }
+
+  private put(row: RunRow, targets = this.rows.size): void {
+    const share = Math.ceil(outputCharactersMax / targets);
+    if (row.output.length <= share) this.rows.set(row.node, row);
+    // A copy, because a slice keeps the whole string in memory.
+    else this.rows.set(row.node, { ...row, output: structuredClone(row.output.slice(-share)), outputCut: true });
+  }
+}

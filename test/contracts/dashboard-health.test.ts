@@ -1,0 +1,135 @@
+/** The dashboard never reports a cluster as well that is not, and remembers what happened. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { createAgent } from "../../src/agent/index.ts";
+import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
+import { serveAgent } from "../../src/dashboard/index.ts";
+import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
+import { AgentStandIn, member } from "../support/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
+import { useSandbox } from "../support/sandbox.ts";
+
+const sandbox = useSandbox();
+const soon = { timeout: 20_000 };
+const post = { method: "POST" };
+const [one, two, three] = [
+  member("one", "alive", {}),
+  member("two", "failed", {}),
+  member("three", "alive", {}),
+] as const;
+const metrics = async (url: string) => (await ask(`${url}/metrics`)).text.split("\n");
+const troubles = async (url: string) =>
+  (await metrics(url)).filter((line) => /^serf_member_(failed|missing)/.test(line));
+const remembered = ['serf_member_failed{member="two"} 1', 'serf_member_missing{member="three"} 1'];
+
+function agentWith(...membersNow: AgentStandIn["membersNow"]): AgentStandIn {
+  return Object.assign(new AgentStandIn(), { membersNow });
+}
+
+test("a restart of the agent is a gap, and clears no failure until the members return", async () => {
+  const { server, url } = await serveDashboard({}, agentWith(one, two, three));
+  const events = await EventStream.open(`${url}/v1/events`);
+  await server.close();
+  const agent = agentWith(one);
+  const again = await createRpcServer({
+    listen: server.address,
+    authKey: "",
+    agent,
+    logger: silentLogger,
+    metrics: silentMetrics,
+    limits: {},
+  });
+  onTestFinished(() => again.close());
+  while ((await events.next()).data.kind !== "missed");
+  await expect.poll(() => troubles(url), soon).toEqual(remembered);
+  agent.membersNow = [one, member("two", "alive", {}), three];
+  agent.raise({ kind: "member-join", members: agent.membersNow });
+  await expect.poll(() => troubles(url), soon).toEqual([]);
+});
+
+test("failures survive a restart of agent and dashboard together, until an operator removes them", async () => {
+  const dataDirectory = await sandbox.folder();
+  await (await serveDashboard({ dataDirectory }, agentWith(one, two, three))).close();
+  const { url } = await serveDashboard({ dataDirectory }, agentWith(one));
+  expect(await troubles(url)).toEqual(remembered);
+  expect((await askJson(`${url}/v1/history?text=not+running`)).entries).toHaveLength(1);
+  await ask(`${url}/v1/missing`, { method: "DELETE" });
+  expect(await troubles(url)).toEqual([remembered[0]]);
+  await ask(`${url}/v1/force-leave/two`, post);
+  expect(await troubles(url)).toEqual([]);
+});
+
+test("an agent that looks for its cluster is not ready, and lists no services", async () => {
+  const agent = agentWith(one, three);
+  agent.stats = () => ({
+    agent: { name: "one" },
+    event_handlers: {},
+    join: { state: "searching", last_failure: "a: refused" },
+  });
+  const { url } = await serveDashboard({}, agent);
+  for (const path of ["/readyz", "/v1/services"])
+    expect((await askJson(url + path, {}, 503)).detail).toContain("a: refused");
+  expect(await metrics(url)).toContain("serf_agent_joining 1");
+});
+
+test("a service that goes down is in the list, the metrics and the history", async () => {
+  const { agent, url } = await serveDashboard(
+    {},
+    agentWith(member("one", "alive", { "svc.api": "9000:up", old: "1" })),
+  );
+  agent.membersNow = [member("one", "alive", { "svc.api": "9000:down", "svc.db": "5432" })];
+  agent.raise({ kind: "member-update", members: agent.membersNow });
+  await expect
+    .poll(() => metrics(url), soon)
+    .toEqual(
+      expect.arrayContaining([
+        'serf_member_unhealthy{member="one"} 1',
+        'serf_service_down{service="api",member="one"} 1',
+        'serf_service_available{service="api"} 0',
+        'serf_service_available{service="db"} 1',
+      ]),
+    );
+  expect((await askJson(`${url}/v1/services/api`)).services).toEqual([
+    { service: "api", node: "one", address: "127.0.0.1", port: 9000, health: "down", available: false },
+  ]);
+  await askJson(`${url}/v1/services/web`, {}, 404);
+  const { entries } = await askJson(`${url}/v1/history?topic=health&member=one&since=2020-01-01T03:00+01:00`);
+  expect(entries[0].event.tagChanges).toEqual([
+    { tag: "old", from: "1" },
+    { tag: "svc.api", from: "9000:up", to: "9000:down" },
+    { tag: "svc.db", to: "5432" },
+  ]);
+  for (const choice of ["until=2020-01-01T03:00Z", "since=2120-01-01T03:00Z", "member=two", "before=1"])
+    expect((await askJson(`${url}/v1/history?${choice}`)).entries).toEqual([]);
+  await askJson(`${url}/v1/history?since=2020-13-01T03:00Z`, {}, 400);
+});
+
+test("a run has status 200 only if it succeeded, and obeys read-only and the token", async () => {
+  const eventHandlers = ['run:deploy=version=$(cat); echo "got $version"; [ "$version" = good ]'];
+  const agent = await createAgent(
+    { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", eventHandlers, tags: { role: "web" } },
+    { printLine: () => undefined },
+  );
+  onTestFinished(() => agent.shutdown());
+  const serve = async (options = {}) => {
+    const { close, url } = await serveAgent(
+      { address: agent.rpcAddress, authKey: "" },
+      { listen: "127.0.0.1:0", ...options },
+    );
+    onTestFinished(close);
+    return `${url}/v1/runs`;
+  };
+  const [runs, guarded] = [await serve(), await serve({ readOnly: true, token: "t" })];
+  const good = { ...post, body: "good" };
+  expect((await askJson(`${runs}/deploy`, good)).state).toBe("ok");
+  expect((await askJson(`${runs}/deploy?wait=false&tag=role=db&tag=role=web`, good, 502)).results).toEqual([]);
+  const { id, results } = await askJson(`${runs}/deploy`, { ...post, body: "bad" }, 502);
+  expect(results).toMatchObject([{ node: "a", status: "failed", exitCode: 1, output: "got bad\n" }]);
+  const headers = { Authorization: "Bearer t" };
+  await askJson(`${guarded}/${id}`, {}, 401);
+  await askJson(`${guarded}/deploy`, { ...good, headers }, 403);
+  expect(await askJson(`${guarded}/${id}`, { headers })).toMatchObject({
+    state: "failed",
+    results: [{ output: "got bad\n" }],
+  });
+});

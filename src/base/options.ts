@@ -280,7 +280,9 @@ function splitEntries(text: string, separator: "," | undefined): readonly string
  * variable separates entries with commas or line feeds. If entries can contain commas, set `separator` to undefined.
  * Only line feeds then separate entries.
  */
-export function texts(separator: "," | undefined = ","): OptionType<readonly string[]> {
+export function texts(...chosen: [separator?: "," | undefined]): OptionType<readonly string[]> {
+  // A default parameter would also replace an explicit undefined.
+  const separator = chosen.length === 0 ? "," : chosen[0];
   return {
     name: "list of strings",
     check: (value) =>

@@ -121,3 +121,8 @@ describe("the environment", () => {
     expect(readEnvironment({ [variable]: "x" })).toEqual({ source: {}, notices: [] });
   });
 });
+
+test("a single event handler in the environment is not split at its commas", () => {
+  const handler = "member-join,member-leave=change.sh";
+  expect(readEnvironment({ SERF_EVENT_HANDLERS: handler }).source).toEqual({ eventHandlers: [handler] });
+});

@@ -80,5 +80,10 @@ describe.skipIf(requirePeer("haproxy") === undefined)("a service that hangs", ()
 
     services[0].hangs = false;
     await expectReached("web1", "web2");
+
+    expect((await askAgent(web1, "maint", "-enable")).code).toBe(0);
+    await expectReached("web2");
+    expect((await askAgent(web1, "maint", "-disable")).code).toBe(0);
+    await expectReached("web1", "web2");
   });
 });

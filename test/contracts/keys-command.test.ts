@@ -9,10 +9,10 @@ import { AgentStandIn } from "../support/agent-stand-in.ts";
 
 const asked = ["==> Asking all members for installed keys...", "==> Keys gathered, listing cluster keys...", ""];
 
-async function listKeys(primaryKeys: ReadonlyMap<string, number>, isTerminal: boolean) {
+async function listKeys(primaryKeys: ReadonlyMap<string, number>, isTerminal: boolean, messages = new Map()) {
   const agent = new AgentStandIn();
   const keys = new Map(["old=", "new="].map((key) => [key, 2]));
-  agent.keyReport = { ...agent.keyReport, keys, primaryKeys };
+  agent.keyReport = { ...agent.keyReport, keys, primaryKeys, messages };
   const given = { listen: "127.0.0.1:0", authKey: "", limits: {} };
   const server = await createRpcServer({ ...given, agent, logger: silentLogger, metrics: silentMetrics });
   const out: string[] = [];
@@ -46,4 +46,9 @@ test.each<[where: string, isTerminal: boolean, primaryKeys: [key: string, count:
   const { out, errors } = await listKeys(new Map(primaryKeys), isTerminal);
   expect(out).toEqual([...asked, ...lines]);
   expect(errors).toEqual(["Not asked, because they are down: two. They may have other keys."]);
+});
+
+test("a list that a member has truncated is reported as incomplete", async () => {
+  const { errors } = await listKeys(new Map(), false, new Map([["one", "showing first 2 of 40 keys"]]));
+  expect(errors).toContain("The list is incomplete. one: showing first 2 of 40 keys");
 });

@@ -1,5 +1,6 @@
 /** `serf run` and `client.run` with agents in this process, real sockets and real scripts. */
 
+import { execSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { connectSerf, type RunProgress, type RunReport } from "../../src/client/index.ts";
 import { commandHere } from "../support/command-here.ts";
+import { leasePort } from "../support/ports.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 
 /** Ends when the test creates the file "go", or is over. */
@@ -122,6 +124,23 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
       'unknown option "filterNodes"',
     );
     expect(existsSync(path("ran"))).toBe(false);
+  });
+
+  test("does not take an agent that has not met its cluster for all members", async () => {
+    const { port, release } = await leasePort();
+    onTestFinished(release);
+    const { serf, path } = await start("touch ran", [{ retryJoin: [`127.0.0.1:${port}`] }]);
+    expect(await serf("job")).toMatchObject({ code: 1, stdout: expect.stringContaining("has not joined its cluster") });
+    expect(existsSync(path("ran"))).toBe(false);
+    expect((await serf("-node=web-1", "job")).code).toBe(0);
+  });
+
+  test("repeats a run for exactly the members with unusual names", async () => {
+    const names = ["a.b", "a-b", "it's|$(x)"].map((nodeName) => ({ nodeName }));
+    const { serf } = await start('[ "$SERF_SELF_NAME" = a-b ]', names);
+    const repeat = (await serf("job")).stdout.split("serf run ")[1];
+    const words = execSync(`printf '%s\\n' ${repeat}`, { encoding: "utf8" }).trim().split("\n");
+    expect((await serf(...words)).stdout).toContain("on 2 members\n2 failed: a.b, it's|$(x) (");
   });
 
   test("stops a script at the shorter time limit, even if the script then exits with 0", async () => {

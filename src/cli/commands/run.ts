@@ -50,13 +50,14 @@ const runOptions = {
   timeoutMs: {
     type: durationMs(0, runWaitMsMax),
     default: 0,
-    doc: "Stop each script after this time. The timeout of its handler also applies.",
+    doc: "Stop each script after this time. With 0, only the timeout of its handler applies.",
     flag: "timeout",
   },
   maxFailures: {
     type: integer(0, 2 ** 31 - 1),
     default: 0,
-    doc: "Start no more when more targets than this are not ok. Default: 0 with -batch, otherwise no limit.",
+    doc: "Start no more when more targets than this are not ok. Without this flag and -batch, all targets run.",
+    valueName: "number",
     flag: "max-failures",
     refusesEmpty: true,
   },

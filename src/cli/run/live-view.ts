@@ -3,7 +3,6 @@
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { RunProgress } from "../../client/runs/types.ts";
 import type { Terminal } from "../command.ts";
-import { printable } from "../process/screen.ts";
 
 /** A line without an end is printed in parts of about this length. */
 const lineLengthMax = 64 * 1024;
@@ -98,7 +97,17 @@ export function nameWidth(nodes: readonly string[]): number {
 /** Puts the member's name before each line. Escapes also in a pipe, because that often ends at a terminal. */
 export function labelLines(node: string, width: number, text: string): string {
   const label = `${escapeUnprintable(node).padEnd(width)} | `;
-  const lines = printable(text.replace(/\r\n?/g, "\n")).split("\n");
+  const lines = escapeControls(text.replace(/\r\n?/g, "\n")).split("\n");
   if (lines.at(-1) === "") lines.pop();
   return label + lines.join(`\n${label}`);
+}
+
+const escapes = new Map<string, string>();
+
+/** Keeps tabs and line feeds. Binary output has millions of control characters, often in a row. */
+function escapeControls(text: string): string {
+  return text.replace(/([^\P{Cc}\n\t])\1{0,255}/gu, (row, character: string) => {
+    if (!escapes.has(character)) escapes.set(character, escapeUnprintable(character));
+    return escapes.get(character)!.repeat(row.length);
+  });
 }

@@ -1,6 +1,7 @@
 /** Finds the targets of a run. */
 
 import { SerfError } from "../../base/errors.ts";
+import { notJoinedText } from "../../base/join-state.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunTargets } from "./types.ts";
@@ -19,7 +20,12 @@ export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: Ru
   await expectCluster(link, nodes);
   const match = async (Name: string, Tags = {}): Promise<MemberRecord[]> =>
     (await link.call("members-filtered", { Name, Status: "(alive|failed)", Tags })).Members;
-  const named = await Promise.all((nodes.length > 0 ? nodes : [""]).map((name) => match(name)));
+  const all = await match("");
+  const byName = new Map(all.map((member) => [member.Name, [member]]));
+  // A repeated run can name thousands of members, and the agent would compare each name with each member.
+  const matchName = (name: string) =>
+    /^([\w-]|\\\.)+$/.test(name) ? (byName.get(name.replaceAll("\\", "")) ?? []) : match(name);
+  const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [all];
   // A mistyped name among several must not pass as a complete run.
   const absent = nodes.filter((_, index) => named[index]?.length === 0).map((name) => JSON.stringify(name));
   let members = absent.length > 0 ? [] : named.flat();
@@ -37,14 +43,17 @@ export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: Ru
   };
 }
 
-/** An agent that has not met its cluster lists only itself, and a run on that list would look complete. */
+/**
+ * An agent that has not met its cluster lists only itself, and a run on that list would look complete. This includes the
+ * state "first": a seed that has restarted is in it until the members find it again.
+ */
 async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<void> {
   const { agent, join } = await link.call("stats", undefined);
   const { state = "joined", last_failure: failure = "" } = join ?? {};
   const name = agent?.["name"];
   if (state === "joined" || state === "standalone" || (nodes.length === 1 && nodes[0] === name)) return;
   const advice = `Try again when it has joined, or run on this node alone with -node=${name}`;
-  throw new SerfError("AGENT_ERROR", `the agent has not met its cluster yet${failure && ` (${failure})`}. ${advice}`);
+  throw new SerfError("AGENT_ERROR", `the agent ${notJoinedText(failure)}. ${advice}`);
 }
 
 function namesOf(members: readonly MemberRecord[]): Set<string> {

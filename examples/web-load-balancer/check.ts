@@ -1,4 +1,4 @@
-/** Starts, stops and kills machines under load, and checks what the README promises. */
+/** Deploys, and starts, stops and kills machines under load, and checks what the README promises. */
 
 import assert from "node:assert/strict";
 import { eventually } from "../shared/hosts.ts";
@@ -30,6 +30,9 @@ async function check(): Promise<void> {
   });
   console.log("the web server of s1 was killed: its supervisor started it again");
 
+  await lab.followed();
+  await checkDeploys(readLoad);
+
   for (let round = 0; round < (isLong ? 2 : 1); round++) {
     await lab.stop("s1");
     await lab.start("s3");
@@ -52,6 +55,27 @@ async function check(): Promise<void> {
   const requests = killed.requests - stopped.requests;
   console.log(`${requests} requests while machines were killed: ${failures} failed`);
   assert.ok(failures <= requests / 100, JSON.stringify(killed.failures));
+}
+
+async function checkDeploys(readLoad: () => Promise<Load>): Promise<void> {
+  const deploy = (words: string) =>
+    lab.machines.run(
+      "ha",
+      "sh",
+      "-c",
+      `serf run -tag role=web -batch 1 -pause 1s -wait-healthy ${words}; echo "exit $?"`,
+    );
+  const served = () => lab.machines.curl("-si", "http://localhost/");
+  assert.match(await deploy("deploy v2"), /2 ok: s1, s2\nexit 0/);
+  await lab.followed();
+  assert.match(await served(), /version: v2/);
+  assert.match(await deploy("-health-timeout 3s deploy bad"), /1 failed: s1 \(not healthy.*1 skipped: s2 .*exit 1/s);
+  assert.match(await served(), /version: v2.*s2/s);
+  assert.match(await deploy("-node s1 deploy v2"), /1 ok: s1\nexit 0/);
+  await lab.followed();
+  const { requests, failures } = await settled(readLoad);
+  assert.deepEqual(failures, {});
+  console.log(`v2 was deployed, and a bad version stopped after s1: none of ${requests} requests failed`);
 }
 
 /** The totals with the requests that were open when it was called. */

@@ -46,7 +46,7 @@ export class Lab {
   }
 
   /** Waits until the page of statistics shows exactly the live servers. */
-  private async followed(): Promise<void> {
+  async followed(): Promise<void> {
     if (!this.live.has("ha")) return;
     const expected = [...this.live].filter((name) => name !== "ha").sort();
     await eventually(`the page of statistics with ${expected.join(", ") || "no server"}`, async () =>

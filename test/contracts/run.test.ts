@@ -217,6 +217,41 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(statuses(await running)).toBe("unknown skipped");
   });
 
+  test("with -wait-healthy, begins a batch after the checks of the last, and ignores their earlier verdicts", async () => {
+    const states = mkdtempSync(join(tmpdir(), "serf-ts-"));
+    onTestFinished(() => rmSync(states, { recursive: true }));
+    const checked = (name: string, interval: string) => ({
+      services: [
+        JSON.stringify({ name: "api", port: 9000, check: { command: `test ! -e ${states}/${name}`, interval } }),
+      ],
+    });
+    const { agents, client } = await start(`touch ${states}/$SERF_SELF_NAME`, [
+      checked("web-1", "200ms"),
+      checked("web-2", "200ms"),
+      checked("web-3", "1h"),
+    ]);
+    await waitFor(() => agents.every(({ serf }) => serf.localMember.tags["svc.api"] === "9000:up"), {
+      what: "verdicts",
+    });
+    const steps: string[] = [];
+    const onProgress = (progress: RunProgress) => {
+      if (progress.kind === "started") steps.push(`${progress.node} started`);
+      if (progress.kind !== "checking") return;
+      setTimeout(() => {
+        steps.push(`${progress.node} recovered`);
+        rmSync(join(states, progress.node), { force: true });
+      }, 300);
+    };
+    expect((await client.run("job", "", { nodes: ["web-[12]"], batch: 1, waitHealthy: true, onProgress })).ok).toBe(
+      true,
+    );
+    expect(steps).toEqual(["web-1 started", "web-1 recovered", "web-2 started", "web-2 recovered"]);
+    const stale = await client.run("job", "", { nodes: ["web-3"], waitHealthy: true, healthTimeoutMs: 300 });
+    expect(stale.results).toMatchObject([
+      { status: "failed", exitCode: 0, reason: expect.stringMatching(/^not healthy after 300ms/) },
+    ]);
+  });
+
   test("continues while the key is replaced", async () => {
     const [encryptKey, next] = [randomBytes(32).toString("base64"), randomBytes(32)];
     const { client, openGate, untilFile } = await start(`echo a; touch began; ${gate}; echo b`, [

@@ -16,13 +16,13 @@ export interface AgentRuns {
   stop(): void;
 }
 
-const withoutChecks: RunServerDeps["health"] = {
-  checks: async () => [],
-  untilPassed: async () => ({ passed: false, checks: 0, problem: "no checks" }),
-};
-
 /** Offers the handlers `run:NAME` of the current configuration to the members. */
-export function serveRuns(serf: Serf, host: NodeHost, config: () => AgentConfig, health = withoutChecks): AgentRuns {
+export function serveRuns(
+  serf: Serf,
+  host: NodeHost,
+  config: () => AgentConfig,
+  health: RunServerDeps["health"],
+): AgentRuns {
   const server = new RunServer({
     host,
     health,

@@ -2,7 +2,7 @@
 
 import { execSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -172,13 +172,16 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
   test("makes a script wait for a slow reader, loses no output, and marks the cut in the result", async () => {
     const { client, path } = await start("seq 5000000 | tee all; touch done", [{}, {}]);
     const hash = createHash("sha1");
+    const untilBlocked = async () => {
+      for (let size = -1; size < statSync(path("all")).size; await sleep(700)) size = statSync(path("all")).size;
+    };
     let stall: Promise<boolean> | undefined;
     const onProgress = (progress: RunProgress) => {
       if (progress.kind !== "output") return;
       hash.update(progress.text);
       stall ??= client
         .members()
-        .then(() => sleep(1500))
+        .then(untilBlocked)
         .then(() => existsSync(path("done")));
       return stall;
     };

@@ -98,12 +98,14 @@ function beginTurn(): void {
 
 function fireNext(): void {
   const isPromptNext = !prompt.isEmpty && (delayed.isEmpty || performance.now() < promptEndMs);
+  // However long the others take, one timer with a delay fires in each turn.
+  const mayEndTurn = !isPromptNext || delayed.isEmpty;
   try {
     (isPromptNext ? prompt : delayed).fireFirst();
   } finally {
     // Continue even if the timer threw an error, because the other timers can belong to other nodes.
     if (prompt.isEmpty && delayed.isEmpty) isTurnPlanned = false;
-    else if (performance.now() > turnEndMs) setImmediate(beginTurn);
+    else if (mayEndTurn && performance.now() > turnEndMs) setImmediate(beginTurn);
     else queueMicrotask(afterPromises);
   }
 }

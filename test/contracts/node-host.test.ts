@@ -119,6 +119,20 @@ describe("many timers that are due at once", () => {
     expect(order.slice(1, 25)).toContain("prompt");
   });
 
+  test("a timer with a delay fires even if each timer without one takes a whole turn", async () => {
+    const { timers } = await create();
+    const order: string[] = [];
+    const again = () => {
+      const endMs = performance.now() + 11;
+      while (performance.now() < endMs);
+      if (order.push("prompt") < 10) timers.after(0, again);
+    };
+    timers.after(0, again);
+    timers.after(1, () => order.push("delayed"));
+    await until(() => order.length >= 10);
+    expect(order.slice(0, 5)).toContain("delayed");
+  });
+
   test("fire though one of them throws", async () => {
     const { timers } = await create();
     const fired: string[] = [];

@@ -21,7 +21,17 @@ export default defineConfig({
           name: "unit",
           ...sharedModules,
           setupFiles: ["test/support/fixed-seed.ts", "test/support/no-io.ts"],
-          include: ["src/**/*.test.ts", "test/{tidy,properties}/**/*.test.ts"],
+          include: ["src/**/*.test.ts", "test/tidy/**/*.test.ts"],
+          testTimeout: 60_000,
+          sequence: { groupOrder: 0 },
+        },
+      },
+      {
+        // Random input from fixed seeds. Each file has its own process, because fuzzing measures time and coverage.
+        test: {
+          name: "properties",
+          setupFiles: ["test/support/fixed-seed.ts", "test/support/no-io.ts"],
+          include: ["test/properties/**/*.test.ts"],
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
         },

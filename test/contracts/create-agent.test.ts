@@ -3,6 +3,8 @@
 import { afterEach, describe, expect, test } from "vitest";
 import type { Agent } from "../../src/agent/agent.ts";
 import { type AgentOptions, createAgent } from "../../src/agent/index.ts";
+import { createSerf } from "../../src/index.ts";
+import { commandHere } from "../support/command-here.ts";
 
 const running: Agent[] = [];
 afterEach(async () => {
@@ -57,4 +59,33 @@ describe("createAgent", () => {
     const agent = await start("b", { startJoin: undefined, tags: undefined } as unknown as Partial<AgentOptions>);
     expect(agent.serf.localMember.tags).toEqual({});
   });
+});
+
+test("commands fail or warn while no seed has answered, and serf info shows why", async () => {
+  const { rpcAddress } = await start("b", { retryJoin: ["127.0.0.1:1"] });
+  const serf = (command: string, ...words: string[]) => commandHere([command, `-rpc-addr=${rpcAddress}`, ...words]);
+  const why = expect.stringMatching(/has not joined its cluster yet .*connection refused/);
+  expect(await serf("event", "deploy")).toMatchObject({ code: 1, stdout: why });
+  expect(await serf("query", "-timeout=10ms", "load")).toMatchObject({ code: 0, stderr: why });
+  expect(await serf("reachability")).toMatchObject({ code: 1, stderr: why });
+  expect((await serf("info")).stdout).toMatch(
+    /last_failure = .*refused\n\tseeds = 127.0.0.1:1\n.*\n\tstate = searching/,
+  );
+});
+
+test.each([10, 5_000])("a node or agent that starts, sends %i bytes and shuts down at once is heard", async (bytes) => {
+  const receiver = await start("receiver");
+  const heard: string[] = [];
+  receiver.on("user", ({ name }) => heard.push(name));
+  const join = [`127.0.0.1:${receiver.bound.port}`];
+  const starts = {
+    agent: () => start("agent", { retryJoin: join, userEventBytesMax: 9_000 }),
+    node: () => createSerf({ nodeName: "node", bind: "127.0.0.1:0", join, userEventBytesMax: 9_000 }),
+  };
+  for (const [name, startJob] of Object.entries(starts)) {
+    const job = await startJob();
+    await job.userEvent(name, new Uint8Array(bytes), { coalesce: false });
+    await job.shutdown();
+    await expect.poll(() => heard, { timeout: 10_000 }).toContain(name);
+  }
 });

@@ -42,6 +42,18 @@ describe("over UDP", () => {
     expect(await bench.action("zone")).toContain("web3.node.serf.\t5\tIN\tA\t10.0.0.4");
   });
 
+  test("an agent that has not joined does not deny that a name exists", async () => {
+    const { bench, port } = await startDns();
+    for (const [isJoining, rcode] of [
+      [true, "SERVFAIL"],
+      [false, "NXDOMAIN"],
+    ] as const) {
+      bench.setMember({ name: "self", isJoining });
+      await bench.advance(100);
+      expect(await askUdp(port, questionOf("cache.role.serf"))).toMatchObject({ rcode });
+    }
+  });
+
   test("garbage is dropped, and what follows is answered", async () => {
     const { bench, port } = await startDns();
     const socket = await udpSocket();

@@ -47,6 +47,19 @@ function read(path: string): string {
 }
 
 describe("a template", () => {
+  test("keeps the file of the last run beyond start_wait, until the agent has joined", async () => {
+    const destination = join(folder(), "list");
+    writeFileSync(destination, "before");
+    const members = [{ name: "self", isJoining: true }];
+    const bench = await started({ templates: [{ text: list, destination }] }, { members });
+    await bench.advance(60_000);
+    expect(read(destination)).toBe("before");
+    expect(bench.status).toBe("1 file, as before: the agent has not joined its cluster yet");
+    bench.setMember({ name: "self", isJoining: false });
+    await bench.advance(200);
+    expect([read(destination), bench.status]).toEqual(["self=10.0.0.1\n", "1 file"]);
+  });
+
   test("is written at once, and again when it was quiet after changes, once for all of them", async () => {
     const destination = join(folder(), "list");
     const bench = await started({ templates: [{ text: list, destination, reload: "true" }] });

@@ -8,22 +8,12 @@ import type { Telling, TrialResult } from "./trial.ts";
 type Column = readonly [heading: string, cell: (result: MeasuredResult) => string];
 
 const columns: readonly Column[] = [
-  ["fault", ({ fault }) => fault],
-  ["what happens", ({ title }) => title],
+  ["fault", ({ title }) => title],
   ["passed", ({ problems }) => (problems.length === 0 ? "yes" : "NO")],
   ["false failures: serf-ts / HashiCorp", ({ falseFailures }) => `${falseFailures.byOurs} / ${falseFailures.byDebian}`],
-  ["agreement after", ({ agreedAfterMs }) => (agreedAfterMs === undefined ? "NOT" : seconds(agreedAfterMs))],
   ["events", (result) => result.events.accepted.toLocaleString("en-US")],
-  ["lost: serf-ts to serf-ts", ({ ours }) => share(ours.sound.ours)],
-  ["HashiCorp to serf-ts", ({ ours }) => share(ours.sound.debian)],
-  ["serf-ts to HashiCorp", ({ debian }) => share(debian.sound.ours)],
-  ["HashiCorp to HashiCorp", ({ debian }) => share(debian.sound.debian)],
-  ["missed by affected members: serf-ts", ({ ours }) => share(ours.hit)],
-  ["HashiCorp", ({ debian }) => share(debian.hit)],
-  ["reported twice: serf-ts / HashiCorp", ({ ours, debian }) => `${ours.twice} / ${debian.twice}`],
-  ["again after a restart: serf-ts / HashiCorp", ({ ours, debian }) => `${ours.again} / ${debian.again}`],
-  ["ms, p50 / p99: serf-ts to serf-ts", ({ ours }) => delays(ours.delayMs.ours)],
-  ["HashiCorp to HashiCorp", ({ debian }) => delays(debian.delayMs.debian)],
+  ["lost at serf-ts", ({ ours }) => lostAtSound(ours)],
+  ["lost at HashiCorp Serf", ({ debian }) => lostAtSound(debian)],
 ];
 
 export function formatResults(results: readonly MeasuredResult[]): string {
@@ -43,6 +33,10 @@ export function describeResult(result: TrialResult): string {
     `  ms p50 / p99: to ours ${delays(ours.delayMs.ours)} from ours, ${delays(ours.delayMs.debian)} from Debian's; to Debian's ${delays(debian.delayMs.ours)}, ${delays(debian.delayMs.debian)}; false failures ${falseFailures.byOurs} / ${falseFailures.byDebian}, longest ${seconds(falseFailures.longestMs)}`,
     ...problems.map((problem) => `  BROKEN: ${problem}`),
   ].join("\n");
+}
+
+function lostAtSound({ sound: { ours, debian } }: Telling): string {
+  return share({ due: ours.due + debian.due, lost: ours.lost + debian.lost });
 }
 
 function lost(where: string, { sound, hit }: Telling): string {

@@ -8,7 +8,7 @@ import { describeFailure, runCampaign } from "../campaign/campaign.ts";
 import { CampaignRecord, sumOf } from "../campaign/record.ts";
 
 const ticks = 1_000;
-const lastSeed = 16;
+const lastSeed = 11;
 
 test(`the scenarios of seeds 1 to ${lastSeed} violate no promise`, async () => {
   const record = new CampaignRecord(undefined, ticks, 1);

@@ -34,7 +34,7 @@ export const joiningOptions = {
   retryIntervalMs: {
     type: clamped(durationMs(0, retryIntervalMsMax), retryIntervalMsMax),
     default: 30 * secondMs,
-    doc: "Time between two attempts of -retry-join. Less than 1s counts as 1s.",
+    doc: "Longest time between two attempts of -retry-join. The first retries come each second. Less than 1s counts as 1s.",
     flag: "retry-interval",
     key: "retry_interval",
     reloads: true,
@@ -42,7 +42,7 @@ export const joiningOptions = {
   retryMax: {
     type: clamped(integer(0, 2 ** 31 - 1), 2 ** 31 - 1),
     default: 0,
-    doc: "Number of retries of -retry-join before the agent exits with code 1. 0 means no limit. An agent that has reached a member, or only itself, does not exit.",
+    doc: "The agent exits with code 1 when -retry-join has failed for this number of retry intervals. 0 means no limit. An agent that has reached a member, or only itself, does not exit.",
     flag: "retry-max",
     valueName: "number",
     key: "retry_max_attempts",

@@ -1,5 +1,4 @@
 import * as v from "valibot";
-import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
 
@@ -76,9 +75,9 @@ export const showReadiness = defineRoute({
   handle(_, { watch }) {
     const { doubt, members, selfName } = watch;
     if (doubt !== undefined) throw new Problem(503, doubt);
+    const holder = watch.stats["serf"]?.["name_held_by"];
+    if (holder !== undefined) throw new Problem(503, `The members still list the agent's name at ${holder}.`);
     for (const { name, status } of members) if (status === "alive" && name !== selfName) return json({ status: "ok" });
-    const join = watch.stats["join"];
-    if (isLooking(join?.["state"])) throw new Problem(503, `The agent ${notJoinedText(join?.["last_failure"])}.`);
     throw new Problem(503, 'The agent sees no other living member. Join a cluster with "serf join ADDRESS".');
   },
 });

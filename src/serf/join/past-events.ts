@@ -21,7 +21,7 @@ export interface MergingNode {
 
 /** `own` is undefined for a push/pull that another node began, a regular one, and a reconnect. */
 export function decideHorizon(node: MergingNode, remote: PushPullMessage, own: OwnJoin | undefined): Horizon {
-  if (own?.replay || (!node.hasJoined && node.replays)) return { sinceMs: Number.NEGATIVE_INFINITY };
+  if (own?.replay ?? (!node.hasJoined && node.replays)) return { sinceMs: Number.NEGATIVE_INFINITY };
   const lamportTime = remote.eventTime;
   if (!node.hasJoined) return { sinceMs: own?.beganMs ?? node.startedMs, lamportTime, skipsAll: own !== undefined };
   // A member loses no event by a join. Only if it meets another cluster, it takes events without an age for old.

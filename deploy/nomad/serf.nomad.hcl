@@ -1,13 +1,13 @@
 # An agent on every client of Nomad: nomad job run serf.nomad.hcl
-# The agents find each other by Consul's SRV records of the service "serf", so the hosts must ask Consul for names that
-# end with .consul. The Dockerfile of serf-ts builds the image.
+# To encrypt, first: nomad var put nomad/jobs/serf encrypt_key="$(serf keygen)"
+# The agents find each other by Nomad's own list of services. The Dockerfile of serf-ts builds the image.
 variable "image" {
   type    = string
   default = "serf-ts:0.1.0"
 }
 
 variable "encrypt_key" {
-  description = "What `serf keygen` prints. Without it traffic is not encrypted."
+  description = "Overrides the key in nomad/jobs/serf. Avoid it: `nomad job inspect` shows this one."
   type        = string
   default     = ""
 }
@@ -30,9 +30,15 @@ job "serf" {
       }
     }
 
+    # Snapshot, keys and plugins. They outlive restarts and updates of the job, but not `nomad job stop`.
+    ephemeral_disk {
+      sticky = true
+    }
+
     service {
-      name = "serf"
-      port = "serf"
+      provider = "nomad"
+      name     = "serf"
+      port     = "serf"
 
       check {
         type     = "tcp"
@@ -51,19 +57,44 @@ job "serf" {
       config {
         image        = var.image
         network_mode = "host"
+        volumes      = ["../alloc/data:/var/lib/serf"]
+        args         = ["-config-file=/local/seeds.json", "-config-file=/secrets/key.json"]
+      }
+
+      template {
+        destination   = "local/seeds.json"
+        change_mode   = "signal"
+        change_signal = "SIGHUP"
+        data          = <<-END
+          {"retry_join": [
+            {{- range $index, $seed := nomadService "serf" }}{{ if $index }}, {{ end }}{{ $seed.Address | toJSON }}{{ end -}}
+          ]}
+        END
+      }
+
+      # Change the key with `serf keys`. Then update the variable for new clients, which restarts no agent.
+      template {
+        destination = "secrets/key.json"
+        change_mode = "noop"
+        data        = <<-END
+          { {{ if nomadVarExists "nomad/jobs/serf" }}{{ with nomadVar "nomad/jobs/serf" }}
+            "encrypt_key": {{ .encrypt_key.Value | toJSON }}
+          {{ end }}{{ end }} }
+        END
+
+        error_on_missing_key = true
       }
 
       env {
         SERF_NODE_NAME   = "${attr.unique.hostname}"
         SERF_BIND        = "${NOMAD_IP_serf}:${NOMAD_PORT_serf}"
-        SERF_RETRY_JOIN  = "srv:_serf._tcp.service.consul"
         SERF_TAGS        = "dc=${node.datacenter}"
         SERF_ENCRYPT_KEY = var.encrypt_key
       }
 
       resources {
         cpu    = 50
-        memory = 128
+        memory = 256
       }
     }
   }

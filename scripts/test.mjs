@@ -10,6 +10,7 @@ const checks = new Map([
   ["campaign", "test/campaign/main.ts"],
   ["deb", "scripts/test-package-deb.mjs"],
   ["differential", "test/interop/differential/main.ts"],
+  ["engines", "test/engines/main.ts"],
   ["faults", "test/faults/main.ts"],
 ]);
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];

@@ -133,3 +133,22 @@ test("a run has status 200 only if it succeeded, and obeys read-only and the tok
     results: [{ output: "got bad\n" }],
   });
 });
+
+test("a run outlives its request, and starts no more scripts when it is stopped", async () => {
+  const options = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", eventHandlers: ["run:deploy=true"] };
+  const first = await createAgent({ ...options, nodeName: "a" }, { printLine: () => undefined });
+  onTestFinished(() => first.shutdown());
+  const startJoin = [`127.0.0.1:${first.bound.port}`];
+  const second = await createAgent({ ...options, nodeName: "b", startJoin }, { printLine: () => undefined });
+  onTestFinished(() => second.shutdown());
+  const { close, url } = await serveAgent({ address: second.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  onTestFinished(close);
+  const run = `${url}/v1/runs/${(await askJson(`${url}/v1/runs/deploy?batch=1&pause=1h&wait=false`, post)).id}`;
+  await expect
+    .poll(() => askJson(run), soon)
+    .toMatchObject({ state: "running", results: [{ status: "ok" }, { status: "waiting" }] });
+  await ask(run, { method: "DELETE" });
+  await expect
+    .poll(() => askJson(run), soon)
+    .toMatchObject({ state: "failed", results: [{ status: "ok" }, { status: "skipped" }] });
+});

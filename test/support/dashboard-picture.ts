@@ -18,7 +18,7 @@ async function draw(page: string): Promise<void> {
   const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
   const tab = await browser.newPage({ viewport: { width: 1280, height: 600 }, colorScheme: "light" });
   await tab.goto(page);
-  await tab.getByText("Live", { exact: true }).waitFor();
+  await tab.getByText("failover").waitFor();
   await tab.screenshot({ path: join(import.meta.dirname, "../../docs/dashboard.png"), fullPage: true });
   await browser.close();
 }

@@ -91,10 +91,18 @@ export function describeEvent(event: ClusterEvent): EventText {
       return { names: [event.name], text: event.state === "running" ? "run started" : `run ended: ${event.summary}` };
     default: {
       const changes = event.tagChanges?.map(describeTagChange).join(", ") ?? "";
-      const text = event.kind === "member-suspicion" ? describeSuspicion(event.members) : memberTexts[event.kind];
+      const text = describeChange(event.kind, event.members, changes !== "");
       return { names: event.members.map(({ name }) => name), text: changes === "" ? text : `${text}: ${changes}` };
     }
   }
+}
+
+function describeChange(kind: MemberEventKind, members: readonly Member[], hasTagChanges: boolean): string {
+  if (kind === "member-suspicion") return describeSuspicion(members);
+  if (kind !== "member-update" || hasTagChanges) return memberTexts[kind];
+  return members.every(({ unlistedSinceMs }) => unlistedSinceMs !== undefined)
+    ? "still failed after a restart"
+    : "changed";
 }
 
 function describeFailure({ accusers, cause, declaredBy }: MemberFailure): string {

@@ -158,7 +158,7 @@ function AgentHealth({ name, stats }: AgentHealthProps): JSX.Element | null {
         <li>
           <MemberLink name={name} />
         </li>
-        <li>{score === "0" ? "Healthy" : `Slow or overloaded (health score ${score}, 0 is best)`}</li>
+        <li>{score === "0" ? "Answers in time" : `Slow or overloaded (health score ${score}, 0 is best)`}</li>
         {encrypted !== undefined && <li>{encrypted === "true" ? "Encrypted traffic" : "Traffic is not encrypted"}</li>}
       </ul>
     </section>

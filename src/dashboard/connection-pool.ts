@@ -7,16 +7,25 @@ const idleMax = 4;
 
 /** An agent answers the calls of a connection in order. So each call that can take long gets a connection to itself. */
 export class ConnectionPool {
-  private readonly connect: (signal: AbortSignal) => Promise<SerfClient>;
+  private readonly connect: () => Promise<SerfClient>;
   private readonly idle = new Set<SerfClient>();
+  private opening: Promise<void> | undefined;
 
-  constructor(connect: (signal: AbortSignal) => Promise<SerfClient>) {
+  constructor(connect: () => Promise<SerfClient>) {
     this.connect = connect;
   }
 
   /** The signal closes the connection, so there are never more of them than callers that wait. */
   async use<T>(signal: AbortSignal, call: (client: SerfClient) => Promise<T>): Promise<T> {
-    const [client = await this.open(signal)] = this.idle;
+    while (this.idle.size === 0) {
+      signal.throwIfAborted();
+      // One at a time, because agents accept few clients that have not authenticated yet.
+      this.opening ??= this.open().finally(() => {
+        this.opening = undefined;
+      });
+      await this.opening;
+    }
+    const client = this.idle.values().next().value!;
     this.idle.delete(client);
     const close = (): void => client.close();
     signal.addEventListener("abort", close);
@@ -37,11 +46,11 @@ export class ConnectionPool {
     for (const client of this.idle) client.close();
   }
 
-  private async open(signal: AbortSignal): Promise<SerfClient> {
-    const client = await this.connect(signal).catch((error) => {
+  private async open(): Promise<void> {
+    const client = await this.connect().catch((error) => {
       throw new Problem(503, `The agent does not answer: ${messageOf(error)}`, { "Retry-After": "2" });
     });
     void client.ended.then(() => this.idle.delete(client));
-    return client;
+    this.idle.add(client);
   }
 }

@@ -103,7 +103,7 @@ async function openDashboard(
   const { cluster, dataDirectory, readOnly = false, rpcAddress, rpcAuthKey: authKey = "", warn } = options;
   const directory = dataDirectory ? new DataDirectory(dataDirectory) : undefined;
   const watch = await ClusterWatch.start(cluster, options, directory);
-  const pool = new ConnectionPool((signal) => connectSerf({ address: rpcAddress, authKey, signal }));
+  const pool = new ConnectionPool(() => connectSerf({ address: rpcAddress, authKey, signal: closed }));
   const coordinates = new Coordinates(cluster, watch.members);
   const diagnostics = new Diagnostics(pool, watch, closed);
   watch.onFailed = (names) => void diagnostics.recordFailures(names);

@@ -5,7 +5,11 @@ import { createServer, get } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
+import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
+import { connectSerf } from "../../src/client/index.ts";
+import { ConnectionPool } from "../../src/dashboard/connection-pool.ts";
 import { limitStall } from "../../src/dashboard/http/throttle.ts";
+import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
 import { AgentStandIn, member, userEvent } from "../support/agent-stand-in.ts";
 import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -157,4 +161,23 @@ test("a client that takes nothing is disconnected", async () => {
   write();
   await once(response, "close");
   expect(response.writableFinished).toBe(false);
+});
+
+test("a burst of requests stays below the agent's limit on clients that have not authenticated yet", async () => {
+  const agent = new AgentStandIn();
+  const server = await createRpcServer({
+    listen: "127.0.0.1:0",
+    authKey: "k",
+    agent,
+    logger: silentLogger,
+    metrics: silentMetrics,
+    limits: { unauthenticatedMax: 2 },
+  });
+  onTestFinished(() => server.close());
+  const pool = new ConnectionPool(() => connectSerf({ address: server.address, authKey: "k" }));
+  onTestFinished(() => pool.close());
+  await Promise.all(
+    Array.from({ length: 30 }, () => pool.use(new AbortController().signal, (client) => client.userEvent("deploy"))),
+  );
+  expect(agent.calls).toHaveLength(30);
 });

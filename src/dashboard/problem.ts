@@ -1,5 +1,6 @@
 import { STATUS_CODES } from "node:http";
 import { messageOf } from "../base/errors.ts";
+import { notJoinedText } from "../base/join-state.ts";
 import type { KeyReport } from "../base/key-report.ts";
 
 /** An answer that is an error. The detail is a sentence for people: what failed, with which value, and what to do next. */
@@ -41,6 +42,9 @@ export function toProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   const { code } = error as { readonly code?: unknown };
   const status = typeof code === "string" ? (statusByCode[code] ?? 500) : 500;
+  // RPC carries only the text of an error.
+  if (code === "AGENT_ERROR" && explain(error).includes(notJoinedText()))
+    return new Problem(503, explain(error), { "Retry-After": "2" });
   // Without `Retry-After`, because a second request could do the same twice.
   if (code === "CONNECTION_CLOSED")
     return new Problem(status, `The agent does not answer: ${explain(error)}. It may have carried out the request.`);

@@ -70,6 +70,8 @@ test("an agent that looks for its cluster is not ready, and lists no services", 
   for (const path of ["/readyz", "/v1/services"])
     expect((await askJson(url + path, {}, 503)).detail).toContain("a: refused");
   expect(await metrics(url)).toContain("serf_agent_joining 1");
+  agent.userEvent = () => Promise.reject(new Error("the node has not joined its cluster yet"));
+  await askJson(`${url}/v1/events/deploy`, post, 503);
 });
 
 test("a service that goes down is in the list, the metrics and the history", async () => {

@@ -58,7 +58,6 @@ async function scale(): Promise<void> {
     for (const { agent } of cluster.nodes) await agent.reload(config);
     for (const [count, filter] of [
       [100, ".*0"],
-      [300, ".*[012]"],
       [1000, ".*"],
     ] as const)
       await time(

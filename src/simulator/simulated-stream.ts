@@ -97,6 +97,12 @@ export class SimulatedStream implements Stream {
     if (!this.endSent) this.notifyPeer((peer) => peer.arrive(undefined, true));
   }
 
+  /** Closes with the transport. Unless the process was killed, the kernel has taken one chunk and still sends it. */
+  release(): void {
+    if (this.peer !== undefined && this.pendingBytes > 0 && !this.process.isDead) this.depart();
+    this.destroy();
+  }
+
   /** Closes the stream and passes the reason to the handler. */
   fail(failure: TransportFailure | undefined): void {
     if (this.closed) return;

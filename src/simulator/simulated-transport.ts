@@ -83,7 +83,7 @@ export class SimulatedTransport implements Transport {
     this.closed = true;
     this.receiver = undefined;
     this.network.unbind(this.bound);
-    for (const stream of [...this.streams]) stream.destroy();
+    for (const stream of [...this.streams]) stream.release();
   }
 
   /** Resets all open streams for both sides, like a gateway that has lost its state. */

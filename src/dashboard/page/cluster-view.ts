@@ -3,8 +3,6 @@ import type { Member } from "./member.ts";
 
 /** The members that the page knows. */
 export class ClusterView {
-  /** How many events the page has received. */
-  eventCount = 0;
   private readonly byName = new Map<string, Member>();
   private list: readonly Member[] | undefined;
 
@@ -26,7 +24,6 @@ export class ClusterView {
   }
 
   apply(event: ClusterEvent): void {
-    this.eventCount += 1;
     if (!isMemberEvent(event)) return;
     for (const member of event.members) {
       if (event.kind === "member-reap") this.byName.delete(member.name);

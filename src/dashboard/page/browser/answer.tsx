@@ -1,7 +1,7 @@
 /** Reads from the server for as long as a part of the page is shown. */
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { getJson, type HistoryPage } from "./api.ts";
 
 /** Has neither value nor problem until the first answer. */
@@ -13,16 +13,12 @@ export interface Answer<T> {
 interface Reading<T> {
   /** The time until the next request, or undefined for none. `last` is undefined after an error. */
   readonly againMs?: (last: T | undefined) => number | undefined;
-  /** Keeps the last answer, until the path changes. */
-  readonly isPaused?: boolean;
   readonly read?: (path: string, signal: AbortSignal) => Promise<T>;
 }
 
 /** An error replaces the value, so that an old answer does not look current. */
-export function useAnswer<T>(path: string, { againMs, isPaused = false, read = getJson }: Reading<T> = {}): Answer<T> {
+export function useAnswer<T>(path: string, { againMs, read = getJson }: Reading<T> = {}): Answer<T> {
   const [answer, setAnswer] = useState<Answer<T>>({});
-  const paused = useRef(false);
-  paused.current = isPaused;
   useEffect(() => {
     const closed = new AbortController();
     const { signal } = closed;
@@ -36,9 +32,9 @@ export function useAnswer<T>(path: string, { againMs, isPaused = false, read = g
       if (!signal.aborted) setAnswer(last);
       for (let ms = againMs?.(last.value); ms !== undefined && !signal.aborted; ms = againMs?.(last.value)) {
         await new Promise((resolve) => setTimeout(resolve, ms));
-        if (paused.current || document.hidden) continue;
+        if (document.hidden) continue;
         last = await ask();
-        if (!signal.aborted && !paused.current) setAnswer(last);
+        if (!signal.aborted) setAnswer(last);
       }
     };
     void follow();
@@ -48,8 +44,8 @@ export function useAnswer<T>(path: string, { againMs, isPaused = false, read = g
 }
 
 /** Follows the events that the parameters of `/v1/history` choose. */
-export function useHistory(parameters: string, isPaused = false): Answer<HistoryPage> {
-  return useAnswer<HistoryPage>(`/v1/history?${parameters}`, { againMs: () => 1_000, isPaused });
+export function useHistory(parameters: string): Answer<HistoryPage> {
+  return useAnswer<HistoryPage>(`/v1/history?${parameters}`, { againMs: () => 1_000 });
 }
 
 interface ShownProps<T> {

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { LogEntry } from "../cluster-event.ts";
 import { count, fullTime } from "../format.ts";
-import { Shown, useHistory } from "./answer.tsx";
+import { type Answer, Shown, useHistory } from "./answer.tsx";
 import { getJson, type HistoryPage } from "./api.ts";
 import type { Connection } from "./connection.ts";
 import { EventList } from "./event-list.tsx";
@@ -28,12 +28,14 @@ interface EventsPageProps {
 }
 
 /** The timeline of the cluster, and a form that sends events and queries. */
-export function EventsPage({ connection: { agent, view }, parts }: EventsPageProps): JSX.Element {
-  const [pausedAt, setPausedAt] = useState<number>();
+export function EventsPage({ connection: { agent }, parts }: EventsPageProps): JSX.Element {
+  const [paused, setPaused] = useState<{ readonly query: string; readonly shown: Answer<HistoryPage> }>();
   const [rowsMax, setRowsMax] = useState(rowsAtOnce);
   const [problem, setProblem] = useState("");
-  const isPaused = pausedAt !== undefined;
-  const history = useHistory(`${parts}&limit=${rowsMax}`, isPaused);
+  const query = `${parts}&limit=${rowsMax}`;
+  const current = useHistory(query);
+  const isPaused = paused?.query === query;
+  const history = isPaused ? paused.shown : current;
   const { droppedMs, more } = history.value ?? {};
   const save = (): void => {
     setProblem("");
@@ -53,7 +55,7 @@ export function EventsPage({ connection: { agent, view }, parts }: EventsPagePro
           <button
             type="button"
             aria-pressed={isPaused}
-            onClick={() => setPausedAt(isPaused ? undefined : view.eventCount)}
+            onClick={() => setPaused(isPaused ? undefined : { query, shown: current })}
           >
             Pause
           </button>
@@ -68,7 +70,7 @@ export function EventsPage({ connection: { agent, view }, parts }: EventsPagePro
           )}
         </search>
         <p class="found" role="status">
-          {problem || (isPaused && `Paused. ${count(view.eventCount - pausedAt, "new event")}.`)}
+          {problem || (isPaused && `Paused. ${current.problem ?? describeNews(history, current)}`)}
         </p>
         <Shown answer={history}>{({ entries }) => <EventList entries={entries} isFiltered={parts.size > 0} />}</Shown>
         {more && (
@@ -88,6 +90,12 @@ export function EventsPage({ connection: { agent, view }, parts }: EventsPagePro
       )}
     </div>
   );
+}
+
+function describeNews(shown: Answer<HistoryPage>, { value }: Answer<HistoryPage>): string {
+  const known = new Set(shown.value?.entries.map(({ number }) => number));
+  const news = value?.entries.filter(({ number }) => !known.has(number)).length ?? 0;
+  return `${value?.more && news === value.entries.length ? "At least " : ""}${count(news, "new event")}.`;
 }
 
 function EventFilter({ parts }: Pick<EventsPageProps, "parts">): JSX.Element {

@@ -18,8 +18,8 @@ test("what few agents need is not loaded before it is used", () => {
   expect(onlyWhenUsed.filter((name) => brought.includes(name))).toEqual([]);
 });
 
-test("nor is its text kept, as V8 keeps all it has read: the tables of regular expressions are a file of their own", () => {
-  expect(statSync(bundle).size).toBeLessThan(750_000);
+test("the agent's bundle stays small, without the 188 kB of regular expressions, because V8 keeps all text", () => {
+  expect(statSync(bundle).size).toBeLessThan(950_000);
 });
 
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));

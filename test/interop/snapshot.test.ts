@@ -70,7 +70,8 @@ describe.skipIf(skip).concurrent.each(passes)(
       const second = await restart(sandbox, node, reader, args);
       await waitForView([seed, second], { seed: "alive", node: "alive" });
       expect(second.log).toMatch(/Snapshot: true/);
-      expect(second.log).toContain("serf: Re-joined to previously known node: seed: 127.0.0.1:");
+      const rejoined = "serf: Re-joined to previously known node: seed: 127.0.0.1:";
+      await waitFor(() => expect(second.log).toContain(rejoined), { what: "the line in the log" });
 
       await sendEvent(seed, second, "second");
       await end(second);

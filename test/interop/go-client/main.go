@@ -288,6 +288,7 @@ func (h *harness) figures(c *client.RPCClient) {
 	h.call("Stats", "", func() (interface{}, error) {
 		stats, err := c.Stats()
 		delete(stats, "runtime")
+		delete(stats, "join") // only serf-ts has it
 		return stats, err
 	})
 	h.call("GetCoordinate", "of itself", func() (interface{}, error) {

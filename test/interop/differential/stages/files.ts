@@ -32,7 +32,7 @@ export const files: Stage = {
       args: ["-tags-file={folder}/tags.json", "-snapshot={folder}/snapshot", "-rejoin"],
     },
     { do: "view", name: "both are alive again", sees: { main: "alive", peer: "alive" } },
-    { do: "log", name: "what it says of its files", lines: /Restored|Re-joined|Snapshot|Tags/, count: 2 },
+    { do: "log", name: "what it says of its files", lines: /Restored|Re-joined|Snapshot|Tags/, count: 3 },
     run("members -name=main"),
     run(`tags -set=large=${"x".repeat(600)}`),
     {

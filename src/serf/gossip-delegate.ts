@@ -15,8 +15,6 @@ import { encodePushPull, openPushPull, readPushPull } from "./push-pull-message.
 import { type ExchangedState, localState, mergeRemoteState } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
-/** Gossip repeats an event for a few seconds, also to a node that has restarted since. */
-const gossipEchoMs = 5_000;
 /** Push/pulls bring the events beyond this number. */
 const earlyEventsMax = 512;
 
@@ -33,7 +31,7 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly host: Host;
   private readonly rejectionLog: RateLimitedLog;
   private readonly startedMs: number;
-  /** User events that may be from before the start. They wait for the first push/pull, which shows that. */
+  /** Gossip repeats events also to a node that has restarted since. Its first push/pull shows which are old. */
   private readonly earlyEvents: Uint8Array[] = [];
 
   constructor(deps: GossipDelegateDeps, host: Host) {
@@ -102,7 +100,7 @@ export class GossipDelegate implements UserDataDelegate {
 
   private get isEarly(): boolean {
     const joining = this.deps.joining();
-    return !joining.hasJoined && !joining.replays && this.host.clock.monotonicMs() - this.startedMs < gossipEchoMs;
+    return !joining.hasJoined && !joining.replays;
   }
 
   private passOn(intent: LeaveIntent): void {

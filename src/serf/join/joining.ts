@@ -11,7 +11,7 @@ import { RetryLoop, type SeedPlan } from "./retry-loop.ts";
 import { SendGate } from "./send-gate.ts";
 
 /** The longest wait of a message for the first attempt. RPC clients give up after 10 seconds. */
-const holdMs = 8_000;
+const holdMs = 5_000;
 /** Its wait for the other addresses after one has answered. That one may have just restarted, and know no member. */
 const holdJoinedMs = 1_000;
 

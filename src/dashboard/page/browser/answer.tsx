@@ -1,7 +1,7 @@
 /** Reads from the server for as long as a part of the page is shown. */
 
 import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { getJson, type HistoryPage } from "./api.ts";
 
 /** Has neither value nor problem until the first answer. */
@@ -13,12 +13,16 @@ export interface Answer<T> {
 interface Reading<T> {
   /** The time until the next request, or undefined for none. `last` is undefined after an error. */
   readonly againMs?: (last: T | undefined) => number | undefined;
+  /** Keeps the last answer, until the path changes. */
+  readonly isPaused?: boolean;
   readonly read?: (path: string, signal: AbortSignal) => Promise<T>;
 }
 
 /** An error replaces the value, so that an old answer does not look current. */
-export function useAnswer<T>(path: string, { againMs, read = getJson }: Reading<T> = {}): Answer<T> {
+export function useAnswer<T>(path: string, { againMs, isPaused = false, read = getJson }: Reading<T> = {}): Answer<T> {
   const [answer, setAnswer] = useState<Answer<T>>({});
+  const paused = useRef(false);
+  paused.current = isPaused;
   useEffect(() => {
     const closed = new AbortController();
     const { signal } = closed;
@@ -32,9 +36,9 @@ export function useAnswer<T>(path: string, { againMs, read = getJson }: Reading<
       if (!signal.aborted) setAnswer(last);
       for (let ms = againMs?.(last.value); ms !== undefined && !signal.aborted; ms = againMs?.(last.value)) {
         await new Promise((resolve) => setTimeout(resolve, ms));
-        if (document.hidden) continue;
+        if (paused.current || document.hidden) continue;
         last = await ask();
-        if (!signal.aborted) setAnswer(last);
+        if (!signal.aborted && !paused.current) setAnswer(last);
       }
     };
     void follow();

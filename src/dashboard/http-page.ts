@@ -102,14 +102,15 @@ function renderPath(path: string): string {
   const parameters = ofPath.flatMap(({ query }) => Object.entries(query).map(parameterRow));
   return [
     `## ${path}`,
-    ...ofPath.map(renderText),
+    ...ofPath.flatMap(renderText),
     ...(parameters.length === 0 ? [] : [`| Parameter | Values |\n|---|---|\n${parameters.join("\n")}`]),
     `\`\`\`console\n${ofPath.flatMap(renderExamples).join("\n")}\n\`\`\``,
   ].join("\n\n");
 }
 
-function renderText({ description = "", method, summary }: Route): string {
-  return fill(`\`${method}\`: ${summary}. ${description}`.trimEnd().split(" "));
+/** The summary is in the overview. */
+function renderText({ description, method }: Route): readonly string[] {
+  return description === undefined ? [] : [fill(`\`${method}\`: ${description}`.split(" "))];
 }
 
 /** Calls the route once for each type of answer. Routes that share their answers show them once. */

@@ -166,7 +166,7 @@ describe.skipIf(haproxy === undefined)("HAProxy with the lines of the guide", ()
   test("uses every server, also of many with long names", async () => {
     const [port, folder] = [await sandbox.port(), await sandbox.folder()];
     const names = Array.from({ length: 100 }, (_, index) => `ip-10-9-0-${index}.eu-central-1.compute.internal`);
-    const tags = { role: "web", http_port: "80" };
+    const tags = { "svc.web": "80:up" };
     const members = names.map((name, index): BenchMember => ({ name, address: `10.9.0.${index}`, tags }));
     const bench = createPluginBench(plugin, { members, fileOptions: { listen: [`${loopback}:${port}`] } });
     await bench.start();

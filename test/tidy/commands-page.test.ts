@@ -16,8 +16,8 @@ test("docs/COMMANDS.md has every command and its flags. Those of the agent are i
     expect(page).toContain(`serf ${example}`);
     if (name === "agent") continue;
     for (const option of Object.values(options)) {
-      const command = Object.values<unknown>(rpcOptions).includes(option) ? "" : `| ${name} `;
-      if (option.flag !== undefined) expect(page).toMatch(`\n${command}| \`-${option.flag}`);
+      const command = Object.values<unknown>(rpcOptions).includes(option) ? "" : `\\| (\\S+, )*${name}(, \\S+)* `;
+      if (option.flag !== undefined) expect(page).toMatch(new RegExp(`\n${command}\\| \`-${option.flag}`));
     }
   }
 });

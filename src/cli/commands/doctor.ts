@@ -27,7 +27,7 @@ export const doctorCommand = defineCommand({
   ],
   example: "doctor -format=json",
   options: {
-    format: { type: choice("text", "json"), default: "text", doc: "Output format.", flag: "format" },
+    format: { type: choice("text", "json"), default: "text", doc: "Output format: text or json.", flag: "format" },
     sampleSize: {
       type: integer(0, 1_000_000),
       default: sampleSizeDefault,

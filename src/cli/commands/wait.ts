@@ -62,7 +62,7 @@ export const waitCommand = defineCommand({
       flag: "tag",
       valueName: "key=regexp",
     },
-    format: { type: choice("text", "json"), default: "text", doc: "Output format.", flag: "format" },
+    format: { type: choice("text", "json"), default: "text", doc: "Output format: text or json.", flag: "format" },
     ...rpcOptions,
   },
   async run({ options }, terminal) {

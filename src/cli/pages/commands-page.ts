@@ -12,8 +12,12 @@ const width = 120;
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
   dashboard: "HTTP.md",
+  doctor: "TROUBLESHOOTING.md",
   keys: "ENCRYPTION.md",
+  maint: "SERVICES.md#maintenance",
   plugin: "PLUGINS.md",
+  run: "RUN.md",
+  services: "SERVICES.md",
   simulate: "SIMULATE.md",
 };
 
@@ -21,6 +25,8 @@ export async function renderCommandsPage(): Promise<string> {
   const commands = await Promise.all(Object.values(commandLoaders).map((load) => load()));
   const isLocal = ({ options }: Command) => !Object.values(options).includes(rpcOptions.rpcAddress);
   const local = commands.filter(isLocal).map(({ name }) => `\`${name}\``);
+  const formatted = commands.filter(({ options }) => Object.values(options).some(isPlainFormat));
+  const formatRow = [formatted.map(({ name }) => name).join(", "), "`-format=json`", "Print JSON instead of text."];
   return `# Commands
 
 \`serf COMMAND -h\` explains a command. The exit code is 0 for success, 127 for an unknown command and 1 for other errors.
@@ -37,7 +43,7 @@ ${table(["Option", "Description"], Object.values(rpcOptions).map(optionCells))}
 
 Some commands have more:
 
-${table(["Command", "Option", "Description"], commands.flatMap(optionRows))}
+${table(["Command", "Option", "Description"], [formatRow, ...commands.flatMap(optionRows)])}
 
 ${commands.flatMap(lists).join("\n\n")}
 `;
@@ -60,7 +66,12 @@ function optionRows(command: Command): readonly (readonly string[])[] {
   if (command.name === "agent") return [];
   const groups = groupOptions(command).filter(({ options }) => options !== rpcOptions);
   const options = groups.flatMap((group) => Object.values(group.options));
-  return options.map((option) => [command.name, ...optionCells(option)]);
+  return options.filter((option) => !isPlainFormat(option)).map((option) => [command.name, ...optionCells(option)]);
+}
+
+/** The option `-format`, unless a command has more to say about it. */
+function isPlainFormat({ doc }: Option<unknown>): boolean {
+  return doc === "Output format: text or json.";
 }
 
 function optionCells(option: Option<unknown>): readonly string[] {

@@ -3,7 +3,12 @@
 import { formatDuration } from "../../base/duration.ts";
 import type { Option, OptionDeclarations } from "../../base/options.ts";
 import type { Plugin } from "../plugin.ts";
+import { paceOptions } from "../shared/file-options.ts";
+import { poolOptions } from "../shared/pools.ts";
 import { keyOf } from "./keyed-options.ts";
+
+/** Options that several plugins have, by the plugin whose page describes them. */
+const sharedOptions: Readonly<Record<string, OptionDeclarations>> = { haproxy: poolOptions, template: paceOptions };
 
 /** Renders the page of a plugin. `guide` is the author's text between the description and the options. */
 export function renderPluginPage(
@@ -12,7 +17,7 @@ export function renderPluginPage(
 ): string {
   const parts = [
     `# ${name}`,
-    `${description}.\n[Plugins](../PLUGINS.md) explains how to install and change plugins.`,
+    `${description}. See also [Plugins](../PLUGINS.md).`,
     ...(guide.includes(`serf plugin install ${name}`) ? [] : [`\`\`\`sh\nserf plugin install ${name}\n\`\`\``]),
     ...(buildsOn.length === 0
       ? []
@@ -21,7 +26,7 @@ export function renderPluginPage(
         ]),
     ...(guide === "" ? [] : [guide.trim()]),
     "## Options",
-    renderOptions(options),
+    ...renderOwnAndShared(name, options),
   ];
   const rows = Object.entries(actions).map(([action, { usage, doc }]) => {
     const words = `serf plugin ${name} ${action} ${usage}`.trim();
@@ -31,8 +36,22 @@ export function renderPluginPage(
   return `${parts.join("\n\n")}\n`;
 }
 
-function renderOptions(options: OptionDeclarations): string {
-  const rows = Object.entries(options).flatMap(([name, option]) => optionRows(name, option, "", options));
+/** Returns a table of the plugin's own options, and links for those that another page describes. */
+function renderOwnAndShared(plugin: string, options: OptionDeclarations): readonly string[] {
+  const groups = Object.entries(sharedOptions).filter(
+    ([home, shared]) => home !== plugin && Object.entries(shared).every(([name, { doc }]) => options[name]?.doc === doc),
+  );
+  const links = groups.map(([home, shared]) => {
+    const keys = Object.entries(shared).map(([name, option]) => `\`${keyOf(name, option)}\``);
+    return `As in [${home}](${home}.md#options): ${keys.join(", ")}.`;
+  });
+  const linked = groups.flatMap(([, shared]) => Object.keys(shared));
+  return [...links, renderOptions(options, linked)];
+}
+
+function renderOptions(options: OptionDeclarations, linked: readonly string[]): string {
+  const own = Object.entries(options).filter(([name]) => !linked.includes(name));
+  const rows = own.flatMap(([name, option]) => optionRows(name, option, "", options));
   if (rows.length === 0) return "None.";
   return `| Option | Description | Type | Default |\n|---|---|---|---|\n${rows.join("\n")}`;
 }

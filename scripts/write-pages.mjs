@@ -12,8 +12,8 @@ writeFileSync(
   new URL("docs/ERRORS.md", root),
   `# Errors
 
-Errors that a caller or an operator can cause are of the class \`SerfError\`. Its property \`code\` has one of these values.
-Check the code in your program. It is stable, but the message can change. RPC errors have HashiCorp Serf's messages.
+Mistakes of a caller or an operator are of the class \`SerfError\`. Check its \`code\`, which is stable. The message names
+the option, file or address and the cause, and can change. RPC errors have HashiCorp Serf's messages.
 
 | Code | Meaning and remedy |
 |---|---|

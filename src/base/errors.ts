@@ -6,25 +6,25 @@
 /** Every error code with its meaning and what to do about it. A test keeps `docs/ERRORS.md` equal to this table. */
 export const errorCodes = {
   INVALID_OPTION:
-    "An option is unknown, has the wrong type or is out of range. The message names the option and the values that it accepts.",
+    "An option is unknown, has the wrong type or is out of range.",
   INVALID_CONFIG_FILE:
-    "A configuration file cannot be read, is not JSON, or contains an unknown key or an invalid value. The message names the file and the place.",
+    "A configuration file cannot be read, is not JSON, or contains an unknown key or an invalid value.",
   INVALID_ADDRESS: "A string is not an address of the form [name/]host[:port].",
   ADDRESS_IN_USE: "Another process already uses the address and port. Stop it, or bind to another port.",
   ADDRESS_NOT_AVAILABLE: "This machine does not have the address to bind to, or its IP version is turned off.",
   ADDRESS_NOT_PERMITTED:
-    "The system does not allow this process to bind to the port. Ports below 1024 usually need privileges.",
-  LISTEN_FAILED: "The system refused a socket for another reason. The message contains the reason.",
-  JOIN_FAILED: "No member at the given addresses could be joined. The message lists each address with its reason.",
+    "This process may not bind to the port. Ports below 1024 usually need privileges.",
+  LISTEN_FAILED: "The system refused a socket for another reason.",
+  JOIN_FAILED: "No member at the given addresses could be joined.",
   NOT_JOINED:
-    "Nothing was sent, because no address of the cluster has answered yet. The message contains the last reason. Await `node.joined`, or run `serf wait -joined`, and try again.",
+    "Nothing was sent, because no address of the cluster has answered yet. Await `node.joined`, or run `serf wait -joined`, and try again.",
   NOT_RUNNING: "The node has left the cluster or was shut down. Create a new one.",
   USER_EVENT_TOO_LARGE:
     "The name and payload of a user event exceed the limit. Send a reference to the data instead, or raise userEventBytesMax (9216 at most).",
   TOO_MANY_LARGE_MESSAGES:
-    "Too many large messages are still being sent. Messages that do not fit into a gossip packet need a connection to each member. Send fewer or smaller messages, or try again later.",
+    "Too many messages larger than a packet are being sent. Each needs a connection to every member. Send fewer or smaller messages, or try again later.",
   TOO_MANY_USER_EVENTS:
-    "Too many user events are waiting to be sent, because the cluster cannot receive them as fast. Wait until some are sent, or raise eventsWaitingMax.",
+    "User events come faster than the cluster can receive them. Wait until some are sent, or raise eventsWaitingMax.",
   QUERY_TOO_LARGE: "An encoded query exceeds the limit. Send a reference to the data instead, or raise queryBytesMax.",
   RESPONSE_TOO_LARGE:
     "An encoded response to a query exceeds the limit. Respond with a reference to the data, or raise queryResponseBytesMax. If the message mentions a relayed response, the direct response was sent.",
@@ -37,36 +37,36 @@ export const errorCodes = {
   CALL_RESULT_UNKNOWN: "The connection or the member failed during a call or stream. The handler may have run.",
   CALL_TOO_LARGE: "The payload of a call exceeds callBytesMax. Use a stream.",
   TAGS_TOO_LARGE: "The encoded tags exceed 512 bytes. Use fewer or shorter tags.",
-  SEND_FAILED: "A message could not be sent over a TCP connection. The message of the error contains the reason.",
+  SEND_FAILED: "A message could not be sent over a TCP connection.",
   UNKNOWN_MEMBER: "The cluster has no member with this name.",
   NOT_ENCRYPTED: "Not thrown. The code remains so that programs that name it still compile.",
   INVALID_KEY: "A key does not have 16, 24 or 32 bytes, or is not base64.",
   KEYS_FAILED:
-    "The key operation did not succeed on all members. The message contains their number. The property `report` of the error contains the names and reasons.",
+    "The key operation did not succeed on all members. The property `report` has the names and reasons.",
   CONNECTION_FAILED:
-    "The client could not connect to the agent. The message contains the address and the reason. Check that the agent is running.",
+    "The client could not connect to the agent. Check that the agent is running.",
   CONNECTION_CLOSED: "The RPC connection ended before the agent answered, or the client closed it. Connect again.",
   AGENT_ERROR:
     "The agent refused a request of the client. The message is the agent's, in the wording of HashiCorp Serf.",
   STATE_FILE_FAILED:
-    "An agent cannot read or write its tags file or keyring file, or the file has invalid content. The message names the file and the problem.",
+    "An agent cannot read or write its tags file or keyring file, or the file has invalid content.",
   SYSLOG_FAILED:
-    "The agent cannot write to syslog: no daemon listens on this machine, or the program `logger` is missing. The message contains the reason.",
+    "The agent cannot write to syslog: no daemon listens on this machine, or the program `logger` is missing.",
   SNAPSHOT_FAILED:
-    "The snapshot file cannot be opened or created. The message names it. Check the path, its owner and the disk.",
+    "The snapshot file cannot be opened or created. Check the path, its owner and the disk.",
   PLUGIN_UNKNOWN:
     "No plugin or plugin instance has this name. `serf plugin list` shows the instances, `serf plugin search` the plugins.",
   PLUGIN_INVALID:
-    "A module is not a plugin, or its declaration or options are invalid. The message contains the problem. Nothing was changed.",
+    "A module is not a plugin, or its declaration or options are invalid. Nothing was changed.",
   PLUGIN_FAILED:
-    "A plugin could not start, or a request to it failed. The message contains the reason, and `serf plugin logs` shows more.",
+    "A plugin could not start, or a request to it failed. See `serf plugin logs`.",
   PLUGIN_IN_USE: "Another plugin needs this one, or the name of the instance is taken. Change the other one first.",
-  PLUGIN_FILE_FAILED: "The file of a plugin instance cannot be read or written. The message names the file.",
+  PLUGIN_FILE_FAILED: "The file of a plugin instance cannot be read or written.",
   PLUGIN_BUSY: "A plugin has sent too many requests to its agent. Wait for responses before you send more.",
-  PROCESS_NOT_STARTED: "A plugin could not start a program. The message names the program and the reason.",
+  PROCESS_NOT_STARTED: "A plugin could not start a program.",
   INVALID_SCENARIO:
-    "A scenario for the simulator has an unknown step, a missing field or an invalid value. The message names the place.",
-  TIMEOUT: "An operation did not finish within its time limit. The message names what was still missing.",
+    "A scenario for the simulator has an unknown step, a missing field or an invalid value.",
+  TIMEOUT: "An operation did not finish within its time limit.",
 } as const satisfies Record<string, string>;
 
 /** One of the keys of `errorCodes`. */

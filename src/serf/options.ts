@@ -95,7 +95,7 @@ export const serfOptions = {
   tombstoneTimeoutMs: option(
     durationMs(0),
     dayMs,
-    "How long to keep a member that left in the list, so that nodes that were cut off in the meantime can still learn that it left.",
+    "How long to keep a member that left in the list, so that nodes that were cut off still learn of it.",
   ),
   overrideReconnectTimeout: option<ReconnectTimeoutOverride | undefined>(
     callback<ReconnectTimeoutOverride>(),

@@ -8,7 +8,7 @@ export const eventOptions = {
   eventHandlers: {
     type: textsOrObjects(),
     default: [],
-    doc: "Script to run on events: `script`, `filter=script`, or a JSON object that also sets limits. A filter lists events, such as `member-join,user:deploy`. Repeat the flag for several.",
+    doc: "Script to run on events: `script`, `filter=script`, or a JSON object that also sets limits. A filter lists events, such as `member-join,user:deploy`. Repeatable.",
     flag: "event-handler",
     valueName: "filter=script",
     key: "event_handlers",

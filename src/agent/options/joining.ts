@@ -17,7 +17,7 @@ export const joiningOptions = {
   startJoin: {
     type: texts(),
     default: [],
-    doc: "Address of a member to join at start. Repeat the flag for several. If no member answers, the agent exits with code 1. The agent's own address counts as an answer, so all agents can have the same list.",
+    doc: "Address of a member to join at start. Repeatable. If no member answers, the agent exits with code 1. The agent's own address counts as an answer, so all agents can have the same list.",
     flag: "join",
     valueName: "address",
     key: "start_join",
@@ -25,7 +25,7 @@ export const joiningOptions = {
   retryJoin: {
     type: texts(),
     default: [],
-    doc: "Address of a member to join. The agent retries until one answers. Repeat the flag for several. A host name stands for all its addresses, and `srv:_serf._tcp.example.org` for all members in these SRV records. The agent joins again whenever no live member has any of these addresses.",
+    doc: "Address of a member to join. The agent retries until one answers. Repeatable. A host name stands for all its addresses, and `srv:_serf._tcp.example.org` for all members in these SRV records. The agent joins again whenever no live member has any of these addresses.",
     flag: "retry-join",
     valueName: "address",
     key: "retry_join",
@@ -51,7 +51,7 @@ export const joiningOptions = {
   replay: {
     type: boolean(),
     default: false,
-    doc: "Deliver user events from before this node joined. By default the agent skips events that it receives by joining.",
+    doc: "Deliver user events from before this node joined.",
     flag: "replay",
     key: "replay_on_join",
     reloads: true,
@@ -59,7 +59,7 @@ export const joiningOptions = {
   discover: {
     type: text(mdnsNameBytesMax),
     default: "",
-    doc: "Name of a cluster to find by multicast DNS. Agents with the same name on one network join each other without further configuration.",
+    doc: "Name of a cluster to find by multicast DNS. Agents with the same name on one network join each other.",
     flag: "discover",
     valueName: "name",
     key: "discover",

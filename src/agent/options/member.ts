@@ -8,7 +8,7 @@ export const memberOptions = {
   nodeName: {
     type: nodeName(),
     default: "",
-    doc: "Name of this node. It must be unique in the cluster and must not begin with a dash. The default is the host name.",
+    doc: "Unique name of this node. It must not begin with a dash. Default: the host name.",
     flag: "node",
     valueName: "name",
     key: "node_name",
@@ -16,7 +16,7 @@ export const memberOptions = {
   tags: {
     type: pairs(),
     default: {},
-    doc: "Tag of this node, as key=value. All members see it. Repeat the flag for several. All tags together can have at most 512 bytes, encoded.",
+    doc: "Tag of this node, as key=value. All members see it. Repeatable. All tags together can have at most 512 bytes, encoded.",
     flag: "tag",
     key: "tags",
     reloads: true,
@@ -24,7 +24,7 @@ export const memberOptions = {
   services: {
     type: serviceList(),
     default: [],
-    doc: "Service of this node: `api:9000`, `api:9000/health` with an HTTP check, or a JSON object with name, port and check. Repeat the flag for several.",
+    doc: "Service of this node: `api:9000`, `api:9000/health` with an HTTP check, or a JSON object with name, port and check. Repeatable.",
     flag: "service",
     valueName: "name:port",
     key: "services",
@@ -33,7 +33,7 @@ export const memberOptions = {
   tagsFile: {
     type: text(),
     default: "",
-    doc: "File that keeps the tags set with `serf tags`, so that they survive a restart. You cannot combine it with tags from a flag, a file or the environment.",
+    doc: "File that keeps the tags set with `serf tags` across restarts. You cannot combine it with configured tags.",
     flag: "tags-file",
     suggests: "files",
     key: "tags_file",
@@ -64,14 +64,14 @@ export const memberOptions = {
   leaveOnTerminate: {
     type: boolean(),
     default: false,
-    doc: "Leave the cluster gracefully on SIGTERM. By default the agent exits without leaving, and the other members mark it as failed.",
+    doc: "Leave the cluster gracefully on SIGTERM. Otherwise the members mark the node as failed.",
     key: "leave_on_terminate",
     reloads: true,
   },
   skipLeaveOnInterrupt: {
     type: boolean(),
     default: false,
-    doc: "Do not leave the cluster gracefully on SIGINT (Ctrl-C). By default the agent does.",
+    doc: "Do not leave the cluster gracefully on SIGINT (Ctrl-C).",
     key: "skip_leave_on_interrupt",
     reloads: true,
   },

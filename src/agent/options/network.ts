@@ -19,7 +19,7 @@ export const networkOptions = {
   interface: {
     type: text(),
     default: "",
-    doc: "Network interface to listen on, instead of an address. The agent uses its first address that is not link-local. If you also set -bind, that address must belong to the interface. -discover uses this interface too, unless you set -mdns-iface.",
+    doc: "Network interface to listen on, instead of an address. The agent uses its first address that is not link-local. If you also set -bind, that address must belong to the interface.",
     flag: "iface",
     valueName: "interface",
     key: "interface",
@@ -27,7 +27,7 @@ export const networkOptions = {
   advertise: {
     type: text(),
     default: "",
-    doc: "Address that other members use to reach this node, if it differs from -bind. Behind NAT, set the public address and port. The default port is 7946. Without a host, as in `:9000`, the host is the bound address. If the agent listens on all addresses, it is an address of this machine, preferably a private IPv4 address.",
+    doc: "Address that other members use to reach this node, if it differs from -bind. Behind NAT, set the public address and port. The default port is 7946. With `:9000`, the host is the bound address, or else one of this machine, preferably private IPv4.",
     flag: "advertise",
     valueName: "address",
     key: "advertise",
@@ -58,7 +58,7 @@ export const networkOptions = {
   keyringFile: {
     type: text(),
     default: "",
-    doc: "File with the encryption keys: a JSON list of keys in base64. The first key encrypts. The agent rewrites the file when `serf keys` changes the keys. You cannot combine it with -encrypt.",
+    doc: "File with the encryption keys: a JSON list of keys in base64. The first key encrypts. `serf keys` rewrites the file. You cannot combine it with -encrypt.",
     flag: "keyring-file",
     suggests: "files",
     key: "keyring_file",

@@ -19,7 +19,7 @@ export const operationOptions = {
   configPaths: {
     type: texts(),
     default: [],
-    doc: "JSON file with options, or a directory whose .json files are read in alphabetical order. Repeat the flag for several. Later files override earlier ones.",
+    doc: "JSON file with options, or a directory whose .json files are read in alphabetical order. Repeatable. Later files override earlier ones.",
     flag: "config-file",
     valueName: "path",
     suggests: "files",
@@ -49,13 +49,13 @@ export const operationOptions = {
   msgpackUseNewTimeFormat: {
     type: boolean(),
     default: false,
-    doc: "Accepted because configuration files of HashiCorp Serf can contain it. It has no effect: it sets the format of times, and RPC messages contain none.",
+    doc: "Accepted for files of HashiCorp Serf. It has no effect, because RPC messages contain no times.",
     key: "msgpackusenewtimeformat",
   },
   logLevel: {
     type: logLevel(),
     default: "INFO",
-    doc: "Lowest log level to print: trace, debug, info, warn or err. `serf monitor` can show any level, regardless of this option.",
+    doc: "Lowest log level to print. `serf monitor` can show any level.",
     flag: "log-level",
     key: "log_level",
     reloads: true,
@@ -83,7 +83,7 @@ export const operationOptions = {
   dataDir: {
     type: text(),
     default: "",
-    doc: "Directory where the agent saves installed plugins, and the keys that replace the one of -encrypt. Each agent needs its own.",
+    doc: "Directory where the agent saves installed plugins, maintenance, and the keys that replace the one of -encrypt. Each agent needs its own.",
     flag: "data-dir",
     key: "data_dir",
     suggests: "folders",
@@ -91,7 +91,7 @@ export const operationOptions = {
   pluginDir: {
     type: text(),
     default: "",
-    doc: "Directory where the agent keeps its plugins, with a JSON file for each. The default is `plugins` in the first -config-dir, or next to the first -config-file. New plugins then go to `plugins` in -data-dir, if that is set. Without any of these, the agent forgets its plugins when it ends.",
+    doc: "Directory with a JSON file for each plugin. The default is `plugins` in the first -config-dir, or next to the first -config-file. New plugins then go to `plugins` in -data-dir, if that is set. Without any of these, the agent forgets its plugins when it ends.",
     flag: "plugin-dir",
     key: "plugin_dir",
     suggests: "folders",
@@ -99,13 +99,13 @@ export const operationOptions = {
   statsdAddress: {
     type: text(),
     default: "",
-    doc: "Address (host:port) of a statsd server. The agent sends metrics to it over UDP.",
+    doc: "Address (host:port) of a statsd server that gets the metrics over UDP.",
     key: "statsd_addr",
   },
   statsiteAddress: {
     type: text(),
     default: "",
-    doc: "Address (host:port) of a statsite server. The agent sends metrics to it over TCP.",
+    doc: "Address (host:port) of a statsite server that gets the metrics over TCP.",
     key: "statsite_addr",
   },
 } as const satisfies OptionDeclarations;

@@ -40,7 +40,7 @@ const options = {
     doc: "Timing profile of all agents, as in `serf agent`.",
     flag: "profile",
   },
-  tags: { type: pairs(), default: {}, doc: "Set a tag on all agents. Repeat the flag for several.", flag: "tag" },
+  tags: { type: pairs(), default: {}, doc: "Set a tag on all agents. Repeatable.", flag: "tag" },
   encryptKey: {
     type: text(),
     default: "",
@@ -51,14 +51,14 @@ const options = {
   event: {
     type: text(),
     default: "",
-    doc: "After all agents have joined, send this user event and measure the time until all nodes received it.",
+    doc: "After all agents have joined, send this user event and time its spread.",
     flag: "event",
     valueName: "name=payload",
   },
   killShare: {
     type: percentage(),
     default: 0,
-    doc: "Then kill this share of the nodes, such as 5%, and measure the time until all others detected it.",
+    doc: "Then kill this share of the nodes, such as 5%, and time the detection.",
     flag: "kill",
   },
   split: {

@@ -17,7 +17,7 @@ export const eventCommand = defineCommand({
     coalesce: {
       type: boolean(),
       default: true,
-      doc: "Merge events with this name that arrive within a short time, so that event handlers receive only the last one. -coalesce=false delivers each.",
+      doc: "If events of this name arrive close together, handlers receive only the last. -coalesce=false delivers each.",
       flag: "coalesce",
     },
     ...rpcOptions,

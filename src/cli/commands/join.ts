@@ -16,7 +16,7 @@ export const joinCommand = defineCommand({
     replay: {
       type: boolean(),
       default: false,
-      doc: "Deliver user events from before the join. By default the agent skips them.",
+      doc: "Deliver user events from before the join.",
       flag: "replay",
     },
     ...rpcOptions,

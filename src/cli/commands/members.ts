@@ -44,14 +44,14 @@ export const membersCommand = defineCommand({
     status: {
       type: text(),
       default: "",
-      doc: "Show only members whose status matches: alive, leaving, left or failed.",
+      doc: "Show only members whose status matches.",
       flag: "status",
       suggests: statuses,
     },
     tags: {
       type: texts(),
       default: [],
-      doc: "Show only members whose tag matches. Repeat the flag for several. All must match.",
+      doc: "Show only members whose tag matches. Repeatable. All must match.",
       flag: "tag",
       valueName: "key=regexp",
     },

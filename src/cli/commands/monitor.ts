@@ -21,7 +21,7 @@ export const monitorCommand = defineCommand({
     logLevel: {
       type: text(),
       default: "INFO",
-      doc: "Lowest log level to show: trace, debug, info, warn or err.",
+      doc: "Lowest log level to show.",
       flag: "log-level",
       suggests: ["trace", "debug", "info", "warn", "err"],
     },

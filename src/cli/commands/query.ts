@@ -29,7 +29,7 @@ export const queryCommand = defineCommand({
     nodes: {
       type: texts(),
       default: [],
-      doc: "Query only the member with this name. Repeat the flag for several.",
+      doc: "Query only the member with this name. Repeatable.",
       flag: "node",
       valueName: "name",
       suggests: "members",
@@ -37,7 +37,7 @@ export const queryCommand = defineCommand({
     tags: {
       type: texts(),
       default: [],
-      doc: "Query only members whose tag matches this RE2 expression. Repeat the flag for several tags. All must match.",
+      doc: "Query only members whose tag matches this RE2 expression. Repeatable. All must match.",
       flag: "tag",
       valueName: "key=regexp",
     },

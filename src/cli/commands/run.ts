@@ -17,7 +17,7 @@ const runOptions = {
   nodes: {
     type: texts(),
     default: [],
-    doc: "Run on members whose name matches. Repeat the flag for several.",
+    doc: "Run on members whose name matches. Repeatable.",
     flag: "node",
     refusesEmpty: true,
     valueName: "regexp",
@@ -26,7 +26,7 @@ const runOptions = {
   tags: {
     type: texts(),
     default: [],
-    doc: "Run on members whose tag matches. Repeat the flag for several. All must match.",
+    doc: "Run on members whose tag matches. Repeatable. All must match.",
     flag: "tag",
     refusesEmpty: true,
     valueName: "key=regexp",

@@ -16,14 +16,14 @@ export const tagsCommand = defineCommand({
     set: {
       type: texts(),
       default: [],
-      doc: "Tag to add or change. Repeat the flag for several.",
+      doc: "Tag to add or change. Repeatable.",
       flag: "set",
       valueName: "key=value",
     },
     delete: {
       type: texts(),
       default: [],
-      doc: "Key of a tag to remove, if it exists. Repeat the flag for several.",
+      doc: "Key of a tag to remove, if it exists. Repeatable.",
       flag: "delete",
       valueName: "key",
     },

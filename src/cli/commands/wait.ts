@@ -58,7 +58,7 @@ export const waitCommand = defineCommand({
     tags: {
       type: texts(),
       default: [],
-      doc: "Count only members whose tag matches. Repeat the flag for several.",
+      doc: "Count only members whose tag matches. Repeatable.",
       flag: "tag",
       valueName: "key=regexp",
     },

@@ -2,7 +2,7 @@
 
 import { agentOptionThemes } from "../../agent/options/agent-options.ts";
 import { formatDuration } from "../../base/duration.ts";
-import { type Option, variableOf } from "../../base/options.ts";
+import type { Option } from "../../base/options.ts";
 
 /** The configuration file of the page. A test loads it as an agent does. */
 export const exampleConfig = `{
@@ -41,6 +41,7 @@ ${exampleConfig}
 ## Flags and environment variables
 
 - \`-replay\` means \`-replay=true\`. To turn it off, write \`-replay=false\`. Write durations as in Go: \`300ms\`, \`1h30m\`.
+- The variable of a key is \`SERF_\` and the key in upper case, with \`_\` for a dot: \`SERF_MDNS_INTERFACE\`.
 - In variables, separate the entries of a list with commas: \`SERF_TAGS=role=web,dc=eu\`. Separate event handlers with
   line feeds, because a filter can contain commas.
 - The agent prints the names of the variables that it uses. It ignores unknown ones, but warns if they resemble options.
@@ -55,7 +56,7 @@ ${tables.join("\n")}`;
 }
 
 function renderTheme(title: string, options: readonly Option<unknown>[]): string {
-  const head = "| Key | Flag | Environment | Value | Default | Description |\n|---|---|---|---|---|---|";
+  const head = "| Key | Flag | Value | Default | Description |\n|---|---|---|---|---|";
   return `## ${title}\n\n${head}\n${options.map(renderRow).join("\n")}\n`;
 }
 
@@ -66,7 +67,7 @@ function renderRow(option: Option<unknown>): string {
   const cells = [
     code(key === undefined ? [] : [key]),
     code(flags),
-    code([variableOf(option) ?? ""]),
+    
     value,
     describeDefault(option),
     reloads ? `${doc} Reloads.` : doc,

@@ -16,7 +16,7 @@ export const simulateOptions = {
   nodes: {
     type: integer(2, 2_000),
     default: 100,
-    doc: "Number of nodes. Time and memory grow with its square: 300 nodes take 4 s, 1,000 nodes 15 s and 0.6 GB.",
+    doc: "Number of nodes. Time and memory grow with its square.",
     flag: "nodes",
   },
   profile: {
@@ -60,7 +60,7 @@ export const simulateOptions = {
   set: {
     type: pairs(),
     default: {},
-    doc: "Change a memberlist setting of the profile, such as suspicionMult=6. Repeat the flag for several. An unknown name prints all settings.",
+    doc: "Change a memberlist setting of the profile, such as suspicionMult=6. Repeatable. An unknown name prints all settings.",
     flag: "set",
   },
   quietMs: {

@@ -16,7 +16,7 @@ export const listMembers = defineRoute({
   path: "/v1/members",
   summary: "List the members",
   description:
-    "Returns all members, or those that match every parameter. Repeat `status` or `name` to get members with any of the values. `tag` is `role=web`, or `role` for any value.",
+    "Returns all members, or those that match every parameter. Repeat `status` or `name` to get members with any of the values.",
   query: {
     status: v.optional(v.array(v.picklist(["alive", "leaving", "left", "failed"]))),
     name: repeated,

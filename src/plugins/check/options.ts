@@ -26,7 +26,7 @@ export const checkFields = {
   host: {
     type: text(253),
     default: "",
-    doc: "For http and tls: the host name to ask for if it is not the one to connect to. It is the Host header and the name in TLS.",
+    doc: "For http and tls: another name for the Host header and for TLS.",
   },
   headers: { type: secret(pairs()), default: {}, doc: "For http: further request headers, such as Authorization." },
   status: {
@@ -60,7 +60,7 @@ export const checkFields = {
   timeoutMs: {
     type: durationMs(10, 30_000),
     default: 3000,
-    doc: "Time limit of a check. A check that takes longer has failed.",
+    doc: "Time limit of a check. Then it fails.",
   },
   rise: { type: integer(1, 100), default: 2, doc: "Checks in a row that must pass before a failed service is up." },
   fall: { type: integer(1, 100), default: 1, doc: "Checks in a row that must fail before a service is down." },

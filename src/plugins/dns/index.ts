@@ -43,7 +43,7 @@ const options = {
   portTag: {
     type: text(),
     default: "port",
-    doc: "Tag with the port for SRV records. Members without it have no SRV record. `_http._tcp.NAME` uses the tag `http_port` if a member has it.",
+    doc: "Tag with the port for SRV records of nodes, roles and tags. Members without it have none.",
   },
   weightTag: {
     type: text(),
@@ -73,7 +73,7 @@ const options = {
   udpBytesMax: {
     type: integer(512, 4_096),
     default: 1_232,
-    doc: "Maximum size of an answer over UDP, for clients that accept more than 512 bytes. 1232 bytes pass every network in one packet. Clients request longer answers again over TCP.",
+    doc: "Maximum size of an answer over UDP, for clients that accept more than 512 bytes. 1232 bytes pass every network in one packet.",
   },
   tcpConnectionsMax: {
     type: integer(1, 10_000),
@@ -88,7 +88,7 @@ const options = {
   forward: {
     type: boolean(),
     default: false,
-    doc: "Forward queries for all other names to the resolvers of the host. The host then needs no other name server. By default, these queries are refused.",
+    doc: "Forward queries for all other names to the resolvers of the host.",
   },
   resolvers: {
     type: texts(),

@@ -24,7 +24,7 @@ export const plugin = definePlugin({
   actions: {
     render: { usage: "", doc: "Prints the file without writing it." },
     servers: { usage: "", doc: "Prints the servers that HAProxy uses, from `show servers state`." },
-    template: { usage: "", doc: "Prints the built-in template. Use it as a start for your own." },
+    template: { usage: "", doc: "Prints the built-in template, as a start for yours." },
   },
   checkOptions: checkHaproxyOptions,
   start: async (context) => {

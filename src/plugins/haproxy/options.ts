@@ -39,12 +39,12 @@ export const haproxyOptions = {
   timeoutClientMs: option(
     durationMs(1, 86_400_000),
     30_000,
-    "Time after which an inactive client connection is closed.",
+    "Time limit for inactive client connections.",
   ),
   timeoutServerMs: option(
     durationMs(1, 86_400_000),
     30_000,
-    "Time after which an inactive server connection is closed.",
+    "Time limit for inactive server connections.",
   ),
   user: option(line(), "", "User of HAProxy after it has opened its ports. Default: the agent's user."),
   group: option(line(), "", "Group of HAProxy after it has opened its ports. Default: the agent's group."),

@@ -34,7 +34,7 @@ const options = {
   keepOnRemoval: option(
     boolean(),
     false,
-    "Keep the block in the file when the plugin is disabled or removed. It always stays when the agent ends.",
+    "Keep the block in the file when the plugin is disabled or removed.",
   ),
   ...paceOptions,
 } as const;

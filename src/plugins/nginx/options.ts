@@ -32,7 +32,7 @@ export const nginxOptions = {
   timeoutServerMs: option(
     durationMs(1, 86_400_000),
     30_000,
-    "Time after which an inactive server connection is closed.",
+    "Time limit for inactive server connections.",
   ),
   user: option(line(), "", "User of nginx's workers, if the agent is root and runs nginx. Default: nobody."),
   template: option(

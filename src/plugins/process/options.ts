@@ -12,7 +12,7 @@ export const programOptions = {
   command: {
     type: texts(),
     default: [],
-    doc: 'The program and its arguments: `["node", "server.js"]`. They are not passed through a shell.',
+    doc: 'The program and its arguments: `["node", "server.js"]`. No shell is used.',
   },
   cwd: { type: text(), default: "", doc: "Working directory. Default: the agent's." },
   env: { type: pairs(), default: {}, doc: "Variables that are added to the agent's environment." },
@@ -49,7 +49,7 @@ export const programOptions = {
   checkTimeoutMs: {
     type: durationMs(100, 60_000),
     default: 5000,
-    doc: "Time limit of a check. A check that takes longer has failed.",
+    doc: "Time limit of a check. Then it fails.",
   },
   checkFailures: {
     type: integer(1, 100),
@@ -59,7 +59,7 @@ export const programOptions = {
   restartMinMs: {
     type: durationMs(10, 3_600_000),
     default: 1000,
-    doc: "Delay before the first restart. It doubles with each further restart, and starts again at this value after one minute without a restart.",
+    doc: "Delay before the first restart. It doubles each time, and is reset after a minute without one.",
   },
   restartMaxMs: { type: durationMs(10, 3_600_000), default: 60_000, doc: "Maximum delay before a restart." },
   stopSignal: {
@@ -70,7 +70,7 @@ export const programOptions = {
   stopTimeoutMs: {
     type: durationMs(100, 8000),
     default: 5000,
-    doc: "Time after which a program that does not stop gets SIGKILL. Programs stop one after another. When the agent ends, all programs together have eight seconds.",
+    doc: "Time from `stop_signal` to SIGKILL. When the agent ends, all programs together have eight seconds.",
   },
   signals: {
     type: pairs(),

@@ -7,7 +7,7 @@ export const fileOptions = {
   check: option(
     text(),
     "",
-    'Shell command that checks the new content before it replaces the old. `{{file}}` or `"$FILE"` is the file to check. If the exit code is not 0, the old content stays, and `serf plugin list` shows the output. Default: no check.',
+    'Shell command that checks the new content before it replaces the old. `{{file}}` or `"$FILE"` is the file to check. If it fails, the old content stays, and `serf plugin list` shows the output.',
   ),
   reload: option(
     text(),

@@ -15,11 +15,11 @@ const weightMax = 256;
 
 /** The options of a pool, for every load balancer. */
 export const poolOptions = {
-  name: option(configName(), "", "Name of the pool in the configuration. If empty, the name of the instance."),
+  name: option(configName(), "", "Name of the pool. Default: that of the instance."),
   bind: option(
     lines(),
     [],
-    'Address for clients: "*:80", "127.0.0.1:8080". Can be given several times. Further settings of the load balancer can follow the address.',
+    'Address for clients: "*:80", "127.0.0.1:8080". Repeatable. Further settings of the load balancer can follow the address.',
   ),
   service: serviceOption(
     "Service whose healthy instances are the servers of the pool. `port` and `port_tag` then have no effect.",
@@ -27,7 +27,7 @@ export const poolOptions = {
   tag: option(
     text(),
     "",
-    "Tags of the members that are servers of the pool: `role=web`, `role=web,zone=eu-*`. Patterns have `*` and `?`. Default: all members.",
+    "Tags that select the members: `role=web`, `role=web,zone=eu-*`. Patterns have `*` and `?`. Default: all members.",
   ),
   port: option(integer(1, portMax), 80, "Port of the service on members without the tag `port_tag`."),
   portTag: option(text(128), "port", "Tag with the port of a member. Empty: use `port` for all members."),

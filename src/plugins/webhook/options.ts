@@ -34,7 +34,7 @@ export const targetOptions = {
   secret: {
     type: secret(text(1024)),
     default: "",
-    doc: "Key for the HMAC-SHA256 signature in the header Serf-Signature. Without a key, the header is missing.",
+    doc: "Key for the HMAC-SHA256 signature in the header Serf-Signature.",
   },
   headers: { type: secret(pairs()), default: {}, doc: "Additional headers, such as Authorization." },
   timeoutMs: { type: durationMs(100, 60_000), default: 10_000, doc: "Time limit for an answer." },
@@ -46,7 +46,7 @@ export const targetOptions = {
   retryMinMs: {
     type: durationMs(10, 3_600_000),
     default: 1000,
-    doc: "Delay after the first failure. It doubles with each further failure. A random part of up to half is subtracted, so that nodes do not retry at the same moment.",
+    doc: "Delay after the first failure. It doubles each time, less up to half at random, so that nodes do not retry together.",
   },
   retryMaxMs: {
     type: durationMs(10, 3_600_000),
@@ -96,7 +96,7 @@ export const webhookOptions = {
   rate: {
     type: integer(1, 10_000),
     default: 20,
-    doc: "Requests per second from one address. Short bursts can have twice as many. Further requests get status 429.",
+    doc: "Requests per second from one address. Short bursts can have twice as many.",
   },
   trace: { type: boolean(), default: false, doc: "Log each accepted request." },
 } as const;

@@ -5,15 +5,13 @@
 
 /** Every error code with its meaning and what to do about it. A test keeps `docs/ERRORS.md` equal to this table. */
 export const errorCodes = {
-  INVALID_OPTION:
-    "An option is unknown, has the wrong type or is out of range.",
+  INVALID_OPTION: "An option is unknown, has the wrong type or is out of range.",
   INVALID_CONFIG_FILE:
     "A configuration file cannot be read, is not JSON, or contains an unknown key or an invalid value.",
   INVALID_ADDRESS: "A string is not an address of the form [name/]host[:port].",
   ADDRESS_IN_USE: "Another process already uses the address and port. Stop it, or bind to another port.",
   ADDRESS_NOT_AVAILABLE: "This machine does not have the address to bind to, or its IP version is turned off.",
-  ADDRESS_NOT_PERMITTED:
-    "This process may not bind to the port. Ports below 1024 usually need privileges.",
+  ADDRESS_NOT_PERMITTED: "This process may not bind to the port. Ports below 1024 usually need privileges.",
   LISTEN_FAILED: "The system refused a socket for another reason.",
   JOIN_FAILED: "No member at the given addresses could be joined.",
   NOT_JOINED:
@@ -41,31 +39,24 @@ export const errorCodes = {
   UNKNOWN_MEMBER: "The cluster has no member with this name.",
   NOT_ENCRYPTED: "Not thrown. The code remains so that programs that name it still compile.",
   INVALID_KEY: "A key does not have 16, 24 or 32 bytes, or is not base64.",
-  KEYS_FAILED:
-    "The key operation did not succeed on all members. The property `report` has the names and reasons.",
-  CONNECTION_FAILED:
-    "The client could not connect to the agent. Check that the agent is running.",
+  KEYS_FAILED: "The key operation did not succeed on all members. The property `report` has the names and reasons.",
+  CONNECTION_FAILED: "The client could not connect to the agent. Check that the agent is running.",
   CONNECTION_CLOSED: "The RPC connection ended before the agent answered, or the client closed it. Connect again.",
   AGENT_ERROR:
     "The agent refused a request of the client. The message is the agent's, in the wording of HashiCorp Serf.",
-  STATE_FILE_FAILED:
-    "An agent cannot read or write its tags file or keyring file, or the file has invalid content.",
+  STATE_FILE_FAILED: "An agent cannot read or write its tags file or keyring file, or the file has invalid content.",
   SYSLOG_FAILED:
     "The agent cannot write to syslog: no daemon listens on this machine, or the program `logger` is missing.",
-  SNAPSHOT_FAILED:
-    "The snapshot file cannot be opened or created. Check the path, its owner and the disk.",
+  SNAPSHOT_FAILED: "The snapshot file cannot be opened or created. Check the path, its owner and the disk.",
   PLUGIN_UNKNOWN:
     "No plugin or plugin instance has this name. `serf plugin list` shows the instances, `serf plugin search` the plugins.",
-  PLUGIN_INVALID:
-    "A module is not a plugin, or its declaration or options are invalid. Nothing was changed.",
-  PLUGIN_FAILED:
-    "A plugin could not start, or a request to it failed. See `serf plugin logs`.",
+  PLUGIN_INVALID: "A module is not a plugin, or its declaration or options are invalid. Nothing was changed.",
+  PLUGIN_FAILED: "A plugin could not start, or a request to it failed. See `serf plugin logs`.",
   PLUGIN_IN_USE: "Another plugin needs this one, or the name of the instance is taken. Change the other one first.",
   PLUGIN_FILE_FAILED: "The file of a plugin instance cannot be read or written.",
   PLUGIN_BUSY: "A plugin has sent too many requests to its agent. Wait for responses before you send more.",
   PROCESS_NOT_STARTED: "A plugin could not start a program.",
-  INVALID_SCENARIO:
-    "A scenario for the simulator has an unknown step, a missing field or an invalid value.",
+  INVALID_SCENARIO: "A scenario for the simulator has an unknown step, a missing field or an invalid value.",
   TIMEOUT: "An operation did not finish within its time limit.",
 } as const satisfies Record<string, string>;
 

@@ -67,7 +67,7 @@ function renderRow(option: Option<unknown>): string {
   const cells = [
     code(key === undefined ? [] : [key]),
     code(flags),
-    
+
     value,
     describeDefault(option),
     reloads ? `${doc} Reloads.` : doc,

@@ -36,16 +36,8 @@ export const haproxyOptions = {
   statsAuth: option(secret(line()), "", 'User and password for the statistics page: "USER:PASSWORD".'),
   connectionsMax: option(integer(0, 10_000_000), 0, "Maximum number of client connections. 0: the system's limit."),
   timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
-  timeoutClientMs: option(
-    durationMs(1, 86_400_000),
-    30_000,
-    "Time limit for inactive client connections.",
-  ),
-  timeoutServerMs: option(
-    durationMs(1, 86_400_000),
-    30_000,
-    "Time limit for inactive server connections.",
-  ),
+  timeoutClientMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive client connections."),
+  timeoutServerMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive server connections."),
   user: option(line(), "", "User of HAProxy after it has opened its ports. Default: the agent's user."),
   group: option(line(), "", "Group of HAProxy after it has opened its ports. Default: the agent's group."),
   template: option(

@@ -31,11 +31,7 @@ const options = {
   ),
   tag: tagOption,
   status: statusOption("alive"),
-  keepOnRemoval: option(
-    boolean(),
-    false,
-    "Keep the block in the file when the plugin is disabled or removed.",
-  ),
+  keepOnRemoval: option(boolean(), false, "Keep the block in the file when the plugin is disabled or removed."),
   ...paceOptions,
 } as const;
 

@@ -29,11 +29,7 @@ export const nginxOptions = {
     "Several pools in one nginx. Each has the options above, which then have no effect on their own.",
   ),
   timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
-  timeoutServerMs: option(
-    durationMs(1, 86_400_000),
-    30_000,
-    "Time limit for inactive server connections.",
-  ),
+  timeoutServerMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive server connections."),
   user: option(line(), "", "User of nginx's workers, if the agent is root and runs nginx. Default: nobody."),
   template: option(
     text(4096),

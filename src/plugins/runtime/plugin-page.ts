@@ -39,7 +39,8 @@ export function renderPluginPage(
 /** Returns a table of the plugin's own options, and links for those that another page describes. */
 function renderOwnAndShared(plugin: string, options: OptionDeclarations): readonly string[] {
   const groups = Object.entries(sharedOptions).filter(
-    ([home, shared]) => home !== plugin && Object.entries(shared).every(([name, { doc }]) => options[name]?.doc === doc),
+    ([home, shared]) =>
+      home !== plugin && Object.entries(shared).every(([name, { doc }]) => options[name]?.doc === doc),
   );
   const links = groups.map(([home, shared]) => {
     const keys = Object.entries(shared).map(([name, option]) => `\`${keyOf(name, option)}\``);

@@ -16,7 +16,7 @@ tests:
       - eval_time: 4m
         alertname: SerfMemberFailed
         exp_alerts:
-          - exp_labels: { severity: warning, member: web-3 }
+          - exp_labels: { severity: warning, status: failed, member: web-3 }
             exp_annotations:
               summary: "web-3 has failed"
               description: "Its page in the dashboard shows why."

@@ -7,6 +7,7 @@ groups:
         for: 1m
         labels:
           severity: warning
+          status: failed
         annotations:
           summary: "{{ $labels.member }} has failed"
           description: "Its page in the dashboard shows why."

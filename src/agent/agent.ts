@@ -230,12 +230,12 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { tagsFile } = this.config;
     const { dissemination, eventScripts, fastFailure, tags } = config;
     checkTagsSource({ tags, tagsFile });
-    // The agent writes its tags as at its start, even if the new configuration differs.
-    this.config = { ...config, tagsFile };
+    // The agent writes its tags as at its start, even if the new configuration differs. Absent options stay.
+    this.config = { ...this.config, ...config, tagsFile };
     this.serf.memberlist.setFastFailure(fastFailure);
     this.scripts.setScripts(eventScripts);
     this.serf.memberlist.disseminate(dissemination);
-    await this.tags.reload(config);
+    await this.tags.reload(this.config);
   }
 
   /**

@@ -234,6 +234,13 @@ export class Serf {
     this.keepKeys = (keys) => keep(keys.map(copyBytes));
   }
 
+  /** @deprecated Use `joining`. */
+  get recovery(): { readonly isJoining: boolean; onceTried(listener: (isJoined: boolean) => void): void } | undefined {
+    const { joining, snapshot } = this;
+    const onceTried = (listener: (isJoined: boolean) => void) => joining.whenTried(() => listener(joining.hasJoined));
+    return snapshot && { isJoining: joining.status.state === "joining", onceTried };
+  }
+
   /** False if a restart undoes changes of the keys, because `onKeysChanged` was not called. */
   get savesKeys(): boolean {
     return this.keepKeys !== undefined;

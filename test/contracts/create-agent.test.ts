@@ -5,7 +5,9 @@ import type { Agent } from "../../src/agent/agent.ts";
 import { type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { createSerf } from "../../src/index.ts";
 import { commandHere } from "../support/command-here.ts";
+import { useSandbox } from "../support/sandbox.ts";
 
+const sandbox = useSandbox();
 const running: Agent[] = [];
 afterEach(async () => {
   await Promise.all(running.splice(0).map((agent) => agent.shutdown()));
@@ -88,4 +90,10 @@ test.each([10, 5_000])("a node or agent that starts, sends %i bytes and shuts do
     await job.shutdown();
     await expect.poll(() => heard, { timeout: 10_000 }).toContain(name);
   }
+});
+
+test("an agent with a snapshot reports its first attempt through the deprecated serf.recovery", async () => {
+  const { serf } = await start("a", { snapshotPath: `${await sandbox.folder()}/snapshot` });
+  expect(await new Promise((resolve) => serf.recovery!.onceTried(resolve))).toBe(false);
+  expect(serf.recovery?.isJoining).toBe(false);
 });

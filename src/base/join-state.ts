@@ -30,3 +30,15 @@ export function isLooking(state: string | undefined): boolean {
 export function notJoinedText(lastFailure = ""): string {
   return `has not joined its cluster yet${lastFailure === "" ? "" : ` (${lastFailure})`}`;
 }
+
+/**
+ * Reads an agent's statistics. Returns the words after "the agent" if it looks for its cluster, or if the members list
+ * another node under its name. They then know neither its tags nor its services.
+ */
+export function whyNotJoined(
+  stats: Readonly<Record<string, Readonly<Record<string, string>> | undefined>>,
+): string | undefined {
+  const holder = stats["serf"]?.["name_held_by"];
+  if (holder !== undefined) return notJoinedText(`the members list its name at ${holder}`);
+  return isLooking(stats["join"]?.["state"]) ? notJoinedText(stats["join"]?.["last_failure"]) : undefined;
+}

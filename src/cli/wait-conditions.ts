@@ -1,3 +1,4 @@
+import { isLooking } from "../base/join-state.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import { findMembers } from "./commands/members.ts";
@@ -33,6 +34,6 @@ function describeSearch({ join, serf }: AgentStats): readonly string[] {
   const unmet = "the agent has not met its cluster";
   // HashiCorp's agents and older ones do not report their join.
   if (join === undefined) return Number(serf?.["members"]) > 1 ? [] : [unmet];
-  if (join["state"] !== "joining" && join["state"] !== "searching") return [];
+  if (!isLooking(join["state"])) return [];
   return [join["last_failure"] ? `${unmet} (${join["last_failure"]})` : unmet];
 }

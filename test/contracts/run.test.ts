@@ -126,6 +126,15 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(existsSync(path("ran"))).toBe(false);
   });
 
+  test("matches each alternative of an expression with the whole name or tag", async () => {
+    const { client } = await start("true", [
+      { tags: { role: "web" } },
+      { nodeName: "web-10", tags: { role: "webmail" } },
+    ]);
+    for (const targets of [{ nodes: ["web-1|web-2"] }, { tags: { role: "web|api" } }])
+      expect((await client.run("job", "", targets)).results).toMatchObject([{ node: "web-1" }]);
+  });
+
   test("does not take an agent that has not met its cluster for all members", async () => {
     const { port, release } = await leasePort();
     onTestFinished(release);

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { loadConfig } from "../../src/agent/config/config.ts";
-import { type Agent, createAgent } from "../../src/agent/index.ts";
+import { type Agent, type AgentConfig, createAgent } from "../../src/agent/index.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import { commandHere } from "../support/command-here.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -119,4 +119,23 @@ test("an agent that has not met its cluster reports no success", async () => {
     code: 1,
     stderr: expect.stringMatching(/restart.*No other member/s),
   });
+});
+
+test("an agent whose name another node holds reports no success", async () => {
+  const seed = await start({ nodeName: "seed" });
+  const options = { startJoin: [`127.0.0.1:${seed.bound.port}`], services: ["api:9000"] };
+  await start(options);
+  await untilListed(seed, "api");
+  const twin = await start({ ...options, eventHandlers: ["run:job=exit 0"] });
+  for (const words of [["services"], ["run", "-node=a", "job"], ["maint", "-enable"]]) {
+    const { code, stdout, stderr } = await serf(twin, ...words);
+    expect.soft([code, stdout + stderr]).toEqual([1, expect.stringContaining("list its name at")]);
+  }
+});
+
+test("a reload accepts a configuration from before there were services", async () => {
+  const a = await start({});
+  const { services: _, dataDir: __, ...config } = loadConfig({ tags: { role: "web" } }, "a").config;
+  await a.reload(config as AgentConfig);
+  expect(tagsOf(a)).toEqual({ role: "web" });
 });

@@ -1,4 +1,4 @@
-import { isLooking } from "../../base/join-state.ts";
+import { whyNotJoined } from "../../base/join-state.ts";
 import { boolean, choice, text } from "../../base/options.ts";
 import { maintenanceTag } from "../../base/services.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
@@ -45,8 +45,9 @@ export const maintCommand = defineCommand({
       printReport(maintenanceReport(stats), options.format, terminal);
       if (stats["maintenance"]?.["saved"] === "false")
         terminal.printError("A restart of the agent ends the maintenance. To keep it, start the agent with -data-dir.");
-      if (enable === disable || !isLooking(stats["join"]?.["state"])) return 0;
-      terminal.printError("No other member knows this yet: the agent has not met its cluster.");
+      const why = whyNotJoined(stats);
+      if (enable === disable || why === undefined) return 0;
+      terminal.printError(`No other member knows this: the agent ${why}.`);
       return 1;
     });
   },

@@ -1,5 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
-import { isLooking } from "../../base/join-state.ts";
+import { whyNotJoined } from "../../base/join-state.ts";
 import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
 import { isAvailable, listServices, maintenanceOf, type ServiceInstance } from "../../base/services.ts";
@@ -34,7 +34,7 @@ export const servicesCommand = defineCommand({
     if (args.length > 1) return fail("Too many arguments. Usage: serf services [options] [name]", terminal);
     const name = args[0]?.toLowerCase();
     return withAgent(options, terminal, "Error retrieving services", async (client) => {
-      const stats = await client.stats();
+      const why = whyNotJoined(await client.stats());
       const members = await client.members();
       const all = listServices(members);
       const shown = all.filter(
@@ -43,8 +43,8 @@ export const servicesCommand = defineCommand({
       const report = servicesReport(shown, members, terminal.screen !== undefined);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
-      const problem = isLooking(stats["join"]?.["state"])
-        ? 'The list is incomplete: the agent has not met its cluster yet. Run "serf wait -joined" first.'
+      const problem = why
+        ? `The list is incomplete: the agent ${why}. Run "serf wait -joined" first.`
         : problemOf(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);

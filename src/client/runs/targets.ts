@@ -1,7 +1,7 @@
 /** Finds the targets of a run. */
 
 import { SerfError } from "../../base/errors.ts";
-import { notJoinedText } from "../../base/join-state.ts";
+import { notJoinedText, whyNotJoined } from "../../base/join-state.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunTargets } from "./types.ts";
@@ -24,14 +24,14 @@ export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: Ru
   const byName = new Map(all.map((member) => [member.Name, [member]]));
   // A repeated run can name thousands of members, and the agent would compare each name with each member.
   const matchName = (name: string) =>
-    /^([\w-]|\\\.)+$/.test(name) ? (byName.get(name.replaceAll("\\", "")) ?? []) : match(name);
+    /^([\w-]|\\\.)+$/.test(name) ? (byName.get(name.replaceAll("\\", "")) ?? []) : match(asWhole(name));
   const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [all];
   // A mistyped name among several must not pass as a complete run.
   const absent = nodes.filter((_, index) => named[index]?.length === 0).map((name) => JSON.stringify(name));
   let members = absent.length > 0 ? [] : named.flat();
   for (const [tag, expressions] of Object.entries(tags)) {
     for (const expression of [expressions].flat()) {
-      const tagged = namesOf(await match("", { [tag]: expression }));
+      const tagged = namesOf(await match("", { [tag]: asWhole(expression) }));
       members = members.filter(({ Name }) => tagged.has(Name));
     }
   }
@@ -48,12 +48,21 @@ export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: Ru
  * state "first": a seed that has restarted is in it until the members find it again.
  */
 async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<void> {
-  const { agent, join } = await link.call("stats", undefined);
+  const { agent, join, serf } = await link.call("stats", undefined);
+  // With two nodes of one name, the script would run here, and not on the one that the members use.
+  const unlisted = whyNotJoined({ serf });
+  if (unlisted !== undefined)
+    throw new SerfError("AGENT_ERROR", `the agent ${unlisted}. Run "serf wait -joined" first`);
   const { state = "joined", last_failure: failure = "" } = join ?? {};
   const name = agent?.["name"];
   if (state === "joined" || state === "standalone" || (nodes.length === 1 && nodes[0] === name)) return;
   const advice = `Try again when it has joined, or run on this node alone with -node=${name}`;
   throw new SerfError("AGENT_ERROR", `the agent ${notJoinedText(failure)}. ${advice}`);
+}
+
+/** The agent only adds anchors, so "web-1|web-2" would also select web-10. */
+export function asWhole(expression: string): string {
+  return expression.includes("|") ? `(${expression})` : expression;
 }
 
 function namesOf(members: readonly MemberRecord[]): Set<string> {

@@ -1,6 +1,6 @@
 import type { RunStatus } from "../../rpc/runs.ts";
 
-/** Selects members by RE2 expressions, as `serf members` does. Without any, all members are selected. */
+/** Selects members by RE2 expressions that match the whole value. Without any, all members are selected. */
 export interface RunTargets {
   /** The name must match one of these. Each must match a member. */
   readonly nodes?: readonly string[];

@@ -1,5 +1,5 @@
 import { messageOf } from "../base/errors.ts";
-import { isLooking, notJoinedText } from "../base/join-state.ts";
+import { whyNotJoined } from "../base/join-state.ts";
 import type { ClientEvent } from "../client/events.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { Cluster } from "./cluster.ts";
@@ -11,6 +11,7 @@ import { Journal } from "./journal.ts";
 import { payloadJson, toJson } from "./json.ts";
 import { type AppliedChange, type MemberChange, MemberMap } from "./member-map.ts";
 import type { ClusterEvent } from "./page/cluster-event.ts";
+import type { Member } from "./page/member.ts";
 
 /** How many events have been seen, by kind. */
 export type EventCounts = Readonly<Record<string, number>>;
@@ -105,13 +106,18 @@ export class ClusterWatch {
   /** Why the member list says nothing about the cluster now; undefined if it does. */
   get doubt(): string | undefined {
     if (this.latestProblem !== undefined) return `The agent does not answer: ${this.latestProblem}`;
-    const { last_failure: lastFailure, state } = this.latestStats["join"] ?? {};
-    return isLooking(state) ? `The agent ${notJoinedText(lastFailure)}.` : undefined;
+    const why = whyNotJoined(this.latestStats);
+    return why && `The agent ${why}.`;
   }
 
   /** The members that were alive before a restart of the agent, and that it has not met since. */
   get missing(): readonly string[] {
     return this.roster.missing;
+  }
+
+  /** The members that the agent does not know since its restart. Its own results leave them out. */
+  get unlisted(): readonly Member[] {
+    return this.roster.unlisted;
   }
 
   /** Stops expecting those of the members that the agent does not list. */

@@ -24,8 +24,9 @@ export class Diagnostics {
 
   /** Callers at the same time share one examination, because it asks many members. */
   diagnose(): Promise<Diagnosis> {
+    const expected = this.watch.unlisted.map(({ name }) => name);
     this.diagnosis ??= this.pool
-      .use(this.closed, (client) => diagnose(client, { signal: AbortSignal.timeout(diagnosisMsMax) }))
+      .use(this.closed, (client) => diagnose(client, { expected, signal: AbortSignal.timeout(diagnosisMsMax) }))
       .finally(() => {
         this.diagnosis = undefined;
       });

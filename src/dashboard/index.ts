@@ -135,7 +135,7 @@ async function openDashboard(
     readOnly,
     metrics: new ClusterMetrics(cluster, watch, coordinates, directory),
     logs: new LogFeed(cluster),
-    runs: new Runs(cluster, watch.history, closed),
+    runs: new Runs(cluster, watch, closed),
     epoch: randomBytes(4).toString("hex"),
   };
 }

@@ -2,7 +2,7 @@
 
 import { Histogram } from "prom-client";
 import { SerfError } from "../base/errors.ts";
-import { isLooking } from "../base/join-state.ts";
+import { whyNotJoined } from "../base/join-state.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
@@ -66,7 +66,7 @@ export class ClusterMetrics {
       gauge(
         "serf_agent_joining",
         "1 while the agent has not found its cluster.",
-        Number(isLooking(stats["join"]?.["state"])),
+        Number(whyNotJoined(stats) !== undefined),
       ),
       gauge(
         "serf_history_unsaved",

@@ -1,6 +1,10 @@
-import type { RunOptions, RunProgress, RunReport } from "../client/runs/types.ts";
+import { RE2JS } from "re2js";
+import { emptyResult } from "../client/runs/rollout.ts";
+import { asWhole } from "../client/runs/targets.ts";
+import type { RunOptions, RunProgress, RunReport, RunTargets } from "../client/runs/types.ts";
 import type { Cluster } from "./cluster.ts";
-import type { History } from "./history/history.ts";
+import type { ClusterWatch } from "./cluster-watch.ts";
+import type { Member } from "./page/member.ts";
 import { type Run, type RunRow, summarizeRun } from "./page/run.ts";
 import { Problem } from "./problem.ts";
 
@@ -14,14 +18,14 @@ export const outputCharactersMax = 1_000_000;
 /** The runs of this server. They go on when their client has gone, so that a closed tab does not leave half a deploy. */
 export class Runs {
   private readonly cluster: Pick<Cluster, "run" | "runResult">;
-  private readonly history: History;
+  private readonly watch: ClusterWatch;
   private readonly closed: AbortSignal;
   private readonly kept = new Map<string, RunTracker>();
   private busy = 0;
 
-  constructor(cluster: Pick<Cluster, "run" | "runResult">, history: History, closed: AbortSignal) {
+  constructor(cluster: Pick<Cluster, "run" | "runResult">, watch: ClusterWatch, closed: AbortSignal) {
     this.cluster = cluster;
-    this.history = history;
+    this.watch = watch;
     this.closed = closed;
   }
 
@@ -33,7 +37,10 @@ export class Runs {
       if (progress.kind === "targets" && progress.nodes.length > 0) begun(this.record(tracker));
     };
     const control = { user: "dashboard", onProgress, signal: this.closed, stopSignal: tracker.stopping.signal };
-    tracker.end(await this.limit(() => this.cluster.run(name, payload, { ...options, ...control })));
+    // A member that returns during the run has still missed it.
+    const { unlisted } = this.watch;
+    const report = await this.limit(() => this.cluster.run(name, payload, { ...options, ...control }));
+    tracker.end(withUnlisted(report, unlisted, options));
     return this.record(tracker);
   }
 
@@ -60,7 +67,7 @@ export class Runs {
     for (const [oldId, old] of this.kept)
       if (this.kept.size > keptMax && old.view.state !== "running") this.kept.delete(oldId);
     const summary = state === "running" ? "" : summarizeRun(view);
-    if (!dryRun) this.history.add("runs", { timeMs: Date.now(), kind: "run", name, id, state, summary });
+    if (!dryRun) this.watch.history.add("runs", { timeMs: Date.now(), kind: "run", name, id, state, summary });
     return view;
   }
 
@@ -74,6 +81,27 @@ export class Runs {
       this.busy -= 1;
     }
   }
+}
+
+/** Adds the targets that the agent has forgotten. It has accepted the expressions, so they are valid. */
+function withUnlisted(
+  report: RunReport,
+  unlisted: readonly Member[],
+  { nodes = [], tags = {} }: RunTargets,
+): RunReport {
+  const compile = (expression: string) => RE2JS.compile(`^${asWhole(expression)}$`);
+  const asked = new Set(report.results.map(({ node }) => node));
+  const names = nodes.map((expression) => compile(expression));
+  const values = Object.entries(tags).flatMap(([tag, expressions]) =>
+    [expressions].flat().map((expression) => ({ tag, pattern: compile(expression) })),
+  );
+  const missed = unlisted
+    .filter(({ name }) => !asked.has(name) && (names.length === 0 || names.some((pattern) => pattern.test(name))))
+    .filter((one) =>
+      values.every(({ tag, pattern }) => pattern.test(Object.hasOwn(one.tags, tag) ? one.tags[tag]! : "")),
+    )
+    .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart"));
+  return { ...report, ok: report.ok && missed.length === 0, results: [...report.results, ...missed] };
 }
 
 /** The state of one run, from its progress. */

@@ -33,6 +33,10 @@ export const catalog = {
     "A member has failed",
     "Start its agent. If it runs, check its -advertise and firewall. If it is gone for good, run serf force-leave NAME.",
   ),
+  "member-missing": problem(
+    "A member is missing",
+    "Start its agent. If it is gone for good, remove it in the dashboard.",
+  ),
   "no-answer": problem("A live member did not answer", "Check that UDP and TCP reach it, and run serf doctor there."),
   "seed-silent": problem(
     "A seed does not answer",
@@ -87,6 +91,7 @@ export const catalog = {
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
   "seeds-skipped": unexamined("Some seeds", "Remove addresses that are not members from the seeds."),
+  maintenance: note("Members are in maintenance", "When the work is done, run serf maint -disable there."),
   "no-encryption": note(
     "Traffic is not encrypted",
     "Create a key with serf keygen, and start all agents with -encrypt.",

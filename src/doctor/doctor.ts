@@ -16,6 +16,8 @@ const queryTimeoutsMs = [1_000, 0];
 export interface DiagnoseOptions {
   /** The most members to examine. 0 examines all. */
   readonly sampleSize?: number;
+  /** Members that the agent may have forgotten in a restart. */
+  readonly expected?: readonly string[];
   readonly signal?: AbortSignal;
   /** Called before each group of members. */
   readonly onProgress?: (done: number, total: number) => void;
@@ -55,6 +57,7 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
+    missing: (options.expected ?? []).filter((name) => !listed.has(name)),
   };
 }
 

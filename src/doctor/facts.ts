@@ -8,6 +8,8 @@ export interface Facts {
   readonly stats: Readonly<Record<string, string>>;
   /** The members that are alive or failed. */
   readonly members: readonly AgentMember[];
+  /** The members that the caller expects, and the agent does not list. */
+  readonly missing?: readonly string[];
   /** Empty if the agent does not have the RPC command `examine`. */
   readonly examinations: readonly Examination[];
   /** Only without examinations: the live members that acknowledged no query. */

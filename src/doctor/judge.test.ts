@@ -41,8 +41,8 @@ test("a firewall concerns the member behind it, and a network without UDP all me
   expect(findingsWith({}, () => ({ udp: false }))).toEqual(["udp-blocked a,b,c,d"]);
 });
 
-test("a check that fails during maintenance is no problem", () => {
+test("a check that fails during maintenance leaves only a note", () => {
   const faults = [{ kind: "check-failed", detail: "" }];
   expect(findingsWith({ faults })).toEqual(["check-failed b"]);
-  expect(findingsWith({ faults }, undefined, { "serf.maint": "" })).toEqual([]);
+  expect(findingsWith({ faults }, undefined, { "serf.maint": "" })).toEqual(["maintenance a,b,c,d"]);
 });

@@ -13,7 +13,9 @@ const queuedMin = 1_024;
 const flapsMin = 2;
 
 export function memberSymptoms(facts: Facts): Symptom[] {
-  return [failed, faults, keys, lists, flaps, load, checks, versions, gaps].flatMap((find) => find(facts));
+  return [failed, forgotten, maintenance, faults, keys, lists, flaps, load, checks, versions, gaps].flatMap((find) =>
+    find(facts),
+  );
 }
 
 /** One line for all members that have the same text. */
@@ -37,6 +39,22 @@ function failed({ members, examinations }: Facts): Symptom[] {
         evidence: `${member.name} (${formatEndpoint(member)}): ${state}`,
       };
     });
+}
+
+function forgotten({ agent, missing = [] }: Facts): Symptom[] {
+  return grouped(
+    "member-missing",
+    missing.map((name) => [`not met by ${agent} since its restart`, name]),
+  );
+}
+
+/** Explains why services are unavailable although no check is reported. */
+function maintenance({ members }: Facts): Symptom[] {
+  const resting = members.filter((member) => member.status === "alive" && maintenanceOf(member) !== undefined);
+  return grouped(
+    "maintenance",
+    resting.map((member) => [maintenanceOf(member) || "out of pools and DNS", member.name]),
+  );
 }
 
 function faults(facts: Facts): Symptom[] {

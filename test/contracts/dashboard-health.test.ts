@@ -74,6 +74,14 @@ test("an agent that looks for its cluster is not ready, and lists no services", 
   await askJson(`${url}/v1/events/deploy`, post, 503);
 });
 
+test("an agent whose name another node holds is not ready, and lists no services", async () => {
+  const agent = agentWith(one, three);
+  agent.stats = () => ({ agent: { name: "one" }, event_handlers: {}, serf: { name_held_by: "127.0.0.1:1" } });
+  const { url } = await serveDashboard({}, agent);
+  for (const path of ["/readyz", "/v1/services"]) await askJson(url + path, {}, 503);
+  expect(await metrics(url)).toContain("serf_agent_joining 1");
+});
+
 test("a service that goes down is in the list, the metrics and the history", async () => {
   const { agent, url } = await serveDashboard(
     {},
@@ -153,4 +161,25 @@ test("a run outlives its request, and starts no more scripts when it is stopped"
   await expect
     .poll(() => askJson(run), soon)
     .toMatchObject({ state: "failed", results: [{ status: "ok" }, { status: "skipped" }] });
+});
+
+test("runs, queries and the doctor count the members that the agent has forgotten", async () => {
+  const dataDirectory = await sandbox.folder();
+  await (await serveDashboard({ dataDirectory }, agentWith(one, two, three))).close();
+  const options = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", eventHandlers: ["run:deploy=true"] };
+  const agent = await createAgent({ ...options, nodeName: "one", tags: { role: "web" } });
+  onTestFinished(() => agent.shutdown());
+  const access = { address: agent.rpcAddress, authKey: "" };
+  const { close, url } = await serveAgent(access, { listen: "127.0.0.1:0", dataDirectory });
+  onTestFinished(close);
+  expect.soft((await askJson(`${url}/v1/queries/q?timeout=1ms`, post)).unanswered).toEqual(["one", "three", "two"]);
+  expect
+    .soft((await askJson(`${url}/v1/doctor`)).findings[0])
+    .toMatchObject({ severity: "problem", members: ["three", "two"] });
+  expect((await askJson(`${url}/v1/runs/deploy`, post, 502)).results).toMatchObject([
+    { node: "one", status: "ok" },
+    { node: "three", status: "unreachable" },
+    { node: "two", status: "unreachable" },
+  ]);
+  for (const choice of ["node=one", "tag=role=web"]) await askJson(`${url}/v1/runs/deploy?${choice}`, post);
 });

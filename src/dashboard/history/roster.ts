@@ -32,6 +32,11 @@ export class Roster {
     return [...this.members.values()].filter(isMissing).map(({ name }) => name);
   }
 
+  /** The missing members, and the failed ones that the agent has forgotten. */
+  get unlisted(): readonly Member[] {
+    return [...this.members.values()].filter(({ unlistedSinceMs }) => unlistedSinceMs !== undefined);
+  }
+
   note({ kind, members }: MemberChange): void {
     if (kind !== "member-reap") this.change(members, []);
     else

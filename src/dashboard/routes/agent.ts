@@ -75,8 +75,6 @@ export const showReadiness = defineRoute({
   handle(_, { watch }) {
     const { doubt, members, selfName } = watch;
     if (doubt !== undefined) throw new Problem(503, doubt);
-    const holder = watch.stats["serf"]?.["name_held_by"];
-    if (holder !== undefined) throw new Problem(503, `The members still list the agent's name at ${holder}.`);
     for (const { name, status } of members) if (status === "alive" && name !== selfName) return json({ status: "ok" });
     throw new Problem(503, 'The agent sees no other living member. Join a cluster with "serf join ADDRESS".');
   },

@@ -2,7 +2,7 @@ import * as v from "valibot";
 import type { QueryAnswer } from "../../async/answers.ts";
 import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
 import { payloadJson, toJson } from "../json.ts";
-import type { MemberMap } from "../member-map.ts";
+import type { Member } from "../page/member.ts";
 import { duration, flag, pairs } from "../parameters.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
@@ -66,7 +66,7 @@ export const sendQuery = defineRoute({
   async handle({ accepted, body, name, openStream, query, signal }, { cluster, watch }) {
     const { ack = false, node = [], tag = {}, timeout = 0 } = query;
     const params = { filterNodes: node, filterTags: tag, requestAck: ack, timeoutMs: timeout, signal };
-    const awaited = addressees({ nodes: node, tags: tag }, watch.members);
+    const awaited = addressees({ nodes: node, tags: tag }, [...watch.members, ...watch.unlisted]);
     if (accepted === ndjson) openStream();
     // Unlike `ask`, it tells whether the agent has accepted the query before the first answer is there.
     const answers = await cluster.query(name, body, params);
@@ -77,14 +77,14 @@ export const sendQuery = defineRoute({
 });
 
 /** The names of the members that a query is meant for. Throws a Problem for a filter that members would ignore. */
-function addressees(filter: QueryFilter, members: MemberMap): Set<string> {
+function addressees(filter: QueryFilter, members: readonly Member[]): Set<string> {
   const filters = encodeFilters(filter) ?? [];
   const compiler = new FilterCompiler();
   for (const one of filters) {
     const test = compiler.compile(one);
     if ("problem" in test) throw new Problem(400, `The query parameter "tag" is wrong: ${test.problem}.`);
   }
-  const present = [...members].filter(({ status }) => status !== "left");
+  const present = members.filter(({ status }) => status !== "left");
   return new Set(
     selectAddressed(filters, present)
       .map(({ name }) => name)

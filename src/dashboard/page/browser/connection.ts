@@ -1,4 +1,4 @@
-import { isLooking, notJoinedText } from "../../../base/join-state.ts";
+import { whyNotJoined } from "../../../base/join-state.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
 import { type AgentInfo, getJson, getRecords, type MemberList } from "./api.ts";
@@ -31,8 +31,8 @@ export class Connection {
   /** Why the view may not be the state of the cluster. Undefined if it is. */
   get doubt(): string | undefined {
     if (this.state !== "live" || !this.agent?.connected) return "The connection is lost. This is the last known state.";
-    const { last_failure: lastFailure, state } = this.agent.stats["join"] ?? {};
-    return isLooking(state) ? `The agent ${notJoinedText(lastFailure)}.` : undefined;
+    const why = whyNotJoined(this.agent.stats);
+    return why && `The agent ${why}.`;
   }
 
   /** Never ends. */

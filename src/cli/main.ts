@@ -22,7 +22,7 @@ let screen: ProcessScreen | false | undefined;
 const terminal: Terminal = {
   environment: rawEnvironment({ ...process.env }),
   print: (line: string) => output.write(`${terminal.screen ? printable(line) : line}\n`),
-  printError: (line: string) => errors.write(`${line}\n`),
+  printError: (line: string) => errors.write(`${process.stderr.isTTY ? printable(line) : line}\n`),
   flushed: () => output.flushed(),
   onInterrupt: (interrupt: () => void) => void process.on("SIGINT", interrupt),
   get screen() {

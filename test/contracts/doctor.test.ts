@@ -2,11 +2,12 @@
 
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import type { Agent } from "../../src/agent/agent.ts";
 import { createAgent } from "../../src/agent/create-agent.ts";
 import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
 import { formatEndpoint } from "../../src/base/address.ts";
+import { runCommandLine } from "../../src/cli/command-line.ts";
 import { createSerf } from "../../src/index.ts";
 import { commandHere } from "../support/command-here.ts";
 import { expectFinding, runDoctor } from "../support/doctor.ts";
@@ -47,6 +48,22 @@ describe("serf doctor", { timeout: 60_000 }, () => {
       stdout: "Found no problem. Members examined in full: 2 of 2.\n",
       stderr: "",
     });
+  });
+
+  test("a terminal gets the colours of the headings, and no control character of a member", async () => {
+    const { rpcAddress } = await start("a", { tags: { "serf.maint": "\x1b[2J" } });
+    const screen = { write: vi.fn(), onKey: vi.fn() };
+    const terminal = {
+      environment: {},
+      print: vi.fn(),
+      printError: vi.fn(),
+      flushed: vi.fn(),
+      onInterrupt: vi.fn(),
+      screen,
+    };
+    await runCommandLine(["doctor", `-rpc-addr=${rpcAddress}`], terminal);
+    expect(screen.write.mock.calls.join()).toContain("\x1b[1;36mNote\x1b[0m: Members are in maintenance");
+    expect(screen.write.mock.calls.join()).not.toContain("\x1b[2J");
   });
 
   test("a missing agent is an error, not a healthy cluster", async () => {

@@ -44,7 +44,10 @@ export const doctorCommand = defineCommand({
     };
     return withAgent(options, terminal, "Error examining the cluster", async (client) => {
       const diagnosis = await diagnose(client, { sampleSize: options.sampleSize, onProgress });
-      terminal.print(options.format === "json" ? renderJson(diagnosis) : renderText(diagnosis, takesColour(terminal)));
+      if (options.format === "json") terminal.print(renderJson(diagnosis));
+      // `print` would escape the colours.
+      else if (takesColour(terminal)) terminal.screen?.write(`${renderText(diagnosis, true)}\n`);
+      else terminal.print(renderText(diagnosis, false));
       return diagnosis.verdict === "problems" ? 1 : 0;
     });
   },

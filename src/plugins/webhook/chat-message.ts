@@ -18,7 +18,7 @@ interface Chat {
 
 /** Slack permits a post a second, Mattermost 10 a second, Discord 30 a minute, and Teams 60 in 30 seconds. */
 export const chats: Readonly<Record<ChatFormat, Chat>> = {
-  chat: { lengthMax: 2000, pauseMs: 1000, message: (text) => ({ text: escapeForSlack(text) }) },
+  chat: { lengthMax: 2000, pauseMs: 0, message: (text) => ({ text: escapeForSlack(text) }) },
   slack: { lengthMax: 2000, pauseMs: 1000, message: (text) => ({ text: escapeForSlack(text), mrkdwn: false }) },
   mattermost: { lengthMax: 2000, pauseMs: 100, message: (text) => ({ text: escapeMarkdown(text) }) },
   // Discord permits 2,000 characters after escaping, which can double the length.

@@ -178,3 +178,10 @@ test("Slack gets one post a second, and a burst is merged without losing a line"
   expect(seen.map(({ atMs }) => atMs)).toEqual([0, 1000, 2000, 3000]);
   expect(seen.flatMap(({ request }) => JSON.parse(request.body).text.split("\n"))).toEqual(["first", ...burst]);
 });
+
+test("the format chat has no rate limit, so each sentence has its own post", async () => {
+  const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "chat" });
+  push(..."abcdef");
+  await advance(1);
+  expect(seen.map(({ request }) => JSON.parse(request.body).text)).toEqual([..."abcdef"]);
+});

@@ -115,7 +115,7 @@ export class Delivery {
     const first = this.queue.shift();
     if (first === undefined || format === "json") return first;
     let text = first.body;
-    const merges = this.closing || this.queue.length >= unmergedMax;
+    const merges = chats[format].pauseMs > 0 && (this.closing || this.queue.length >= unmergedMax);
     while (merges && this.queue.length > 0 && text.length + this.queue[0]!.body.length < chats[format].lengthMax)
       text += `\n${this.queue.shift()!.body}`;
     return { ...first, body: renderMessage(text, format) };

@@ -4,6 +4,7 @@ import { asWhole } from "../client/runs/targets.ts";
 import type { RunOptions, RunProgress, RunReport, RunTargets } from "../client/runs/types.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
+import type { ClusterEvent } from "./page/cluster-event.ts";
 import type { Member } from "./page/member.ts";
 import { type Run, type RunRow, summarizeRun } from "./page/run.ts";
 import { Problem } from "./problem.ts";
@@ -48,7 +49,14 @@ export class Runs {
     const known = this.kept.get(id);
     if (known !== undefined) return known.view;
     const tracker = new RunTracker("", false);
-    tracker.end(await this.limit(() => this.cluster.runResult(id)));
+    const report = await this.limit(() => this.cluster.runResult(id));
+    // The members know nothing of the targets that the agent had forgotten.
+    const events = this.watch.history
+      .find({ topic: ["runs"] })
+      .map(({ json }) => JSON.parse(json).event as ClusterEvent);
+    const end = events.find((event) => event.kind === "run" && event.id === id);
+    const missed = report.ok && end?.kind === "run" && end.summary.includes("unreachable");
+    tracker.end(missed ? { ...report, ok: false, problem: `The run ended with ${end.summary}` } : report);
     return tracker.view;
   }
 

@@ -182,4 +182,9 @@ test("runs, queries and the doctor count the members that the agent has forgotte
     { node: "two", status: "unreachable" },
   ]);
   for (const choice of ["node=one", "tag=role=web"]) await askJson(`${url}/v1/runs/deploy?${choice}`, post);
+  const { id } = await askJson(`${url}/v1/runs/deploy`, post, 502);
+  await close();
+  const restarted = await serveAgent(access, { listen: "127.0.0.1:0", dataDirectory });
+  onTestFinished(restarted.close);
+  expect((await askJson(`${restarted.url}/v1/runs/${id}`)).state).toBe("failed");
 });

@@ -90,3 +90,12 @@ test("members that the agent has forgotten are expected for a day, across restar
   expect(roster().complete([], false, dayMs + 1)).toEqual([]);
   expect(roster().missing).toEqual([]);
 });
+
+test("a damaged line in the history is reported as dropped events", () => {
+  send(open(), 1);
+  expect(open().droppedMs({})).toBeUndefined();
+  appendFileSync(path, "damaged\n");
+  const history = open();
+  expect(times(history)).toEqual([1]);
+  expect(history.droppedMs({})).toBeGreaterThan(1);
+});

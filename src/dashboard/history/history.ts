@@ -71,6 +71,7 @@ export class History {
         if ("event" in record) this.keep(log, record.number, record.event);
         else log.droppedMs = record.droppedMs;
       }
+      if (log.file?.wasDamaged) log.droppedMs = Date.now();
     }
   }
 

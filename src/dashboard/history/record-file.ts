@@ -15,6 +15,8 @@ const compactBytesMin = 262_144;
  * atomically by the current state. No method throws: see `problem`.
  */
 export class RecordFile {
+  /** Whether `read` has skipped a whole line. A torn last line does not count. */
+  wasDamaged = false;
   private readonly path: string;
   private readonly snapshot: () => readonly string[];
   private appendBytesLeft = 0;
@@ -36,7 +38,10 @@ export class RecordFile {
   /** Call it once, before anything is written. */
   read<T>(schema: v.GenericSchema<unknown, T>): readonly T[] {
     try {
-      const records = parseRecords(readFileSync(this.path), schema);
+      const bytes = readFileSync(this.path);
+      const records = parseRecords(bytes, schema);
+      const lines = bytes.toString().split("\n").slice(1, -1);
+      this.wasDamaged = (records?.length ?? 0) < lines.filter((line) => line.trim() !== "").length;
       this.isRead = records !== undefined;
       if (!this.isRead) this.failure = `${this.path} has an unknown format or version. Move it away and restart.`;
       return records ?? [];

@@ -79,7 +79,8 @@ export function EventsPage({ connection: { agent }, parts }: EventsPageProps): J
           </button>
         )}
         <p class="more muted">
-          {droppedMs !== undefined && `Some events up to ${fullTime(droppedMs)} were dropped for their size or age. `}
+          {droppedMs !== undefined &&
+            `Some events up to ${fullTime(droppedMs)} were dropped: too many, too old, or damaged on disk. `}
           {agent?.history === undefined && "History begins with the start of the dashboard. Set -data-dir to keep it."}
         </p>
       </section>

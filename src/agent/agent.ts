@@ -118,6 +118,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     }
     this.serf.start();
     this.tags.start();
+    if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
     this.discovery?.start();
     // The watch reads the usage of the whole process. Agents that share a process would all react to the same usage.
     if (this.shared === undefined) this.watch.start();

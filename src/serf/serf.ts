@@ -241,11 +241,6 @@ export class Serf {
     return snapshot && { isJoining: joining.status.state === "joining", onceTried };
   }
 
-  /** False if a restart undoes changes of the keys, because `onKeysChanged` was not called. */
-  get savesKeys(): boolean {
-    return this.keepKeys !== undefined;
-  }
-
   get state(): SerfState {
     return this.currentState;
   }

@@ -246,3 +246,17 @@ test.each([0, 100, 700, 12_000])(
     expect(woken).toEqual([]);
   },
 );
+
+test("an event waits while the node discovers its members, and a node that finds none works alone", () => {
+  const cluster = new SerfCluster(1);
+  const [seed, node, lone] = [cluster.start("seed"), cluster.start("node"), cluster.start("lone")];
+  for (const { serf } of [node, lone]) serf.joining.awaitDiscovery();
+  expect(stateOf(node)).toBe("joining");
+  node.serf.userEvent("early", empty, false);
+  cluster.network.run(200);
+  expect(userEvents(node)).toEqual([]);
+  node.serf.join([seed.host.address], false, nothing);
+  expect(send(cluster, lone, "alone")).toBe("sent");
+  cluster.network.run(2_000);
+  expect([userEvents(seed).length, stateOf(node), stateOf(lone)]).toEqual([1, "joined", "standalone"]);
+});

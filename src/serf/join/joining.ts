@@ -1,5 +1,5 @@
 import { SerfError } from "../../base/errors.ts";
-import type { Host } from "../../base/host.ts";
+import type { Host, Timer } from "../../base/host.ts";
 import { isLooking, type JoinState, type JoinStatus, notJoinedText } from "../../base/join-state.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
@@ -14,6 +14,8 @@ import { SendGate } from "./send-gate.ts";
 const holdMs = 5_000;
 /** Its wait for the other addresses after one has answered. That one may have just restarted, and know no member. */
 const holdJoinedMs = 1_000;
+/** Members on the local network answer within this time, even if the first question is lost. */
+const discoveryMs = 1_500;
 
 export interface JoiningDeps extends SerfDeps {
   readonly snapshot: Snapshot | undefined;
@@ -47,6 +49,7 @@ export class Joining {
   private ownAnswer: JoinResult | undefined;
   private attempts = 0;
   private lastFailure = "";
+  private discovery: Timer | undefined;
   private isStopped = false;
 
   constructor(deps: JoiningDeps, host: Host) {
@@ -119,6 +122,12 @@ export class Joining {
     });
   }
 
+  /** The node has asked the network for addresses to join. The wait for answers counts as a first attempt. */
+  awaitDiscovery(): void {
+    this.beginFirst();
+    this.discovery = this.host.timers.after(discoveryMs, () => this.endFirst());
+  }
+
   /** Tries the addresses until one answers, and keeps them as seeds in place of the former ones. */
   keep(plan: SeedPlan): void {
     if (this.isStopped) return;
@@ -157,6 +166,7 @@ export class Joining {
   /** The node leaves or shuts down. */
   stop(): void {
     this.isStopped = true;
+    this.discovery?.cancel();
     this.loop.stop();
     this.rejoiner?.stop();
     this.gate.open();

@@ -12,7 +12,16 @@ export function installTools() {
   if (existsSync(installed) && statSync(installed).mtimeMs >= statSync(lockfile).mtimeMs) return;
   execFileSync(
     "npm",
-    ["ci", "--include=dev", "--no-dry-run", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"],
+    [
+      "ci",
+      "--include=dev",
+      "--no-dry-run",
+      "--no-json",
+      "--ignore-scripts",
+      "--no-audit",
+      "--no-fund",
+      "--loglevel=error",
+    ],
     {
       cwd: folder,
       stdio: ["ignore", 2, 2],

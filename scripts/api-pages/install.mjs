@@ -17,6 +17,7 @@ export function installTools() {
       "--include=dev",
       "--no-dry-run",
       "--no-json",
+      "--prefer-offline",
       "--ignore-scripts",
       "--no-audit",
       "--no-fund",

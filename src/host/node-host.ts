@@ -59,18 +59,23 @@ export interface MachineHost extends NodeHost {
  * ADDRESS_NOT_PERMITTED or LISTEN_FAILED. After a rejection, no socket remains bound.
  */
 export async function createNodeHost(options: NodeHostOptions): Promise<NodeHost> {
-  return hostOn(await bindSockets(options.bindAddress, options.bindPort), options);
+  return hostOn(bindSockets, options);
 }
 
 /** As `createNodeHost`, but "0.0.0.0" includes IPv6, as with HashiCorp Serf. */
 export async function createMachineHost(options: NodeHostOptions): Promise<MachineHost> {
-  return hostOn(await bindDualStack(options.bindAddress, options.bindPort), options);
+  return hostOn(bindDualStack, options);
 }
 
-function hostOn(first: BoundSockets, options: NodeHostOptions): MachineHost {
+async function hostOn(
+  bind: (address: string, port: number) => Promise<BoundSockets>,
+  options: NodeHostOptions,
+): Promise<MachineHost> {
   const { bindAddress, metrics = silentMetrics } = options;
   const { udpReceiveBufferBytes = 2 * 1024 * 1024, acceptedStreamsMax = 1_024, sharesOutPackets = true } = options;
   const logger = singleLineLogger(toLogger(options.logger ?? silentLogger));
+  // After the check of the logger, so that its error leaves no socket open.
+  const first = await bind(bindAddress, options.bindPort);
   let sockets = first;
   let bothClosed = whenClosed(sockets);
   const transport = new SocketTransport({

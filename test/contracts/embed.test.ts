@@ -510,7 +510,8 @@ describe("wrong arguments", () => {
     expect(() => a.query("load", "", { filterTags: wrong({ role: 5 }) })).toThrow(invalid);
     expect(() => a.query("load", "", { timeoutMs: wrong("5s") })).toThrow(invalid);
     await expect(createSerf({ join: wrong("10.0.0.1") })).rejects.toEqual(invalid);
-    await expect(createSerf({ logger: wrong({ info: () => undefined }) })).rejects.toEqual(invalid);
+    // The port is in use, so this error shows that the logger is checked before any socket is opened.
+    await expect(createSerf({ bind: addressOf(a), logger: wrong({ info: () => undefined }) })).rejects.toEqual(invalid);
   });
 
   test("do not include undefined, which counts as not given", async () => {

@@ -54,6 +54,7 @@ function environmentFor(folder) {
     ...Object.fromEntries(kept),
     TMPDIR: folder,
     CHROME_CONFIG_HOME: folder,
+    XDG_DATA_HOME: folder,
     XDG_CACHE_HOME: join(root, "out/cache"),
   };
 }

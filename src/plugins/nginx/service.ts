@@ -30,8 +30,11 @@ export class NginxService implements NginxProcess {
     if (problem !== undefined) throw new Error(`nginx does not reload: ${problem}`);
     this.note = before === undefined ? "reload not confirmed: the processes of nginx cannot be seen" : "";
     if (before === undefined) return;
-    // After a restart, there is a new master process.
-    const workers = async () => workersOf(await findMasters());
+    const workers = async () => {
+      const now = await findMasters();
+      // A new master process counts only after a restart. Otherwise it is another nginx.
+      return workersOf(masters.every((pid) => now.includes(pid)) ? masters : now);
+    };
     await confirmReload(workers, before, async () => explain((await Promise.all(logs.map((read) => read()))).flat()));
   }
 

@@ -10,6 +10,8 @@ import { until } from "../shared/child-program.ts";
 const reloadMsMax = 15_000;
 /** If the processes are not visible, a reload counts as successful after this time without an error. */
 const silenceMs = 1_000;
+/** Twice the time for which nginx tries to open a port. */
+const bindMsMax = 5_000;
 
 /** Returns the error messages in nginx's output. */
 export function explain(lines: readonly string[]): string {
@@ -43,12 +45,15 @@ export async function confirmReload(
   complaint: () => Promise<string>,
 ): Promise<void> {
   const silentUntilMs = performance.now() + silenceMs;
+  const boundByMs = performance.now() + bindMsMax;
   await until(
     async () => {
       const words = await complaint();
       // nginx tries several times to open a port that is in use.
       const isTrying = words.includes("bind() to ") && !words.includes("still could not bind()");
       if (words !== "" && !isTrying) throw new NotApplied(`nginx goes on with its old configuration: ${words}`);
+      // Meanwhile, a new worker can belong to another nginx.
+      if (isTrying && performance.now() < boundByMs) return undefined;
       const now = await workers();
       if (now === undefined) return performance.now() > silentUntilMs || undefined;
       return [...now].some((pid) => !before?.has(pid)) || undefined;

@@ -4,7 +4,7 @@
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -41,7 +41,7 @@ describe("units of systemd", () => {
       .split("\n")
       .filter((line) => /serf-ts/.test(line) && !/usr.bin.serf/.test(line));
     expect(complaints).toEqual([]);
-    if (existsSync("/usr/bin/serf")) expect(status).toBe(0);
+    if (spawnSync("test", ["-x", "/usr/bin/serf"]).status === 0) expect(status).toBe(0);
   });
 });
 

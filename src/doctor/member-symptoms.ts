@@ -156,7 +156,7 @@ function checks(facts: Facts): Symptom[] {
 function versions({ examinations, members }: Facts): Symptom[] {
   const programs = examinations.flatMap(({ name, report, failure }): [string, string][] => {
     if (report !== undefined) return [[`serf-ts ${report.version}`, name]];
-    return failure?.kind === "older" ? [["HashiCorp Serf or an older serf-ts", name]] : [];
+    return failure?.kind === "older" ? [["HashiCorp Serf or serf-ts before 0.3.0", name]] : [];
   });
   const protocols = members.map(({ name, versions }) => [`protocol ${versions.delegateCurrent}`, name] as const);
   return [programs, protocols]
@@ -172,7 +172,9 @@ function gaps({ agent, examinations, members, silent }: Facts): Symptom[] {
         "no-answer",
         silent.map((name) => ["acknowledged none of two queries", name]),
       ),
-      ...grouped("agent-unsupported", [["HashiCorp Serf or an older serf-ts, whose RPC does not show these", agent]]),
+      ...grouped("agent-unsupported", [
+        ["HashiCorp Serf or serf-ts before 0.3.0, whose RPC does not show these", agent],
+      ]),
     ];
   }
   const alive = new Set(members.filter(({ status }) => status === "alive").map(({ name }) => name));

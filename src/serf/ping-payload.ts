@@ -11,7 +11,7 @@ const pingVersion = 1;
 
 /** The node answers digests of user events: see `AntiEntropy`. */
 const supportsPullBit = 1;
-/** The node keeps streams open for members that watch it. Only older versions of serf-ts read this bit. */
+/** The node keeps streams open for members that watch it. Only serf-ts 0.1.0 reads this bit. */
 const keepsStreamsBit = 2;
 
 const pingPayload = struct({

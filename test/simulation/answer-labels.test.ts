@@ -1,4 +1,4 @@
-/** Labelled streams with HashiCorp's memberlist, whose answers have no label, and with older serf-ts, whose have one. */
+/** Labelled streams with HashiCorp's memberlist, whose answers have no label, and with serf-ts before 0.3.0, whose have one. */
 
 import { expect, test } from "vitest";
 import { emptyBytes } from "../../src/base/bytes.ts";

@@ -26,7 +26,7 @@ const startGapMs = 3;
 type Failure = NonNullable<Examination["failure"]>;
 
 const declined: Partial<Record<ChannelFailure["kind"], Failure>> = {
-  unsupported: { kind: "older", detail: "HashiCorp Serf or an older serf-ts" },
+  unsupported: { kind: "older", detail: "HashiCorp Serf or serf-ts before 0.3.0" },
   "no-service": { kind: "declined", detail: "a node embedded in a program" },
   busy: { kind: "declined", detail: "at its limit of open streams" },
 };

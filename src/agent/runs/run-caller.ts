@@ -60,6 +60,9 @@ export function callRun(
 
 function notStarted({ kind, detail }: ChannelFailure): RunRecord {
   if (kind === "unsupported" || kind === "no-service")
-    return resultRecord("refused", "not supported: the member is HashiCorp Serf, an older serf-ts, or not an agent");
+    return resultRecord(
+      "refused",
+      "not supported: the member is HashiCorp Serf, serf-ts before 0.3.0, or not an agent",
+    );
   return resultRecord(kind === "unreachable" || kind === "lost" ? "unreachable" : "refused", detail);
 }

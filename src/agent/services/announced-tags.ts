@@ -6,7 +6,7 @@ import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/tags.ts";
 import type { ServiceDeclaration } from "./declaration.ts";
 
-/** Balancers of older versions do not know maintenance. They skip `check=down`, and the oldest skip only `weight=0`. */
+/** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };
 
 /** Without `verdictOf`, all checks are "starting", which is also the longest verdict. */

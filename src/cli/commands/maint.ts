@@ -54,7 +54,7 @@ export const maintCommand = defineCommand({
 });
 
 const notSupported =
-  'This agent is HashiCorp Serf or an older serf-ts, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
+  'This agent is HashiCorp Serf or serf-ts before 0.3.0, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
 
 function maintenanceReport(stats: AgentStats): Report {
   const node = stats["agent"]?.["name"] ?? "";

@@ -62,7 +62,7 @@ export class Runs {
     } catch (error) {
       signal?.throwIfAborted();
       if (messageOf(error) !== rpcErrors.unsupportedCommand) throw error;
-      const why = "the local agent does not support runs: it is HashiCorp Serf or an older serf-ts";
+      const why = "the local agent does not support runs: it is HashiCorp Serf or serf-ts before 0.3.0";
       throw new SerfError("NOT_SUPPORTED", `${why}. Upgrade it, or connect to another agent`);
     } finally {
       stopListening();

@@ -22,6 +22,7 @@ const laterOptions = {
     "fallbackStreamsMax",
     "gossipIntervalMs",
     "packetBytesMax",
+    "pluginAccess",
     "probeIntervalMs",
     "probeTimeoutMs",
     "services",

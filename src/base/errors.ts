@@ -53,6 +53,7 @@ export const errorCodes = {
   PLUGIN_INVALID: "A module is not a plugin, or its declaration or options are invalid. Nothing was changed.",
   PLUGIN_FAILED: "A plugin could not start, or a request to it failed. See `serf plugin logs`.",
   PLUGIN_IN_USE: "Another plugin needs this one, or the name of the instance is taken. Change the other one first.",
+  PLUGIN_REFUSED: "Only the agent's owner may use this plugin action, or `plugin_access` turns it off.",
   PLUGIN_FILE_FAILED: "The file of a plugin instance cannot be read or written.",
   PLUGIN_BUSY: "A plugin has sent too many requests to its agent. Wait for responses before you send more.",
   PROCESS_NOT_STARTED: "A plugin could not start a program.",

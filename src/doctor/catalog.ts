@@ -8,6 +8,10 @@ const unexamined = kind("unexamined");
 const note = kind("note");
 
 export const catalog = {
+  "plugins-open": problem(
+    "RPC clients can run any command on a member",
+    "Set rpc_auth. Or use serf-ts 0.4.0 or later, without plugin_access=anyone.",
+  ),
   "not-joined": problem(
     "An agent is not in its cluster",
     "Check its name, and the addresses of -join and -retry-join.",

@@ -30,6 +30,11 @@ test.each<[string, Partial<SelfReport>, string[]]>([
   ["a long queue means overload", { queued: 2_000 }, ["overloaded b"]],
   ["a fallback stream shows blocked UDP that the tests missed", { overTcp: ["c"] }, ["udp-blocked b,c"]],
   ["a fault of an unknown kind is a problem", { faults: [{ kind: "constructor", detail: "" }] }, ["other b"]],
+  [
+    "an agent of 0.3.0 whose RPC is open without a key is a problem",
+    { version: "0.1.0", faults: [{ kind: "rpc-open", detail: "listens on 0.0.0.0:7373, without rpc_auth" }] },
+    ["plugins-open b", "rpc-open b", "mixed-versions a,b,c,d"],
+  ],
   ["another version is noted", { version: "2.0.0" }, ["mixed-versions a,b,c,d"]],
 ])("%s", (_, report, expected) => {
   expect(findingsWith(report)).toEqual(expected);

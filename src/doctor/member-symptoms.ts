@@ -13,8 +13,8 @@ const queuedMin = 1_024;
 const flapsMin = 2;
 
 export function memberSymptoms(facts: Facts): Symptom[] {
-  return [failed, forgotten, maintenance, faults, keys, lists, flaps, load, checks, versions, gaps].flatMap((find) =>
-    find(facts),
+  return [failed, forgotten, maintenance, faults, unguarded, keys, lists, flaps, load, checks, versions, gaps].flatMap(
+    (find) => find(facts),
   );
 }
 
@@ -74,6 +74,16 @@ function faults(facts: Facts): Symptom[] {
       all.filter((fault) => fault.id === id).map(({ detail, name }) => [detail, name]),
     ),
   );
+}
+
+/** serf-ts 0.3.0 reports the version 0.1.0. It lets every RPC client install plugins, and sees no fault in that. */
+function unguarded(facts: Facts): Symptom[] {
+  const pairs = reportsOf(facts).flatMap(({ name, version, faults }) =>
+    faults
+      .filter(({ kind, detail }) => version === "0.1.0" && kind === "rpc-open" && detail.endsWith("without rpc_auth"))
+      .map(({ detail }) => [`runs serf-ts 0.3.0 and ${detail}`, name] as const),
+  );
+  return grouped("plugins-open", pairs);
 }
 
 function keys(facts: Facts): Symptom[] {

@@ -53,7 +53,9 @@ export async function removePackage(name: string, folder: string): Promise<void>
  * Finds packages with the plugin keyword whose name or description matches the word. Rejects as `installPackage` does.
  */
 export async function searchPackages(word: string): Promise<PluginFound[]> {
-  const found = await npm(["search", "--json", `keywords:${keyword}`, ...(word === "" ? [] : [word])], searchTimeoutMs);
+  const terms = [`keywords:${keyword}`, ...(word === "" ? [] : [word])];
+  // Without "--", a client's word could be an option of npm, such as a registry or a path.
+  const found = await npm(["search", "--json", "--", ...terms], searchTimeoutMs);
   const packages = JSON.parse(found.stdout) as readonly { readonly name: string; readonly description?: string }[];
   return packages.map(({ name, description = "" }) => ({ name, description, origin: "npm" }));
 }

@@ -2,6 +2,7 @@
 
 import * as v from "valibot";
 import type { LogBuffer } from "../agent/log/log-buffer.ts";
+import type { PluginCaller } from "../agent/rpc/served-agent.ts";
 import { SerfError } from "../base/errors.ts";
 import type {
   PluginActionInput,
@@ -11,6 +12,7 @@ import type {
   PluginFound,
 } from "../rpc/plugin-actions.ts";
 import { searchPackages } from "./npm.ts";
+import { actionRules, findRefusal, type PluginAccess, whyRestricted, withoutTexts } from "./plugin-access.ts";
 import type { PluginAdmin } from "./plugin-admin.ts";
 import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
@@ -38,20 +40,27 @@ const notKept =
 export class PluginCommands {
   private readonly host: PluginHost;
   private readonly admin: PluginAdmin;
+  private readonly access: PluginAccess;
   private readonly performers: {
-    readonly [A in PluginActionName]: (input: PluginActionInput<A>) => Promise<PluginActionOutput<A>>;
+    readonly [A in PluginActionName]: (
+      input: PluginActionInput<A>,
+      caller: PluginCaller | undefined,
+    ) => Promise<PluginActionOutput<A>>;
   };
 
-  constructor(host: PluginHost, admin: PluginAdmin) {
+  constructor(host: PluginHost, admin: PluginAdmin, access: PluginAccess) {
+    this.access = access;
     this.host = host;
     this.admin = admin;
     this.performers = {
       list: async () => ({ plugins: this.views(), notice: this.notice }),
       search: ({ word, npm }) => this.search(word, npm),
-      info: async (input) => {
+      info: async (input, caller) => {
         const { description, instance } = await admin.describe(input.name);
         const { name: plugin, ...rest } = description;
-        return { plugin, ...rest, ...(instance && { instance: host.view(instance) }) };
+        if (instance === undefined) return { plugin, ...rest };
+        const options = (await whyRestricted(access, caller)) === undefined ? rest.options : withoutTexts(rest.options);
+        return { plugin, ...rest, options, instance: host.view(instance) };
       },
       install: async ({ what, as, options }) => this.changed(await admin.install(what, as, options)),
       configure: async (input) => this.changed(await admin.configure(input.name, input.options)),
@@ -67,14 +76,19 @@ export class PluginCommands {
   }
 
   /**
-   * Runs one action. Rejects with a SerfError, which is INVALID_OPTION if the action is unknown or its input invalid.
+   * Runs one action. Rejects with a SerfError, which is INVALID_OPTION if the action is unknown or its input invalid,
+   * and PLUGIN_REFUSED if the caller may not use it.
    */
-  async perform(action: string, input: unknown): Promise<unknown> {
+  async perform(action: string, input: unknown, caller?: PluginCaller): Promise<unknown> {
     if (!Object.hasOwn(inputs, action)) throw new SerfError("INVALID_OPTION", `Unknown plugin action "${action}"`);
     const known = action as PluginActionName;
     const read = v.safeParse(inputs[known] as v.GenericSchema<unknown, never>, input);
     if (!read.success) throw new SerfError("INVALID_OPTION", `plugin ${action}: ${read.issues[0].message}`);
-    return this.performers[known](read.output);
+    const isOpen = known === "call" && this.isOpen(read.output);
+    const refusal = isOpen ? undefined : await findRefusal(`plugin ${known}`, actionRules[known], this.access, caller);
+    if (refusal === undefined) return this.performers[known](read.output, caller);
+    caller?.refused(refusal);
+    throw new SerfError("PLUGIN_REFUSED", refusal);
   }
 
   /** The log of an instance, which also reports new lines. Throws PLUGIN_UNKNOWN. */
@@ -114,6 +128,11 @@ export class PluginCommands {
     }));
     const found = builtIn.filter((plugin) => `${plugin.name} ${plugin.description}`.toLowerCase().includes(wanted));
     return { plugins: npm ? [...found, ...(await searchPackages(word))] : found };
+  }
+
+  /** Throws PLUGIN_UNKNOWN. */
+  private isOpen({ name: wanted, action }: PluginActionInput<"call">): boolean {
+    return this.admin.find(wanted).description?.actions[action]?.open === true;
   }
 
   private call({ name: wanted, action, words }: PluginActionInput<"call">): Promise<unknown> {

@@ -55,6 +55,11 @@ export interface PluginAction {
   readonly usage: string;
   /** A one-line description. */
   readonly doc: string;
+  /**
+   * Lets every RPC client use the action, not only the agent's owner. Set it only if the action shows no secret, and if
+   * its words choose no command, code or path.
+   */
+  readonly open?: boolean;
 }
 
 /** The result of `start`. */

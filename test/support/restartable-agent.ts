@@ -61,6 +61,7 @@ export class RestartableAgent {
       isAuthKey: this.authKey === "" ? undefined : (key) => key === this.authKey,
       frameBytesMaxBeforeAuth: 1_024,
       frameBytesMax: 65_536,
+      whyNotOwner: async () => undefined,
       refused: this.isFull,
       grew: () => undefined,
       trusted: () => undefined,

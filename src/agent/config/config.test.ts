@@ -200,6 +200,7 @@ describe("configuration", () => {
       "logFormat",
       "dataDir",
       "pluginDir",
+      "pluginAccess",
     ]);
   });
 

@@ -10,6 +10,7 @@ import type { Fault, SelfReport } from "../../rpc/examination.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { opensPluginsToStrangers } from "../rpc/client-identity.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { AgentHealth } from "../services/health.ts";
@@ -53,6 +54,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     joinFaults(serf),
     keyFaults(keys, config),
     rpcFaults(rpcAddress, config),
+    accessFaults(parts.agent, config),
     testSeeds(memberlist, parts.host, [...config.startJoin, ...config.retryJoin]),
     findHandlerFaults(
       config.eventScripts.map(({ script }) => script),
@@ -92,6 +94,11 @@ function keyFaults(keys: readonly string[], config: AgentConfig): Fault[] {
 function rpcFaults(address: string, { rpcAuthKey }: AgentConfig): Fault[] {
   if (/^($|unix:|127\.|localhost:|\[::1\]|\[::ffff:127\.)/.test(address)) return [];
   return [{ kind: "rpc-open", detail: `listens on ${address}, ${rpcAuthKey === "" ? "without" : "with"} rpc_auth` }];
+}
+
+function accessFaults({ plugins, rpcAddress }: ExaminedParts["agent"], config: AgentConfig): Fault[] {
+  if (plugins === undefined || !opensPluginsToStrangers(config)) return [];
+  return [{ kind: "plugins-open", detail: `listens on ${rpcAddress}, with plugin_access=anyone and without rpc_auth` }];
 }
 
 /** The plugin `check` reports its failing checks as its own problem. They are listed only once. */

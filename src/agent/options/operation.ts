@@ -29,7 +29,7 @@ export const operationOptions = {
   rpcAddress: {
     type: text(),
     default: rpcAddressDefault,
-    doc: "Address of the RPC server, which the other commands connect to: host:port, or unix:///path for a socket that only its user can open. Anyone who can connect controls the agent, so set rpc_auth if other machines can. The other commands also read SERF_RPC_ADDR.",
+    doc: "Address of the RPC server, which the other commands connect to: host:port, or unix:///path for a socket that only its user can open. Anyone who can connect can send events and stop the agent, so set rpc_auth if other machines can. The other commands also read SERF_RPC_ADDR.",
     flag: "rpc-addr",
     valueName: "address",
     key: "rpc_addr",
@@ -95,6 +95,13 @@ export const operationOptions = {
     flag: "plugin-dir",
     key: "plugin_dir",
     suggests: "folders",
+  },
+  pluginAccess: {
+    type: choice("owner", "anyone", "files"),
+    default: "owner",
+    doc: "The RPC clients that can install and configure plugins, and so run any command. owner: those with rpc_auth or the Unix socket, and root and the agent's user on this machine. anyone: every client. files: none, so plugins change only by their files.",
+    flag: "plugin-access",
+    key: "plugin_access",
   },
   statsdAddress: {
     type: text(),

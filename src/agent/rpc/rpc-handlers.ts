@@ -7,16 +7,16 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
+import { compileMemberFilter } from "../scripts/member-filter.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
 import { parseEventFilters } from "../scripts/event-filter.ts";
-import { compileMemberFilter } from "../scripts/member-filter.ts";
 import type { PendingQueries } from "./pending-queries.ts";
 import { createQueryStream } from "./query-stream.ts";
 import { coordinateBody, keyReportBody, type MemberListEncoder, membersBody, metricsBody } from "./rpc-records.ts";
 import { type RunPayload, streamRun } from "./run-stream.ts";
-import type { ServedAgent } from "./served-agent.ts";
+import type { PluginCaller, ServedAgent } from "./served-agent.ts";
 import { type ClientStream, type RecordSink, streamEvents, streamLogs } from "./streams.ts";
 
 /** The sequence number that the client chose. It is a bigint only above 2^53. */
@@ -32,7 +32,7 @@ export interface Answer {
 }
 
 /** The state of a client's session that commands use or change. */
-export interface RpcClient {
+export interface RpcClient extends PluginCaller {
   readonly agent: ServedAgent;
   readonly logger: Logger;
   /** The client's name in log lines, such as "ipc.client: 127.0.0.1:50000". */
@@ -144,11 +144,12 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return { error: "", afterwards: start };
   },
 
-  async plugin({ agent }, { Action, Input }) {
+  async plugin(client, { Action, Input }) {
+    const { plugins } = client.agent;
     const none = { Output: "null" };
-    if (agent.plugins === undefined) return { error: rpcErrors.noPlugins, body: none };
+    if (plugins === undefined) return { error: rpcErrors.noPlugins, body: none };
     try {
-      const output = await agent.plugins.perform(Action, parseJson(Input));
+      const output = await plugins.perform(Action, parseJson(Input), client);
       return { error: "", body: { Output: JSON.stringify(output) ?? "null" } };
     } catch (error) {
       return { error: messageOf(error), body: none };

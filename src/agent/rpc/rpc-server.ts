@@ -4,6 +4,7 @@ import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import type { Logger, LogLevel, Metrics } from "../../base/host.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { nodeClock } from "../../host/node-clock.ts";
+import { admitsOnlyOwner, whyNotOwner } from "./client-identity.ts";
 import { listenForClients } from "./rpc-listener.ts";
 import { MemberListEncoder } from "./rpc-records.ts";
 import { RpcSession } from "./rpc-session.ts";
@@ -80,6 +81,7 @@ class Connections {
   private readonly options: RpcServerOptions;
   private readonly limits: RpcLimits;
   private readonly isAuthKey: ((key: string) => boolean) | undefined;
+  private readonly admitsOnlyOwner: boolean;
   private readonly sessions = new Map<RpcSession, Socket>();
   private readonly memberList = new MemberListEncoder();
   private readonly rateLimitedLog: RateLimitedLog;
@@ -92,6 +94,7 @@ class Connections {
     this.options = options;
     this.limits = { ...defaultLimits, ...options.limits };
     this.isAuthKey = options.authKey === "" ? undefined : comparer(options.authKey);
+    this.admitsOnlyOwner = admitsOnlyOwner(options.listen, options.authKey);
     const { logger } = options;
     this.rateLimitedLog = new RateLimitedLog({ logger, clock: nodeClock, periodMs: repeatPeriodMs, subjectsMax: 8 });
   }
@@ -136,6 +139,7 @@ class Connections {
       logger,
       metrics,
       isAuthKey: this.isAuthKey,
+      whyNotOwner: async () => (this.admitsOnlyOwner ? undefined : whyNotOwner(socket)),
       ...this.limits,
       refused,
       grew: (bytes) => this.noteGrowth(bytes),

@@ -41,6 +41,7 @@ class RawClient {
       isAuthKey: authKey === undefined ? undefined : (key) => key === authKey,
       frameBytesMaxBeforeAuth: options.frameBytesMaxBeforeAuth ?? 1_024,
       frameBytesMax: options.frameBytesMax ?? 65_536,
+      whyNotOwner: async () => undefined,
       refused: options.refused ?? false,
       grew: () => undefined,
       trusted: () => {

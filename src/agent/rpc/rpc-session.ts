@@ -28,6 +28,8 @@ export interface SessionOptions {
   readonly memberList: MemberListEncoder;
   /** Checks a client's key. Undefined if no key is needed. */
   readonly isAuthKey: ((key: string) => boolean) | undefined;
+  /** Called at most once, and only for a request that needs the owner. */
+  whyNotOwner(): Promise<string | undefined>;
   readonly frameBytesMaxBeforeAuth: number;
   readonly frameBytesMax: number;
   /** True if the server cannot take this client. The first request then gets an error, and the connection is closed. */
@@ -67,8 +69,10 @@ export class RpcSession implements RpcClient {
   /** A request whose header has arrived, but not its body. */
   private pending: PendingRequest | undefined;
   private answering = false;
-  /** The warning is logged once per connection, so that an unauthenticated client cannot fill the log. */
+  /** These warnings are logged once per connection, so that a client cannot fill the log. */
   private warnedOfAuth = false;
+  private warnedOfRefusal = false;
+  private stranger: Promise<string | undefined> | undefined;
   private closing = false;
 
   constructor(connection: Duplex, remoteAddress: string, options: SessionOptions) {
@@ -119,6 +123,17 @@ export class RpcSession implements RpcClient {
 
   isAuthKey(key: string): boolean {
     return this.options.isAuthKey?.(key) ?? key === "";
+  }
+
+  whyNotOwner(): Promise<string | undefined> {
+    this.stranger ??= this.options.whyNotOwner();
+    return this.stranger;
+  }
+
+  refused(message: string): void {
+    if (!this.warnedOfRefusal)
+      this.logger.log("WARN", `agent.ipc: Refused ${this.name}: ${escapeUnprintable(message)}`);
+    this.warnedOfRefusal = true;
   }
 
   sinkFor(sequence: Sequence): RecordSink {

@@ -15,10 +15,18 @@ import type { QueryListener } from "../../serf/queries/open-query.ts";
 import type { LogBuffer } from "../log/log-buffer.ts";
 import type { AgentRuns } from "../runs/agent-runs.ts";
 
+/** The RPC client that asks for an action. */
+export interface PluginCaller {
+  /** Resolves to undefined for the agent's owner, and otherwise to the reason, such as "it runs as user 1000". */
+  whyNotOwner(): Promise<string | undefined>;
+  /** Logs that the caller was refused. */
+  refused(message: string): void;
+}
+
 /** The plugins of an agent, as RPC clients use them. `rpc/plugin-actions` defines the actions. */
 export interface AgentPlugins {
-  /** Rejects if the action is unknown, its input is invalid, or it fails. */
-  perform(action: string, input: unknown): Promise<unknown>;
+  /** Rejects if the action is unknown, invalid or refused, or if it fails. Without `caller`, the agent itself asks. */
+  perform(action: string, input: unknown, caller?: PluginCaller): Promise<unknown>;
   /** Returns the log of one plugin instance. Throws PLUGIN_UNKNOWN. */
   logs(instance: string): LogBuffer;
   /** Returns one line for each instance, by name. */

@@ -4,6 +4,7 @@ import { statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { Agent } from "../../agent/agent.ts";
 import type { AgentConfig } from "../../agent/config/config.ts";
+import { opensPluginsToStrangers } from "../../agent/rpc/client-identity.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import { InstanceFiles } from "../../plugin-host/instance-files.ts";
@@ -41,7 +42,11 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
     files: folder === undefined ? undefined : new InstanceFiles(folder, configured),
   });
   const admin = new PluginAdmin(host);
-  agent.plugins = new PluginCommands(host, admin);
+  agent.plugins = new PluginCommands(host, admin, config.pluginAccess);
+  if (opensPluginsToStrangers(config)) {
+    const risk = `everyone who reaches ${agent.rpcAddress} can run any command as this user`;
+    logger.log("WARN", `agent: With plugin_access=anyone, ${risk}. Set rpc_auth, or remove plugin_access`);
+  }
   admin.start();
   const forwardSignal = (signal: NodeJS.Signals): void => host.signal(signal as (typeof signals)[number]);
   for (const signal of signals) process.on(signal, forwardSignal);

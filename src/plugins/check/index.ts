@@ -14,7 +14,7 @@ export const plugin = definePlugin({
   description: "Checks services by HTTP, TCP or command. Load balancers and DNS leave out nodes that fail",
   options: checkPluginOptions,
   checkOptions: checkCheckOptions,
-  actions: { status: { usage: "", doc: "Shows each check: its state, since when, and its last result." } },
+  actions: { status: { usage: "", doc: "Shows each check: its state, since when, and its last result.", open: true } },
   start: async (context) => {
     const watch = new HealthWatch(context);
     await watch.start();

@@ -108,7 +108,7 @@ export const plugin = definePlugin({
   name: "dns",
   description: "Answers DNS queries for members by node name, role and tag",
   options,
-  actions: { zone: { usage: "", doc: "Prints all names and their records as a zone file." } },
+  actions: { zone: { usage: "", doc: "Prints all names and their records as a zone file.", open: true } },
   checkOptions,
   async start(context) {
     const zone = new LiveZone(context);

@@ -23,8 +23,8 @@ export const plugin = definePlugin({
   options: haproxyOptions,
   actions: {
     render: { usage: "", doc: "Prints the file without writing it." },
-    servers: { usage: "", doc: "Prints the servers that HAProxy uses, from `show servers state`." },
-    template: { usage: "", doc: "Prints the built-in template, as a start for yours." },
+    servers: { usage: "", doc: "Prints the servers that HAProxy uses, from `show servers state`.", open: true },
+    template: { usage: "", doc: "Prints the built-in template, as a start for yours.", open: true },
   },
   checkOptions: checkHaproxyOptions,
   start: async (context) => {

@@ -19,7 +19,7 @@ export const plugin = definePlugin({
   options: nginxOptions,
   actions: {
     render: { usage: "", doc: "Prints the file without writing it." },
-    template: { usage: "", doc: "Prints the built-in template, as a start for yours." },
+    template: { usage: "", doc: "Prints the built-in template, as a start for yours.", open: true },
   },
   checkOptions: checkNginxOptions,
   start: async (context) => {

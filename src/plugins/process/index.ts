@@ -15,8 +15,12 @@ export const plugin = definePlugin({
   options: processOptions,
   checkOptions: checkProcessOptions,
   actions: {
-    status: { usage: "", doc: "Shows the state, process id, number of starts and problem of each program." },
-    restart: { usage: "NAME", doc: "Restarts a program." },
+    status: {
+      usage: "",
+      doc: "Shows the state, process id, number of starts and problem of each program.",
+      open: true,
+    },
+    restart: { usage: "NAME", doc: "Restarts a program.", open: true },
   },
   start: async (context) => {
     const initProblem = describeInit(process.pid);

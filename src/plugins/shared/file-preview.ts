@@ -9,7 +9,7 @@ import { createTwoFilesPatch } from "diff";
 const compareMsMax = 2_000;
 
 /** The declaration of the action `render`. */
-export const previewAction = { usage: "", doc: "Prints the files without writing them." } as const;
+export const previewAction = { usage: "", doc: "Prints the files without writing them.", open: true } as const;
 
 /** Returns the new content and the difference, each below a heading. */
 export async function previewFile(destination: string, content: string): Promise<string> {

@@ -1,0 +1,55 @@
+/** Decides whether an RPC client is the agent's owner. Without a key, that is root or the agent's user on this machine. */
+
+import type { Socket } from "node:net";
+import { networkInterfaces } from "node:os";
+import { canonicalIp, type Endpoint } from "../../base/address.ts";
+import { isLoopback } from "../../host/advertised-address.ts";
+import { describeFileFailure } from "../../host/file-failure.ts";
+import { findSocketUser } from "../../host/socket-user.ts";
+import type { AgentConfig } from "../config/config.ts";
+
+/** Only the owner has the key, or can open the Unix socket. */
+export function admitsOnlyOwner(rpcAddress: string, authKey: string): boolean {
+  return authKey !== "" || rpcAddress.startsWith("unix://");
+}
+
+/** Whether a client can run any command without being the owner. */
+export function opensPluginsToStrangers({ pluginAccess, rpcAddress, rpcAuthKey }: AgentConfig): boolean {
+  return pluginAccess === "anyone" && !admitsOnlyOwner(rpcAddress, rpcAuthKey);
+}
+
+/**
+ * For a TCP connection. Resolves to undefined for the owner. Otherwise it resolves to the reason, such as "it runs as
+ * user 1000". It refuses in doubt, and never rejects.
+ */
+export async function whyNotOwner(socket: Socket, findUser = findSocketUser): Promise<string | undefined> {
+  const gone = "it has disconnected";
+  const client = endpointOf(socket.remoteAddress, socket.remotePort);
+  const server = endpointOf(socket.localAddress, socket.localPort);
+  if (client === undefined || server === undefined) return gone;
+  try {
+    if (!isOnThisMachine(client, server)) return "it is on another machine, or in another container";
+    const user = await findUser(client, server);
+    // After a reset, the addresses can belong to the connection of another user.
+    if (!(await isConnected(socket))) return gone;
+    if (user === "not-listed") return "its user is unknown";
+    return user === "unsupported" || user === 0 || user === process.geteuid?.() ? undefined : `it runs as user ${user}`;
+  } catch (error) {
+    return `its user is unknown: ${describeFileFailure(error)}`;
+  }
+}
+
+function endpointOf(text: string | undefined, port: number | undefined): Endpoint | undefined {
+  const address = canonicalIp(text?.replace(/%.*/, "") ?? "");
+  return address === undefined || port === undefined ? undefined : { address, port };
+}
+
+function isOnThisMachine({ address }: Endpoint, server: Endpoint): boolean {
+  if (isLoopback(address) || address === server.address) return true;
+  return Object.values(networkInterfaces()).some((all) => all?.some((own) => canonicalIp(own.address) === address));
+}
+
+/** Node does not notice a reset while it reads nothing. An empty write does. */
+function isConnected(socket: Socket): Promise<boolean> {
+  return new Promise((resolve) => socket.write("", (error) => resolve(!error)));
+}

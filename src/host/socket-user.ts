@@ -1,0 +1,74 @@
+/** Finds the user at the other end of a TCP connection, in the socket tables of Linux. */
+
+import { readFile } from "node:fs/promises";
+import { endianness } from "node:os";
+import { type Endpoint, ipToBytes } from "../base/address.ts";
+
+/** A user id. "not-listed": no process here holds the socket. "unsupported": this system has no such tables. */
+export type SocketUser = number | "not-listed" | "unsupported";
+
+const tablePaths = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
+/** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2. A client can close its side and still read. */
+const connectedStates = ["01", "04", "05"];
+
+/** Rejects if the tables exist, but cannot be read now. */
+export async function findSocketUser(client: Endpoint, server: Endpoint): Promise<SocketUser> {
+  let user = userInTables(await readTablesInTurn(), client, server);
+  // The kernel can skip a row if other sockets close while it lists them.
+  if (user === "not-listed") user = userInTables(await readTablesInTurn(), client, server);
+  return typeof user === "number" && (await standsForOthers(user)) ? "not-listed" : user;
+}
+
+/** `tables` is the text of /proc/net/tcp and tcp6. */
+export function userInTables(tables: string, client: Endpoint, server: Endpoint): SocketUser {
+  // Where the tables work, they list at least the server's own socket. WSL 1 has only their headings.
+  if (!/^ *\d+: /m.test(tables)) return "unsupported";
+  for (const width of [4, 16]) {
+    const [from, to] = [column(client, width), column(server, width)];
+    if (from === undefined || to === undefined) continue;
+    for (const [row] of tables.matchAll(new RegExp(`: ${from} ${to} .*`, "g"))) {
+      const [, , , state = "", , , , user, , inode = "0"] = row.split(/ +/);
+      // A socket that its process has closed has no inode, and is listed with user 0.
+      if (connectedStates.includes(state) && inode !== "0") return Number(user);
+    }
+  }
+  return "not-listed";
+}
+
+/** The address as 32-bit words in the machine's byte order. An IPv6 socket can have a mapped IPv4 address. */
+function column({ address, port }: Endpoint, width: number): string | undefined {
+  const bytes = ipToBytes(address);
+  if (bytes === undefined || bytes.length > width) return undefined;
+  const words = Buffer.from("00000000000000000000ffff00000000", "hex").subarray(-width);
+  words.set(bytes, width - bytes.length);
+  if (endianness() === "LE") words.swap32();
+  return `${words.toString("hex")}:${port.toString(16).padStart(4, "0")}`.toUpperCase();
+}
+
+let reading: Promise<unknown> = Promise.resolve();
+let nextReading: Promise<string> | undefined;
+
+/** The kernel walks all sockets for each reading. So one runs at a time, and all who wait share the next. */
+function readTablesInTurn(): Promise<string> {
+  nextReading ??= reading.then(async () => {
+    nextReading = undefined;
+    return (await Promise.all(tablePaths.map(readIfOffered))).join("");
+  });
+  reading = nextReading.catch(() => undefined);
+  return nextReading;
+}
+
+/** In a user namespace, all users from outside are listed with one id, usually that of "nobody". */
+async function standsForOthers(user: number): Promise<boolean> {
+  if (user !== Number((await readIfOffered("/proc/sys/kernel/overflowuid")) || 65_534)) return false;
+  return !/^\s*(0\s+0\s+4294967295\s*)?$/.test(await readIfOffered("/proc/self/uid_map"));
+}
+
+async function readIfOffered(path: string): Promise<string> {
+  try {
+    return await readFile(path, "latin1");
+  } catch (error) {
+    if (["ENOENT", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
+    throw error;
+  }
+}

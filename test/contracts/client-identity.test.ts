@@ -1,0 +1,76 @@
+/** The user of an RPC client, with real sockets of this process. Other users are in test/e2e/plugin-access.test.ts. */
+
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { whyNotOwner } from "../../src/agent/rpc/client-identity.ts";
+import { userInTables } from "../../src/host/socket-user.ts";
+
+/** The server's end reads nothing, as while a request is being answered. */
+async function connection() {
+  const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const client = connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port, allowHalfOpen: true });
+  const [[accepted]] = (await Promise.all([once(server, "connection"), once(client, "connect")])) as [
+    [Socket],
+    unknown,
+  ];
+  accepted.on("error", () => undefined);
+  // Node remembers the addresses, as after the server's log line.
+  expect([accepted.remoteAddress, accepted.localAddress]).toEqual(["127.0.0.1", "127.0.0.1"]);
+  onTestFinished(() => void [client.destroy(), accepted.destroy(), server.close()]);
+  return { client, accepted };
+}
+
+describe.skipIf(process.platform !== "linux")("an RPC client of the agent's user", () => {
+  test("is the owner, also after it has closed its side", async () => {
+    const { client, accepted } = await connection();
+    expect(await whyNotOwner(accepted)).toBeUndefined();
+    await once(client.end(), "finish");
+    expect(await whyNotOwner(accepted)).toBeUndefined();
+  });
+
+  test("is not taken for root when it has gone, although the kernel then lists user 0", async () => {
+    const { client, accepted } = await connection();
+    await once(client.destroy(), "close");
+    expect(await whyNotOwner(accepted)).toBe("its user is unknown");
+  });
+
+  test("does not get the rights of a later connection from the same port", async () => {
+    const { client, accepted } = await connection();
+    await once(client.resetAndDestroy(), "close");
+    expect(await whyNotOwner(accepted, async () => 0)).toBe("it has disconnected");
+  });
+
+  test("is refused if the tables cannot be read now", async () => {
+    const { accepted } = await connection();
+    const failing = () => Promise.reject(new Error("too many open files"));
+    expect(await whyNotOwner(accepted, failing)).toBe("its user is unknown: too many open files");
+  });
+});
+
+test("a client on this machine is the owner where the system cannot name its user", async () => {
+  const { accepted } = await connection();
+  expect(await whyNotOwner(accepted, async () => "unsupported")).toBeUndefined();
+  const remote = Object.create(accepted, { remoteAddress: { value: "192.0.2.1" } });
+  expect(await whyNotOwner(remote, async () => "unsupported")).toContain("another machine");
+});
+
+test("only the row with both addresses and both ports names the user", () => {
+  const heading = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
+  // The addresses read the same in both byte orders.
+  const row = (from: string, to: string, state: string, user: number, inode: number) =>
+    `   1: ${from} ${to} ${state} 00000000:00000000 00:00000000 00000000  ${user}        0 ${inode} 1\n`;
+  const find = (...rows: string[]) =>
+    userInTables(
+      heading + rows.join(""),
+      { address: "127.0.0.127", port: 0xa000 },
+      { address: "127.1.1.127", port: 1 },
+    );
+  const [client, server] = ["7F00007F:A000", "7F01017F:0001"];
+  expect(find(row(server, client, "01", 0, 7), row(client, server, "01", 1000, 8))).toBe(1000);
+  expect(find(row(server, client, "01", 0, 7))).toBe("not-listed");
+  expect(find(row(client, "7F01017F:0002", "01", 0, 7), row("7F02027F:A000", server, "01", 0, 8))).toBe("not-listed");
+  expect(find(row(client, server, "05", 0, 0), row(client, server, "02", 0, 9))).toBe("not-listed");
+  expect(find()).toBe("unsupported");
+});

@@ -92,7 +92,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       logger: logs,
       metrics: host.metrics,
     });
-    this.runs = serveRuns(this.serf, host, () => this.config, this.health);
+    this.runs = serveRuns(this.serf, host, () => this.config, this);
     this.examiner = new Examiner({ agent: this, host, scripts: this.scripts, config: () => this.config });
     this.watch = new ResourceWatch({
       logger: logs,

@@ -1,6 +1,5 @@
-import { RE2JS } from "re2js";
+import { compileMemberFilter, type MemberCriteria } from "../base/member-filter.ts";
 import { emptyResult } from "../client/runs/rollout.ts";
-import { asWhole } from "../client/runs/targets.ts";
 import type { RunOptions, RunProgress, RunReport, RunTargets } from "../client/runs/types.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
@@ -97,17 +96,14 @@ function withUnlisted(
   unlisted: readonly Member[],
   { nodes = [], tags = {} }: RunTargets,
 ): RunReport {
-  const compile = (expression: string) => RE2JS.compile(`^${asWhole(expression)}$`);
+  const select = (criteria: MemberCriteria) => {
+    const filter = compileMemberFilter(criteria, "whole");
+    return "problem" in filter ? [] : unlisted.filter(filter.matches);
+  };
   const asked = new Set(report.results.map(({ node }) => node));
-  const names = nodes.map((expression) => compile(expression));
-  const values = Object.entries(tags).flatMap(([tag, expressions]) =>
-    [expressions].flat().map((expression) => ({ tag, pattern: compile(expression) })),
-  );
-  const missed = unlisted
-    .filter(({ name }) => !asked.has(name) && (names.length === 0 || names.some((pattern) => pattern.test(name))))
-    .filter((one) =>
-      values.every(({ tag, pattern }) => pattern.test(Object.hasOwn(one.tags, tag) ? one.tags[tag]! : "")),
-    )
+  const named = new Set(nodes.length === 0 ? unlisted : nodes.flatMap((name) => select({ name })));
+  const missed = select({ tags })
+    .filter((member) => !asked.has(member.name) && named.has(member))
     .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart"));
   return { ...report, ok: report.ok && missed.length === 0, results: [...report.results, ...missed] };
 }

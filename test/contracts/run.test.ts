@@ -264,6 +264,29 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     ]);
   });
 
+  test("starts nothing for an empty selection, and names the way to select members without a tag", async () => {
+    const { client, serf, path } = await start("touch $SERF_SELF_NAME", [{ tags: { env: "staging" } }, {}]);
+    const values = ["", "|", "(|)", [], ["staging", ""]];
+    const empty = [{ nodes: [] }, { tags: {} }, { nodes: [], tags: { env: "staging" } }];
+    for (const selection of [...empty, ...values.map((env) => ({ tags: { env } }))])
+      await expect(client.run("job", "", selection), JSON.stringify(selection)).rejects.toThrow(/ empty\. To /);
+    expect(await serf("-tag", "env=", "job")).toMatchObject({ code: 1, stdout: expect.stringContaining("'env=^$'") });
+    const ran = () => ["web-1", "web-2"].filter((name) => existsSync(path(name)));
+    expect(ran()).toEqual([]);
+    expect((await serf("-tag", "env=^$", "job")).code).toBe(0);
+    expect(ran()).toEqual(["web-2"]);
+    expect(statuses(await client.run("job", "", { nodes: ["web-1"], tags: {} }))).toBe("ok");
+    expect(statuses(await client.run("job"))).toBe("ok ok");
+  });
+
+  test("refuses a handler without a script, and warns of it at the start", async () => {
+    const handlers = ["run:job=", "run:job= \t", "run:job=# later"].map((handler) => ({ eventHandlers: [handler] }));
+    const { client, log } = await start("unused", handlers);
+    const { results } = await client.run("job");
+    expect(results).toMatchObject(Array(3).fill({ status: "refused", reason: expect.stringMatching(/has no script/) }));
+    expect(log.filter((line) => line.includes("run:job has no script, and refuses"))).toHaveLength(3);
+  });
+
   test("continues while the key is replaced", async () => {
     const [encryptKey, next] = [randomBytes(32).toString("base64"), randomBytes(32)];
     const { client, openGate, untilFile } = await start(`echo a; touch began; ${gate}; echo b`, [

@@ -87,7 +87,7 @@ describe("webhook, outward", () => {
   test("tells a chat in its words, and only of members with the tags", async () => {
     const { url, received } = await startHook();
     const bench = await startPlugin({ urls: [{ url, format: "chat", tags: { role: "web|db" } }] });
-    bench.setMember({ name: "cache1", tags: { role: "cache" } });
+    bench.setMember({ name: "mongo1", tags: { role: "mongodb" } });
     bench.setMember({ name: "web2", address: "10.0.0.3", tags: { role: "web" } });
     bench.setMember({ name: "web3\nweb2", address: "10.0.0.4", tags: { role: "web" } });
     await waitFor(() => expect(received).toHaveLength(2), { what: "the posts" });

@@ -118,7 +118,22 @@ withPeers(
     await go("runs");
     for (const [label, text] of Object.entries({ Handler: "deploy", Payload: "v2", Batch: "1" }))
       await page.getByLabel(label).fill(text);
-    await page.getByRole("button", { name: "Start run" }).click();
+    const click = (name: string) => page.getByRole("button", { name }).click();
+    await page.getByLabel("Only with tags").fill("role=");
+    await click("Start run");
+    await see("the value of the tag role is empty");
+    await page.getByLabel("Only with tags").fill("late=^$");
+    await agents[2]!.command(["tags", "-set", "late=1"]);
+    await waitFor(async () => (await agents[0]!.members()).some(({ tags }) => "late" in tags), { what: "the tag" });
+    await click("Start run");
+    await see("Run deploy on these 2 members, 1 at a time?");
+    await agents[2]!.command(["tags", "-delete", "late"]);
+    await waitFor(async () => (await agents[0]!.members()).every(({ tags }) => !("late" in tags)), { what: "no tag" });
+    await click("Yes, run it");
+    await see("The targets have changed, and nothing was run");
+    await see("eu/web-2, web-1, web-3");
+    expect(agents.filter(({ log }) => log.includes("of 'deploy'"))).toEqual([]);
+    await click("Yes, run it");
     await see("The run deploy did not succeed");
     await see("1 ok, 1 failed, 1 skipped");
     expect(await page.locator("pre").allTextContents()).toEqual(["<b>disk full</b>\n", "installed v2\n"]);

@@ -91,7 +91,7 @@ const modulesAllowed: Readonly<Record<string, string>> = {
   "src/base/json-problem.ts": "jsonc-parser",
   "src/wire/checksum.ts": "node:zlib",
   "src/wire/cipher.ts": "node:crypto",
-  "src/serf/queries/query-filter.ts": "re2js",
+  "src/base/member-filter.ts": "re2js",
 };
 
 interface Source {

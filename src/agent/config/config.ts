@@ -5,7 +5,7 @@ import { SerfError } from "../../base/errors.ts";
 import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
-import { type EventScript, parseEventHandler } from "../scripts/event-handler.ts";
+import { type EventScript, hasCommand, parseEventHandler } from "../scripts/event-handler.ts";
 import { readServices } from "../services/declaration.ts";
 import { readConfigPaths } from "./config-files.ts";
 import { type Environment, readEnvironment } from "./environment.ts";
@@ -59,13 +59,16 @@ export function completeConfig(given: AgentOptions, hostName: string): LoadedCon
   const rejoinsBlindly = options.rejoinAfterLeave && options.snapshotPath === "";
   if (rejoinsBlindly) notices.push("Warning: 'RejoinAfterLeave' enabled without snapshot file");
   const hints = rejoinsBlindly ? ["-rejoin has no effect without -snapshot."] : [];
+  const eventScripts = options.eventHandlers.flatMap(readEventScript);
+  for (const { filter } of eventScripts.filter((handler) => handler.filter.event === "run" && !hasCommand(handler)))
+    notices.push(`Warning: The handler run:${filter.name} has no script, and refuses its runs`);
   const config: AgentConfig = {
     ...options,
     nodeName: options.nodeName === "" ? hostName : options.nodeName,
     tags: options.role === "" ? options.tags : { ...options.tags, role: options.role },
     retryIntervalMs: Math.max(options.retryIntervalMs, retryIntervalMsMin),
     broadcastTimeoutMs: Math.max(options.broadcastTimeoutMs, broadcastTimeoutMsMin),
-    eventScripts: options.eventHandlers.flatMap(readEventScript),
+    eventScripts,
   };
   return { config: Object.freeze(config), notices, hints };
 }

@@ -7,7 +7,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
-import { compileMemberFilter } from "../scripts/member-filter.ts";
+import { compileMemberFilter } from "../../base/member-filter.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
@@ -127,8 +127,8 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
   },
 
   "members-filtered"({ agent }, { Name, Status, Tags }) {
-    const filter = compileMemberFilter({ name: Name, status: Status, tags: Tags });
-    if ("problem" in filter) return { error: filter.problem, body: membersBody([]) };
+    const filter = compileMemberFilter({ name: Name, status: Status, tags: Tags }, "anchored");
+    if ("problem" in filter) return { error: `Failed to compile regex: ${filter.problem}`, body: membersBody([]) };
     const members = agent.serf.members().filter((member) => filter.matches(member));
     return { error: "", body: membersBody(members, agent.serf.memberlist.suspects()) };
   },

@@ -4,6 +4,7 @@ import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-run.ts";
+import { rpcVariables } from "./rpc-variables.ts";
 import { callRun, type RunCall } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunServer, type RunServerDeps } from "./run-server.ts";
@@ -21,12 +22,18 @@ export function serveRuns(
   serf: Serf,
   host: NodeHost,
   config: () => AgentConfig,
-  health: RunServerDeps["health"],
+  agent: { readonly health: RunServerDeps["health"]; readonly rpcAddress: string },
 ): AgentRuns {
+  // A reload does not change the key that the RPC server demands.
+  const { rpcAuthKey } = config();
   const server = new RunServer({
     host,
-    health,
-    startScript,
+    health: agent.health,
+    startScript: (script, trigger, self, options) =>
+      startScript(script, trigger, self, {
+        ...options,
+        variables: rpcVariables(agent.rpcAddress, rpcAuthKey, process.env),
+      }),
     self: () => serf.localMember,
     scripts: () => config().eventScripts,
     acceptsRuns: () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns,

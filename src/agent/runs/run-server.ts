@@ -10,7 +10,7 @@ import type { Channel, ChannelHandler, ChannelService } from "../../memberlist/c
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { type RunRecord, type RunRequest, resultRecord, runPayloadBytesMax, runRecord } from "../../rpc/runs.ts";
-import type { EventScript } from "../scripts/event-handler.ts";
+import { type EventScript, hasCommand } from "../scripts/event-handler.ts";
 import { LocalRun, type LocalRunDeps } from "./local-run.ts";
 import { decodeRunMessage } from "./run-messages.ts";
 
@@ -108,6 +108,7 @@ export class RunServer implements ChannelService {
     const [handler, second] = named.filter(({ members }) => members?.matches(this.deps.self()) ?? true);
     if (handler === undefined) return `the tags of the handler run:${name} do not match this node`;
     if (second !== undefined) return `several handlers run:${name} apply. Keep one`;
+    if (!hasCommand(handler)) return `the handler run:${name} has no script. Write -event-handler=run:${name}=SCRIPT`;
     const others = [...this.running].filter(([, run]) => run.name === name).map(([other]) => other);
     return others.length < (handler.limits?.concurrency ?? 1) ? handler : `busy with run ${others.join(", ")}`;
   }

@@ -40,6 +40,7 @@ describe("an event handler", () => {
   test("asks for tags by expressions for the whole of a value", () => {
     const [handler] = parsed('{"script":"x","tags":{"role":"web|db","dc":""}}');
     const matches = (tags: Record<string, string>) => handler?.members?.matches(serfMember("a", { tags }));
+    expect([matches({ role: "mongodb" }), matches({ role: "webhook" })]).toEqual([false, false]);
     expect(matches({ role: "web" })).toBe(true);
     expect(matches({ role: "web", dc: "east" })).toBe(false);
     expect(matches({ role: "cache" })).toBe(false);

@@ -10,10 +10,10 @@
 
 import { parseDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { compileMemberFilter } from "../../base/member-filter.ts";
 import { nearestWord } from "../../base/nearest-word.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { adviseEvent, type EventFilter, parseEventFilters } from "./event-filter.ts";
-import { compileMemberFilter } from "./member-filter.ts";
 
 /** A script with the events that it runs on. */
 export interface EventScript {
@@ -60,6 +60,11 @@ const timeoutMsMax = 24 * 3600 * 1000;
 export function parseEventHandler(text: string): readonly EventScript[] | InvalidScript {
   const parsed = /^\s*\{\s*"/.test(text) ? parseHandlerObject(text) : parseHandlerText(text);
   return "problem" in parsed ? { ...parsed, problem: `Invalid event script: ${parsed.problem}` } : parsed;
+}
+
+/** False for an empty script, as after `run:deploy=$UNSET`, and for mere comments. The shell would exit with 0. */
+export function hasCommand({ script }: EventScript): boolean {
+  return script.split("\n").some((line) => /^\s*[^\s#]/.test(line));
 }
 
 /**
@@ -120,6 +125,6 @@ function readTags(tags: unknown): Pick<EventScript, "members"> | InvalidScript {
   const isTags = typeof tags === "object" && tags !== null && !Array.isArray(tags);
   if (!isTags || Object.values(tags).some((value) => typeof value !== "string"))
     return { problem: '"tags" must be an object of regular expressions, like {"role": "web|db"}' };
-  const filter = compileMemberFilter({ name: "", status: "", tags: tags as Readonly<Record<string, string>> });
-  return "problem" in filter ? { problem: `"tags": ${filter.problem}` } : { members: filter };
+  const filter = compileMemberFilter({ tags: tags as Readonly<Record<string, string>> }, "whole");
+  return "problem" in filter ? { problem: `"tags": Failed to compile regex: ${filter.problem}` } : { members: filter };
 }

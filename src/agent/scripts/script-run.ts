@@ -47,6 +47,8 @@ export interface ScriptRunOptions {
    * terminal does not reach the script.
    */
   readonly detached?: boolean;
+  /** Further environment variables. */
+  readonly variables?: Readonly<Record<string, string>>;
   /** The time between SIGTERM and SIGKILL. */
   readonly stopGraceMs?: number;
   /** A directory in memory for the script's input and output. Linux only. */
@@ -85,7 +87,7 @@ export function startScript(
   });
   let shell: ShellProcess;
   try {
-    const env = { ...process.env, ...scriptEnvironment(event, self) };
+    const env = { ...process.env, ...options.variables, ...scriptEnvironment(event, self) };
     shell = startShell(script, scriptInput(event), { env, detached, memoryFolder });
   } catch (error) {
     // For example, a name with a zero byte cannot be an environment variable.

@@ -6,6 +6,7 @@ import { retryJoinPlan } from "../../agent/joining/retry-join.ts";
 import { type AgentLog, openAgentLog } from "../../agent/log/agent-log.ts";
 import { joinErrorText } from "../../agent/messages.ts";
 import { agentOptions, agentOptionThemes } from "../../agent/options/agent-options.ts";
+import { addedByRun } from "../../agent/runs/rpc-variables.ts";
 import { startAgent } from "../../agent/start-agent.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
@@ -36,12 +37,19 @@ export const agentCommand = defineCommand({
   options: agentOptions,
   optionGroups: agentOptionThemes,
   wordAdvice: (word) => `To set the node name, use -node=${word}.`,
-  run: ({ given }, terminal) => runAgent({ flags: given, environment: terminal.environment }, new Banner(terminal)),
+  run: ({ given }, terminal) => runAgent({ flags: given, environment: ownEnvironment(terminal) }, new Banner(terminal)),
 });
 
 function listKeys(isListed: (option: Option<unknown>) => boolean): string {
   const options: readonly Option<unknown>[] = Object.values(agentOptions);
   return options.flatMap((option) => (option.key === undefined || !isListed(option) ? [] : [option.key])).join(", ");
+}
+
+/** Removes what a run has added for its script, also for this agent's own scripts. */
+function ownEnvironment({ environment }: Terminal): Terminal["environment"] {
+  const added = addedByRun(environment);
+  for (const name of added) delete process.env[name];
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !added.includes(name)));
 }
 
 /** The sources of options other than files. */

@@ -26,7 +26,7 @@ const runOptions = {
   tags: {
     type: texts(),
     default: [],
-    doc: "Run on members whose tag matches. Repeatable. All must match.",
+    doc: "Run on members whose tag matches. Repeatable. All must match. key=^$ selects members that lack the tag.",
     flag: "tag",
     refusesEmpty: true,
     valueName: "key=regexp",
@@ -111,7 +111,10 @@ export const runCommand = defineCommand({
     } catch (error) {
       return fail(`Error: ${messageOf(error)}`, terminal);
     }
-    const targets = { nodes: options.nodes, tags };
+    const targets = {
+      ...(options.nodes.length > 0 && { nodes: options.nodes }),
+      ...(options.tags.length > 0 && { tags }),
+    };
     // A closed pipe ends the process at once, as in `serf run deploy | head -1`. That is not a success.
     const { exitCode } = process;
     process.exitCode = 1;

@@ -4,7 +4,7 @@ import { expectFunction, expectList, expectNumber, expectText, payloadBytes } fr
 import { SerfError } from "../../base/errors.ts";
 import { orList } from "../../base/or-list.ts";
 import { runPayloadBytesMax, runPayloadTooLarge, runWaitMsMax } from "../../rpc/runs.ts";
-import type { RunOptions } from "./types.ts";
+import type { RunOptions, RunTargets } from "./types.ts";
 
 type Checks = { readonly [K in keyof RunOptions]-?: (name: string, value: NonNullable<RunOptions[K]>) => void };
 
@@ -48,6 +48,20 @@ export function checkRunOptions(options: RunOptions): void {
   for (const [name, value] of Object.entries(options)) {
     expect(Object.hasOwn(checks, name), `unknown option "${name}". Use ${orList(Object.keys(checks))}`);
     if (value !== undefined) checks[name as keyof Checks](name, value as never);
+  }
+}
+
+/** An empty selection is usually an unset variable, or a filter that found nothing. It must not select everyone. */
+export function checkSelection({ nodes, tags }: RunTargets): void {
+  const leaveOut = "To run on all members, leave the selection out";
+  expect(nodes?.length !== 0, `the list of nodes is empty. ${leaveOut}`);
+  const conditions = Object.entries(tags ?? {});
+  expect(tags === undefined || conditions.length > 0 || nodes !== undefined, `the tags are empty. ${leaveOut}`);
+  for (const [tag, given] of conditions) {
+    const expressions = [given].flat();
+    // "($A|$B)" is empty too.
+    const isEmpty = expressions.length === 0 || expressions.some((expression) => /^[(|)]*$/.test(expression));
+    expect(!isEmpty, `the value of the tag ${tag} is empty. To select members that lack this tag, write '${tag}=^$'`);
   }
 }
 

@@ -11,7 +11,7 @@ import { rpcErrors } from "../../rpc/commands.ts";
 import { connectionClosed, type RpcConnection } from "../connection.ts";
 import { askMember, type MemberAnswer } from "./ask-member.ts";
 import { emptyResult, forEachTarget, rollOut } from "./rollout.ts";
-import { checkRunOptions, expectLabel, runPayload } from "./run-arguments.ts";
+import { checkRunOptions, checkSelection, expectLabel, runPayload } from "./run-arguments.ts";
 import { findTargets } from "./targets.ts";
 import type { RunOptions, RunProgress, RunReport, RunResult, RunTargets } from "./types.ts";
 
@@ -32,6 +32,7 @@ export class Runs {
   async run(name: string, payload: Uint8Array | string | undefined, options: RunOptions): Promise<RunReport> {
     expectLabel("name", name);
     checkRunOptions(options);
+    checkSelection(options);
     const bytes = runPayload(payload);
     return this.withConnection(options.signal, async (connection) => {
       for (let at = 0; at < bytes.length; at += partBytes)

@@ -2,6 +2,7 @@
 
 import { SerfError } from "../../base/errors.ts";
 import { notJoinedText, whyNotJoined } from "../../base/join-state.ts";
+import { asWhole } from "../../base/whole-expression.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunTargets } from "./types.ts";
@@ -58,11 +59,6 @@ async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise
   if (state === "joined" || state === "standalone" || (nodes.length === 1 && nodes[0] === name)) return;
   const advice = `Try again when it has joined, or run on this node alone with -node=${name}`;
   throw new SerfError("AGENT_ERROR", `the agent ${notJoinedText(failure)}. ${advice}`);
-}
-
-/** The agent only adds anchors, so "web-1|web-2" would also select web-10. */
-export function asWhole(expression: string): string {
-  return expression.includes("|") ? `(${expression})` : expression;
 }
 
 function namesOf(members: readonly MemberRecord[]): Set<string> {

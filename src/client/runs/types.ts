@@ -1,10 +1,13 @@
 import type { RunStatus } from "../../rpc/runs.ts";
 
-/** Selects members by RE2 expressions that match the whole value. Without any, all members are selected. */
+/**
+ * Selects members by RE2 expressions that match the whole value. Leave both out to select all members. A run refuses an
+ * empty list or expression, and `tags: {}` without `nodes`.
+ */
 export interface RunTargets {
   /** The name must match one of these. Each must match a member. */
   readonly nodes?: readonly string[];
-  /** The tags must match all of these. */
+  /** The tags must match all of these. "^$" selects members that lack a tag. */
   readonly tags?: Readonly<Record<string, string | readonly string[]>>;
 }
 

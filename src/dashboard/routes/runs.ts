@@ -62,10 +62,11 @@ export const startRun = defineRoute({
   bodyExample: "v1.2.3",
   answers,
   async handle({ body, name, query }, { runs }) {
-    const { node: nodes = [], pause: pauseMs, tag: tags = {}, timeout: timeoutMs, wait = true, ...rest } = query;
+    const { node: nodes, pause: pauseMs, tag: tags, timeout: timeoutMs, wait = true, ...rest } = query;
+    const targets = { ...(nodes && { nodes }), ...(tags && { tags }) };
     const run = await new Promise<Run>((resolve, reject) => {
       runs
-        .run(name, body, { ...rest, nodes, tags, pauseMs, timeoutMs }, wait ? () => undefined : resolve)
+        .run(name, body, { ...rest, ...targets, pauseMs, timeoutMs }, wait ? () => undefined : resolve)
         .then(resolve, reject);
     });
     if (run.state !== "failed") return json(run);

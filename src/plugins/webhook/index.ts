@@ -1,5 +1,6 @@
 /** Posts events of the cluster to URLs, and accepts events and queries over HTTP. */
 
+import { compileMemberFilter } from "../../base/member-filter.ts";
 import { definePlugin, type PluginContext, type PluginQueryResult } from "../plugin.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { Delivery, type DeliveryDeps } from "./delivery.ts";
@@ -9,7 +10,6 @@ import { type Notice, renderJson, renderSentence } from "./notices.ts";
 import { checkWebhookOptions, type TargetOptions, type WebhookOptions, webhookOptions } from "./options.ts";
 import { postByHttp } from "./post.ts";
 import { Receiver } from "./receiver.ts";
-import { compileTags } from "./tag-match.ts";
 
 /** The time limit for remaining posts when the agent ends. One of them usually reports its own leave. */
 const closeMsMax = 3000;
@@ -49,13 +49,13 @@ class Target {
   private readonly options: TargetOptions;
   private readonly context: PluginContext<WebhookOptions>;
   private readonly choices: ReturnType<typeof readChoices>;
-  private readonly tags: ReturnType<typeof compileTags>;
+  private readonly tags: ReturnType<typeof compileMemberFilter>;
 
   constructor(options: TargetOptions, context: PluginContext<WebhookOptions>, changed: () => void) {
     this.options = options;
     this.context = context;
     this.choices = readChoices(options.events);
-    this.tags = compileTags(options.tags);
+    this.tags = compileMemberFilter({ tags: options.tags }, "whole");
     this.delivery = new Delivery(options, { ...deliveryDeps(context), changed });
   }
 
@@ -73,8 +73,8 @@ class Target {
   private narrow(notice: Notice): Notice | undefined {
     const { choices, tags } = this;
     if ("problem" in choices || "problem" in tags || !choices.matches(notice)) return undefined;
-    if (!("members" in notice)) return tags.matches(this.context.members.self().tags) ? notice : undefined;
-    const members = notice.members.filter((member) => tags.matches(member.tags));
+    if (!("members" in notice)) return tags.matches(this.context.members.self()) ? notice : undefined;
+    const members = notice.members.filter(tags.matches);
     return members.length === 0 ? undefined : { ...notice, members };
   }
 }

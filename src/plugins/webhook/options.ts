@@ -1,12 +1,12 @@
 /** The options of the webhook plugin and their checks. */
 
 import { isAbsolute } from "node:path";
+import { compileMemberFilter } from "../../base/member-filter.ts";
 import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { records, secret } from "../shared/option-types.ts";
 import { chatFormats } from "./chat-message.ts";
 import { readChoices } from "./event-choice.ts";
-import { compileTags } from "./tag-match.ts";
 
 /** The options of one URL. */
 export const targetOptions = {
@@ -134,8 +134,8 @@ function checkTarget({ url, events, tags, headers, retryMinMs, retryMaxMs }: Tar
   if (retryMinMs > retryMaxMs) return "retry_min must not be longer than retry_max";
   const choices = readChoices(events);
   if ("problem" in choices) return choices.problem;
-  const pattern = compileTags(tags);
-  if ("problem" in pattern) return pattern.problem;
+  const pattern = compileMemberFilter({ tags }, "whole");
+  if ("problem" in pattern) return `tags: ${pattern.problem}`;
   try {
     new Headers({ ...headers });
     return undefined;

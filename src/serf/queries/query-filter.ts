@@ -4,7 +4,7 @@
  * total cost of a query's filters is limited here.
  */
 
-import { RE2JS } from "re2js";
+import { compileMemberFilter } from "../../base/member-filter.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Tags } from "../members/member.ts";
 import { expressionCost, expressionCostMax } from "./expression-cost.ts";
@@ -95,11 +95,8 @@ export class FilterCompiler {
       const beginning = expression.slice(0, describedCharacters);
       return { problem: `filter regexes too expensive: ${this.spent} of ${expressionCostMax}, at (${beginning})` };
     }
-    try {
-      const pattern = RE2JS.compile(expression);
-      return ({ tags }) => pattern.test(Object.hasOwn(tags, tag) ? tags[tag]! : "");
-    } catch (error) {
-      return { problem: `failed to compile filter regex (${expression}): ${(error as Error).message}` };
-    }
+    const compiled = compileMemberFilter({ tags: { [tag]: expression } }, "anywhere");
+    if (!("problem" in compiled)) return compiled.matches;
+    return { problem: `failed to compile filter regex (${expression}): ${compiled.problem}` };
   }
 }

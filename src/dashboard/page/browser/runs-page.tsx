@@ -50,6 +50,13 @@ export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): 
   );
 }
 
+interface Outcome {
+  readonly isBusy?: true;
+  readonly dryId?: string;
+  readonly question?: { readonly form: object; readonly targets: readonly string[]; readonly hasChanged: boolean };
+  readonly problem?: string;
+}
+
 function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Element {
   const [form, setForm] = useState({
     name: "",
@@ -60,22 +67,28 @@ function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Elem
     timeout: "",
     waitHealthy: false,
   });
-  const [outcome, setOutcome] = useState<{ isBusy?: true; dryId?: string; problem?: string }>({});
+  const [outcome, setOutcome] = useState<Outcome>({});
   const run = { ...form, nodes: splitWords(form.nodes), tags: splitWords(form.tags) };
-  const start = async (isDry: boolean): Promise<void> => {
+  // A question holds only for the form that it was asked about.
+  const targets = outcome.question?.form === form ? outcome.question.targets : undefined;
+  const attempt = async (step: () => Promise<Outcome>): Promise<void> => {
     setOutcome({ isBusy: true });
-    try {
-      const { id } = await startRun(run, isDry);
-      if (isDry) setOutcome({ dryId: id });
-      else location.hash = linkTo(["runs", id]);
-    } catch (error) {
-      setOutcome({ problem: (error as Error).message });
-    }
+    setOutcome(await step().catch((error: Error) => ({ problem: error.message })));
+  };
+  /** Starts only if the targets are still those that were shown. Otherwise it asks. */
+  const start = async (confirmed?: readonly string[]): Promise<Outcome> => {
+    const dry = await startRun(run, true);
+    const found = dry.results.map(({ node }) => node);
+    if (found.length === 0) return { dryId: dry.id };
+    if (JSON.stringify(found) !== JSON.stringify(confirmed))
+      return { question: { form, targets: found, hasChanged: confirmed !== undefined } };
+    location.hash = linkTo(["runs", (await startRun(run, false)).id]);
+    return {};
   };
   // The enter key must not start a deploy from a form that is half filled in.
   const submit = (event: Event): void => {
     event.preventDefault();
-    void start(true);
+    void attempt(async () => ({ dryId: (await startRun(run, true)).id }));
   };
   const isBlocked = outcome.isBusy || form.name === "";
   return (
@@ -99,12 +112,31 @@ function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Elem
           <button type="submit" disabled={isBlocked}>
             Dry run
           </button>
-          <button type="button" class="main" disabled={isBlocked} onClick={() => void start(false)}>
+          <button type="button" class="main" disabled={isBlocked} onClick={() => void attempt(start)}>
             Start run
           </button>
         </p>
         {form.name !== "" && <CommandLine text={runCommand(run, agent?.rpcAddress ?? "")} />}
       </form>
+      {targets && (
+        <section class="send" role="alert">
+          <p>
+            {outcome.question?.hasChanged && "The targets have changed, and nothing was run. "}
+            Run <b>{form.name}</b> on {targets.length === 1 ? "this member" : `these ${targets.length} members`}
+            {targets.length > 1 && (form.batch === "" ? ", all at once" : `, ${form.batch} at a time`)}?
+            {run.nodes.length + run.tags.length === 0 && " Nothing is selected, so all members are targets."}
+          </p>
+          <p class="text">{targets.join(", ")}</p>
+          <p class="check">
+            <button type="button" onClick={() => setOutcome({})}>
+              Cancel
+            </button>
+            <button type="button" class="main" onClick={() => void attempt(() => start(targets))}>
+              Yes, run it
+            </button>
+          </p>
+        </section>
+      )}
       {outcome.problem && (
         <p class="problem text" role="alert">
           {outcome.problem}

@@ -1,0 +1,36 @@
+/** The command `serf` inside the script of a run. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { commandHere } from "../support/command-here.ts";
+import { useSandbox } from "../support/sandbox.ts";
+
+const sandbox = useSandbox();
+const serf = `${process.execPath} ${fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url))}`;
+
+async function configFile(config: object): Promise<string> {
+  const path = join(await sandbox.folder(), "agent.json");
+  writeFileSync(path, JSON.stringify(config));
+  return `-config-file=${path}`;
+}
+
+test.skipIf(process.platform === "win32")(
+  "a run's script reaches its own agent, and an agent that it starts keeps its own address and key",
+  async () => {
+    const rpcAddress = `127.0.0.1:${await sandbox.port()}`;
+    const ofThird = await configFile({ bind: "127.0.0.1:0", node_name: "third", rpc_addr: rpcAddress });
+    const third = `${serf} agent ${ofThird} >/dev/null & export SERF_RPC_ADDR=${rpcAddress} SERF_RPC_AUTH=`;
+    const handlers = [
+      `-event-handler=run:own=${serf} info`,
+      `-event-handler=run:third=${third}; ${serf} wait -timeout=15s && ${serf} info; kill $!`,
+    ];
+    const a = await sandbox.startAgent({ kind: "ours", name: "a" });
+    const args = [await configFile({ rpc_auth: "key of b" }), ...handlers];
+    await sandbox.startAgent({ kind: "ours", name: "b", args, join: [a], env: { SERF_RPC_ADDR: a.rpcAddress } });
+    const run = (name: string) => commandHere(["run", `-rpc-addr=${a.rpcAddress}`, "-node=b", name]);
+    expect((await run("own")).stdout).toMatch(/\sname = b\n/);
+    expect((await run("third")).stdout).toMatch(/\sname = third\n/);
+  },
+);

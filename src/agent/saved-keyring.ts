@@ -6,7 +6,6 @@
  */
 
 import { createHash } from "node:crypto";
-import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
 import { base64Decode, base64Encode } from "../base/bytes.ts";
@@ -14,7 +13,7 @@ import { SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
 import { describeFileFailure } from "../host/file-failure.ts";
 import { readJsonFile } from "../host/json-file.ts";
-import { writeFileWhole } from "../host/write-file.ts";
+import { makePrivateDirectory, writeFileWhole } from "../host/replace-file.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 
 const savedKey = v.pipe(
@@ -85,7 +84,7 @@ function write(path: string, keys: readonly Uint8Array[], primaryHashes: Readonl
   const content = { version: 1, keys: keys.map(base64Encode), primary_hashes: [...primaryHashes] };
   let problem: string | undefined;
   try {
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    makePrivateDirectory(dirname(path));
     problem = writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, 0o600);
   } catch (error) {
     problem = describeFileFailure(error);

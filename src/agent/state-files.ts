@@ -11,7 +11,7 @@ import { nullsAsEmpty } from "../base/options.ts";
 import type { DecodedText } from "../base/text-encoding.ts";
 import { describeFileFailure } from "../host/file-failure.ts";
 import { readTextFile } from "../host/read-file.ts";
-import { writeFileWhole } from "../host/write-file.ts";
+import { writeFileWhole } from "../host/replace-file.ts";
 import type { Tags } from "../serf/members/member.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 import type { AgentConfig } from "./config/config.ts";

@@ -1,11 +1,12 @@
 import { closeSync, openSync, write } from "node:fs";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { type FileHandle, open } from "node:fs/promises";
 import type { OpenedFile, Storage, StorageDone, StoredFile } from "../base/host.ts";
 import { describeFileFailure } from "./file-failure.ts";
-import { followLinks, isDevice } from "./follow-links.ts";
+import { isDevice } from "./follow-links.ts";
 import { readWhole } from "./read-file.ts";
+import { replaceFile, withFile } from "./replace-file.ts";
 
+const fileMode = 0o644;
 /** HashiCorp Serf uses the same suffix when it compacts a snapshot. */
 const temporarySuffix = ".compact";
 /** The time that a file stays open after a write. Opening and closing it take most of the time of a short write. */
@@ -20,7 +21,7 @@ export class FileStorage implements Storage {
   open(path: string): OpenedFile | { readonly error: string } {
     try {
       // Open for writing too, so that a file without write access is reported before the node starts.
-      const descriptor = openSync(path, "a+", 0o644);
+      const descriptor = openSync(path, "a+", fileMode);
       try {
         const content = readWhole(descriptor, contentBytesMax);
         if (content === undefined)
@@ -61,13 +62,13 @@ class SystemFile implements StoredFile {
   }
 
   sync(done: StorageDone): void {
-    this.enqueue(() => withFile(this.path, "a", (handle) => handle.sync()), done);
+    this.enqueue(() => withFile(this.path, "a", fileMode, (handle) => handle.sync()), done);
   }
 
   replace(bytes: Uint8Array, done: StorageDone): void {
     const replaceNow = async () => {
       await this.closeHandle();
-      await replaceFile(this.path, bytes);
+      await replaceContent(this.path, bytes);
     };
     this.enqueue(replaceNow, done);
   }
@@ -79,7 +80,7 @@ class SystemFile implements StoredFile {
   }
 
   private async add(bytes: Uint8Array): Promise<void> {
-    this.handle ??= await open(this.path, "a", 0o644);
+    this.handle ??= await open(this.path, "a", fileMode);
     this.timer ??= setTimeout(() => void this.settled(), keptOpenMs).unref();
     try {
       await writeAll(this.handle.fd, bytes);
@@ -112,22 +113,9 @@ class SystemFile implements StoredFile {
   }
 }
 
-async function replaceFile(path: string, bytes: Uint8Array): Promise<void> {
-  const target = followLinks(path);
-  if (isDevice(target)) return withFile(target, "a", (handle) => handle.writeFile(bytes));
-  const temporary = target + temporarySuffix;
-  try {
-    await withFile(temporary, "w", async (handle) => {
-      await handle.writeFile(bytes);
-      await handle.sync();
-    });
-    await rename(temporary, target);
-  } catch (error) {
-    await rm(temporary, { force: true }).catch(() => undefined);
-    throw error;
-  }
-  // A new name survives a power failure only after its directory is synced. Some systems do not support that.
-  await withFile(dirname(target), "r", (handle) => handle.sync()).catch(() => undefined);
+async function replaceContent(path: string, content: Uint8Array): Promise<void> {
+  if (isDevice(path)) await withFile(path, "a", fileMode, (handle) => handle.writeFile(content));
+  else await replaceFile(path, { content, mode: fileMode, temporaryFor: (target) => target + temporarySuffix });
 }
 
 /** Writes all bytes. This takes half the time of `FileHandle.write`, which matters at 50 writes a second. */
@@ -141,13 +129,4 @@ function writeAll(descriptor: number, bytes: Uint8Array): Promise<void> {
       });
     writeFrom(0);
   });
-}
-
-async function withFile(path: string, flags: string, use: (handle: FileHandle) => Promise<void>): Promise<void> {
-  const handle = await open(path, flags, 0o644);
-  try {
-    await use(handle);
-  } finally {
-    await handle.close();
-  }
 }

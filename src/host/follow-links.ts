@@ -1,4 +1,4 @@
-import { readlinkSync, statSync } from "node:fs";
+import { readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 
 /** The limit of Linux. */
@@ -13,7 +13,8 @@ export function followLinks(path: string): string {
   for (let links = 0; links < linksMax; links++) {
     const next = readLink(target);
     if (next === undefined) return target;
-    target = resolve(dirname(target), next);
+    // ".." in a link leads out of the real directory, also if the path reaches that by another link.
+    target = resolve(realpathSync(dirname(target)), next);
   }
   return path;
 }

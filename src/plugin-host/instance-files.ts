@@ -1,18 +1,17 @@
 /** The plugin directories, which hold one JSON file per instance. */
 
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
 import { describeFileFailure } from "../host/file-failure.ts";
 import { readJsonFile } from "../host/json-file.ts";
 import { listJsonFiles } from "../host/list-json-files.ts";
-import { writeFileWhole } from "../host/write-file.ts";
+import { makePrivateDirectory, removeFile, writeFileWhole } from "../host/replace-file.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { InstanceConfig, InstanceOrigin } from "./instance-config.ts";
 
 /** Only the owner may read the files, because options can hold secrets. */
 const fileMode = 0o600;
-const folderMode = 0o700;
 const filesMax = 256;
 
 /** A file that does not describe a valid instance. */
@@ -63,7 +62,7 @@ export class InstanceFiles {
           : { package: origin.package };
     const text = `${JSON.stringify({ plugin, ...from, enabled, options }, undefined, 2)}\n`;
     try {
-      mkdirSync(this.folderOf(name), { recursive: true, mode: folderMode });
+      makePrivateDirectory(this.folderOf(name));
     } catch (error) {
       throw failed(describeFileFailure(error));
     }
@@ -74,7 +73,7 @@ export class InstanceFiles {
   /** Deletes the file of an instance. Throws PLUGIN_FILE_FAILED. */
   remove(name: string): void {
     try {
-      for (const folder of [this.configured, this.folder]) rmSync(join(folder, `${name}.json`), { force: true });
+      for (const folder of [this.configured, this.folder]) removeFile(join(folder, `${name}.json`));
     } catch (error) {
       throw failed(describeFileFailure(error));
     }
@@ -85,7 +84,7 @@ export class InstanceFiles {
     const former = join(this.configured, "data", name);
     const folder = existsSync(former) ? former : join(this.folder, "data", name);
     try {
-      mkdirSync(folder, { recursive: true, mode: folderMode });
+      makePrivateDirectory(folder);
     } catch (error) {
       throw failed(describeFileFailure(error));
     }

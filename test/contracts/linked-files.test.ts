@@ -20,7 +20,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { utf8Encode } from "../../src/base/bytes.ts";
 import { FileStorage } from "../../src/host/file-storage.ts";
 import { followLinks, isDevice } from "../../src/host/follow-links.ts";
-import { writeFileWhole } from "../../src/host/write-file.ts";
+import { writeFileWhole } from "../../src/host/replace-file.ts";
 
 let folder = "";
 let link = "";

@@ -148,6 +148,11 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
+  test("one module replaces files", () => {
+    const renaming = production.filter(({ code }) => /\brename(Sync)?\(/.test(code));
+    expect(renaming.map(({ path }) => path)).toEqual(["src/host/replace-file.ts"]);
+  });
+
   test("no file is longer than the limit, and those that were do not grow", () => {
     const wrong: string[] = [];
     for (const source of [...sources, ...listSources("test")]) {

@@ -1,12 +1,11 @@
 /** Keeps maintenance over a restart, as a file in the data directory. */
 
-import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { SerfError } from "../../base/errors.ts";
 import { describeFileFailure } from "../../host/file-failure.ts";
 import { readJsonFile } from "../../host/json-file.ts";
-import { writeFileWhole } from "../../host/write-file.ts";
+import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/replace-file.ts";
 
 /** Without ".json", because the directory may also be the one of the configuration. */
 const fileName = "maintenance";
@@ -34,8 +33,8 @@ export function saveMaintenance(dataDir: string, reason: string | undefined): vo
   const path = join(dataDir, fileName);
   let problem: string | undefined;
   try {
-    mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-    if (reason === undefined) rmSync(path, { force: true });
+    makePrivateDirectory(dataDir);
+    if (reason === undefined) removeFile(path);
     else problem = writeFileWhole(path, `${JSON.stringify({ version: 1, reason })}\n`, 0o600);
   } catch (error) {
     problem = describeFileFailure(error);

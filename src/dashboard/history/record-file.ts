@@ -1,8 +1,8 @@
-import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import * as v from "valibot";
 import { describeFileFailure } from "../../host/file-failure.ts";
-import { writeFileWhole } from "../../host/write-file.ts";
+import { makePrivateDirectory, writeFileWhole } from "../../host/replace-file.ts";
 
 const header = { format: "serf-dashboard", version: 1 } as const;
 const headerSchema = v.object({ format: v.literal(header.format), version: v.literal(header.version) });
@@ -69,7 +69,7 @@ export class RecordFile {
     const text = [JSON.stringify(header), ...this.snapshot(), ""].join("\n");
     this.appendBytesLeft = Math.max(compactBytesMin, Buffer.byteLength(text));
     try {
-      mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
+      makePrivateDirectory(dirname(this.path));
       this.failure = writeFileWhole(this.path, text, 0o600);
     } catch (error) {
       this.failure = describeFileFailure(error);

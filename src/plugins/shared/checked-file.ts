@@ -4,10 +4,11 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { type FileHandle, mkdtemp, open, readFile, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
+import { type FileHandle, mkdtemp, open, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
+import { replaceFile } from "./system.ts";
 
 interface FileOwner {
   readonly uid: number;
@@ -44,7 +45,7 @@ const modeDefault = 0o644;
  * system. The old content then stays, except with `inPlace`.
  */
 export async function writeFileChecked(file: CheckedFile): Promise<FileOutcome> {
-  const path = await realpath(file.path).catch(() => file.path);
+  const { path } = file;
   const before = await statOf(path);
   const content = Buffer.from(file.content);
   const mode = file.mode ?? (before === undefined ? modeDefault : before.mode & 0o7777);
@@ -61,7 +62,7 @@ export async function writeFileChecked(file: CheckedFile): Promise<FileOutcome> 
   return (file.inPlace ? overwrite : replace)(file, { path, content, mode, giveAway });
 }
 
-/** The file to write, after links are resolved and defaults are filled in. */
+/** The file to write, with the defaults filled in. */
 interface Target {
   readonly path: string;
   readonly content: Buffer;
@@ -69,22 +70,23 @@ interface Target {
   readonly giveAway: (handle: FileHandle) => Promise<void>;
 }
 
-async function replace(file: CheckedFile, target: Target): Promise<FileOutcome> {
-  const { path } = target;
+async function replace(file: CheckedFile, { path, content, mode, giveAway }: Target): Promise<FileOutcome> {
   // Some programs read every `*.json` or `*.cfg` file of a folder at any time, and must not find this one. A check
   // keeps the original ending, because it may depend on it.
   const ending = file.check === undefined ? ".tmp" : "";
-  const temporary = join(dirname(path), `.serf-${randomBytes(4).toString("hex")}-${basename(path)}${ending}`);
-  try {
-    await writeNew({ ...target, path: temporary });
-    const problem = (await file.check?.(temporary)) ?? (await file.confirm?.());
-    if (problem !== undefined) return { kind: "refused", problem };
-    await rename(temporary, path);
-    await syncFolder(dirname(path));
-    return { kind: "written" };
-  } finally {
-    await rm(temporary, { force: true });
-  }
+  const problem = await replaceFile(path, {
+    content,
+    mode,
+    temporaryFor: (target) =>
+      join(dirname(target), `.serf-${randomBytes(4).toString("hex")}-${basename(target)}${ending}`),
+    prepare: async (handle) => {
+      await giveAway(handle);
+      // A change of the owner can remove permissions, and so does the umask. Therefore set them last.
+      await handle.chmod(mode);
+    },
+    check: async (temporary) => (await file.check?.(temporary)) ?? (await file.confirm?.()),
+  });
+  return problem === undefined ? { kind: "written" } : { kind: "refused", problem };
 }
 
 /** Writes into the existing file. Its folder may be read-only, so the check gets a file in another folder. */
@@ -132,19 +134,6 @@ function ownerFits({ owner }: CheckedFile, before: FileOwner): boolean {
   return owner === undefined || (owner.uid === before.uid && owner.gid === before.gid);
 }
 
-async function writeNew({ path, content, mode, giveAway }: Target): Promise<void> {
-  const handle = await open(path, "wx", mode);
-  try {
-    await handle.writeFile(content);
-    await giveAway(handle);
-    // A change of the owner can remove permissions, and so does the umask. Therefore set them last.
-    await handle.chmod(mode);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
-
 /** Changes the owner. A failure is an error only if the owner was requested: most users cannot change owners. */
 async function give(handle: FileHandle, { uid, gid }: FileOwner, isRequired: boolean): Promise<void> {
   const { uid: ownUid, gid: ownGid } = await handle.stat();
@@ -155,12 +144,4 @@ async function give(handle: FileHandle, { uid, gid }: FileOwner, isRequired: boo
     if (isRequired)
       throw new Error(`cannot give the file to user ${uid} and group ${gid}: ${messageOf(error)}`, { cause: error });
   }
-}
-
-/** Makes the new name survive a power failure. Some systems cannot sync folders. */
-async function syncFolder(path: string): Promise<void> {
-  try {
-    const handle = await open(path, "r");
-    await handle.sync().finally(() => handle.close());
-  } catch {}
 }

@@ -1,2 +1,3 @@
-/** The only import of plugins from `src/host`. */
+/** The only imports of plugins from `src/host`. */
+export { replaceFile } from "../../host/replace-file.ts";
 export { system } from "../../host/system.ts";

@@ -1,0 +1,116 @@
+/**
+ * Replaces and removes files so that a crash or a power failure leaves the old content or the new one: a temporary file
+ * is synced and renamed, and then its directory is synced. A symbolic link stays, and its target is replaced.
+ */
+
+import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { describeFileFailure } from "./file-failure.ts";
+import { followLinks, isDevice } from "./follow-links.ts";
+
+export interface Replacement {
+  readonly content: Uint8Array;
+  /** Less the umask. */
+  readonly mode: number;
+  /** Returns the path of the temporary file, in the directory of the target. */
+  temporaryFor(target: string): string;
+  /** Can change the owner and the mode of the temporary file. */
+  prepare?(handle: FileHandle): Promise<void>;
+  /** If it resolves to a problem, the old content stays. */
+  check?(temporary: string): Promise<string | undefined>;
+}
+
+/** Resolves to the problem of `check`, if there is one. Rejects with errors of the system. The old content then stays. */
+export async function replaceFile(path: string, replacement: Replacement): Promise<string | undefined> {
+  const { content, mode } = replacement;
+  const target = followLinks(path);
+  const temporary = replacement.temporaryFor(target);
+  try {
+    await rm(temporary, { force: true });
+    await withFile(temporary, "wx", mode, async (handle) => {
+      await handle.writeFile(content);
+      await replacement.prepare?.(handle);
+      await handle.sync();
+    });
+    const problem = await replacement.check?.(temporary);
+    if (problem !== undefined) return problem;
+    await rename(temporary, target);
+  } finally {
+    await rm(temporary, { force: true }).catch(() => undefined);
+  }
+  await withFile(dirname(target), "r", 0, (handle) => handle.sync()).catch(() => undefined);
+  return undefined;
+}
+
+/**
+ * The same as a blocking call, for files that change rarely. A device, such as /dev/null, is written and not replaced.
+ * Returns an error message that contains the path, or undefined. After an error, the file has its old content.
+ */
+export function writeFileWhole(path: string, text: string, mode: number): string | undefined {
+  const target = followLinks(path);
+  const temporary = `${target}.tmp`;
+  try {
+    if (isDevice(target)) {
+      writeFileSync(target, text);
+      return undefined;
+    }
+    // Create a new file, so that it has the right mode even if an old temporary file exists.
+    rmSync(temporary, { force: true });
+    try {
+      withDescriptor(openSync(temporary, "wx", mode), (descriptor) => {
+        writeFileSync(descriptor, text);
+        fsyncSync(descriptor);
+      });
+      renameSync(temporary, target);
+    } finally {
+      rmSync(temporary, { force: true });
+    }
+    syncDirectory(dirname(target));
+    return undefined;
+  } catch (error) {
+    return describeFileFailure(error);
+  }
+}
+
+/** Does nothing if the file does not exist. Throws errors of the system. */
+export function removeFile(path: string): void {
+  rmSync(path, { force: true });
+  syncDirectory(dirname(path));
+}
+
+/** Creates a directory that only this user can enter, and its parents. Throws errors of the system. */
+export function makePrivateDirectory(path: string): void {
+  const first = mkdirSync(resolve(path), { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let made = resolve(path); made.length >= first.length; made = dirname(made)) syncDirectory(dirname(made));
+}
+
+export async function withFile(
+  path: string,
+  flags: string,
+  mode: number,
+  use: (handle: FileHandle) => Promise<void>,
+): Promise<void> {
+  const handle = await open(path, flags, mode);
+  try {
+    await use(handle);
+  } finally {
+    await handle.close();
+  }
+}
+
+function withDescriptor(descriptor: number, use: (descriptor: number) => void): void {
+  try {
+    use(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** A failure is ignored, because some systems cannot sync directories. */
+function syncDirectory(path: string): void {
+  try {
+    withDescriptor(openSync(path, "r"), fsyncSync);
+  } catch {}
+}

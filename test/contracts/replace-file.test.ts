@@ -1,0 +1,54 @@
+/** A power failure undoes a new name whose directory was not synced. These tests watch the real calls. */
+
+import { mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { makePrivateDirectory, removeFile, replaceFile, writeFileWhole } from "../../src/host/replace-file.ts";
+
+/** The synced paths, each with the names in it at that time if it is a directory. */
+const synced = vi.hoisted((): string[] => []);
+
+vi.mock("node:fs", async (original) => {
+  const fs = await original<typeof import("node:fs")>();
+  const fsyncSync = (descriptor: number) => {
+    const path = fs.readlinkSync(`/proc/self/fd/${descriptor}`);
+    synced.push(fs.statSync(path).isDirectory() ? `${path}/[${fs.readdirSync(path)}]` : path);
+    fs.fsyncSync(descriptor);
+  };
+  return { ...fs, fsyncSync };
+});
+
+vi.mock("node:fs/promises", async (original) => {
+  const [fs, { fsyncSync }] = [await original<typeof import("node:fs/promises")>(), await import("node:fs")];
+  const open: typeof fs.open = async (...given) => {
+    const handle = await fs.open(...given);
+    return Object.assign(handle, { sync: async () => fsyncSync(handle.fd) });
+  };
+  return { ...fs, open };
+});
+
+let folder = "";
+beforeEach(() => {
+  folder = realpathSync(mkdtempSync(join(tmpdir(), "serf-ts-")));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const takeSynced = () => synced.splice(0).map((path) => path.replace(folder, "."));
+
+describe.skipIf(process.platform !== "linux")("the directory is synced", () => {
+  test("after a file has got its name, and after its removal", async () => {
+    const path = join(folder, "keys");
+    expect(writeFileWhole(path, "a", 0o600)).toBeUndefined();
+    expect(takeSynced()).toEqual(["./keys.tmp", "./[keys]"]);
+    await replaceFile(path, { content: Buffer.from("b"), mode: 0o600, temporaryFor: (target) => `${target}.new` });
+    expect(takeSynced()).toEqual(["./keys.new", "./[keys]"]);
+    removeFile(path);
+    expect(takeSynced()).toEqual(["./[]"]);
+  });
+
+  test("above each directory that is created", () => {
+    makePrivateDirectory(join(folder, "a/b"));
+    expect(takeSynced()).toEqual(["./a/[b]", "./[a]"]);
+  });
+});

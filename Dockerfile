@@ -19,12 +19,14 @@ RUN [ -z "$BUILDPLATFORM" ] || node scripts/build-bin.mjs
 FROM debian:bookworm-slim AS base
 # Event handlers leave processes behind, and neither Node nor Bun reaps them. tini does. With -s it also does so below
 # the init process of `docker run --init`.
+# With `--user`, the agent must be able to see that /var/lib/serf has no saved keys. Those files have mode 0600.
 RUN apt-get update \
  && apt-get install -y --no-install-recommends tini \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/* \
  && groupadd --gid 10001 serf \
  && useradd --uid 10001 --gid serf --home-dir /var/lib/serf --no-create-home serf \
- && install -d -o serf -g serf -m 0750 /var/lib/serf /etc/serf/plugins
+ && install -d -o serf -g serf -m 0750 /etc/serf/plugins \
+ && install -d -o serf -g serf -m 0755 /var/lib/serf
 COPY deploy/docker/agent.json /etc/serf/
 COPY --from=build /src/LICENSE /src/dist/THIRD-PARTY-LICENSES.txt /usr/share/doc/serf-ts/
 VOLUME /var/lib/serf

@@ -1,10 +1,12 @@
 import { hostname } from "node:os";
 import { SerfError } from "../base/errors.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
+import type { DirectoryLock } from "../host/directory-lock.ts";
 import { describeFailures } from "../serf/join/join-failures.ts";
 import { resolveNetwork } from "./addresses.ts";
 import type { Agent } from "./agent.ts";
 import { type AgentConfig, loadConfig } from "./config/config.ts";
+import { claimDataDir } from "./data-dir/claim.ts";
 import { retryJoinPlan } from "./joining/retry-join.ts";
 import { openAgentLog } from "./log/agent-log.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
@@ -32,16 +34,18 @@ export async function createAgent(
   const { config, notices } = loadConfig(withoutUndefined(options), hostname());
   const log = openAgentLog(config, printLine);
   log.release();
+  let lock: DirectoryLock | undefined;
   try {
+    lock = await claimDataDir(config.dataDir, (warning) => log.log("WARN", `agent: ${warning}`));
     const network = await resolveNetwork(config);
     for (const notice of [...notices, ...network.notices]) log.log("WARN", `agent: ${notice}`);
     const agent = await startAgent(config, network, log);
-    void agent.ended.then(() => log.close());
+    void agent.ended.then(() => Promise.all([lock?.release(), log.close()]));
     await joinAtStart(agent, config);
     agent.seeds.keep(retryJoinPlan(config, log, () => void agent.shutdown()));
     return agent;
   } catch (error) {
-    await log.close();
+    await Promise.all([lock?.release(), log.close()]);
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 /** Reads and writes an agent's tags file and keyring file. The format and the messages are those of HashiCorp Serf. */
 
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { byName } from "../base/by-name.ts";
 import { base64Decode, base64Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
@@ -15,7 +16,7 @@ import { writeFileWhole } from "../host/replace-file.ts";
 import type { Tags } from "../serf/members/member.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 import type { AgentConfig } from "./config/config.ts";
-import { openSavedKeyring, type RestoredKeys } from "./saved-keyring.ts";
+import { openSavedKeyring, type RestoredKeys, warnOfUnconfiguredKeys } from "./data-dir/saved-keyring.ts";
 
 /** Tags and keys can be confidential. */
 const fileMode = 0o600;
@@ -62,13 +63,26 @@ function restoreTags(config: AgentConfig, logger: Logger): Tags {
   return restored;
 }
 
+/** The place that the manual recommends for `keyring_file`. */
+export function usualKeyringFile(dataDir: string): string {
+  return join(dataDir, "keyring.json");
+}
+
+/** Empty if there is none. Without any configured key, one at the usual place counts: a lost option must not decrypt. */
+export function keyringFileOf({ encryptKey, keyringFile, dataDir }: AgentConfig): string {
+  if (keyringFile !== "" || encryptKey !== "" || dataDir === "") return keyringFile;
+  return existsSync(usualKeyringFile(dataDir)) ? usualKeyringFile(dataDir) : "";
+}
+
 /** Only reads. Throws as `restoreState` does. */
-export function restoreKeys({ encryptKey, keyringFile: path, dataDir }: AgentConfig, logger: Logger): RestoredKeys {
+export function restoreKeys(config: AgentConfig, logger: Logger): RestoredKeys {
+  const { encryptKey, dataDir } = config;
+  const path = keyringFileOf(config);
   if (path === "") {
-    if (encryptKey === "") return { keys: [] };
-    const key = decodeKey(encryptKey);
-    return dataDir === "" ? { keys: [key] } : openSavedKeyring(dataDir, key, logger);
+    const key = encryptKey === "" ? undefined : decodeKey(encryptKey);
+    return dataDir === "" ? { keys: key ? [key] : [] } : openSavedKeyring(dataDir, key, logger);
   }
+  if (path !== config.keyringFile) warnOfUnconfiguredKeys(path, logger);
   if (encryptKey !== "")
     throw new SerfError("INVALID_OPTION", "Encryption key not allowed while using a keyring", {
       hint: "Use either -encrypt or -keyring-file.",

@@ -1,21 +1,16 @@
 /** The file in which an agent leaves its RPC address for `serf healthcheck`, which knows neither its flags nor its files. */
 
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Logger } from "../base/host.ts";
-import { describeFileFailure } from "../host/file-failure.ts";
+import { writeFileWhole } from "../host/replace-file.ts";
 
 const fileName = "rpc-address";
 
 /** A failure is only logged, because the agent works without the file. */
 export function writeRpcAddress(dataDir: string, address: string, logger: Logger): void {
-  if (dataDir === "") return;
-  try {
-    mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-    writeFileSync(join(dataDir, fileName), `${address}\n`);
-  } catch (error) {
-    logger.log("WARN", `agent: Failed to write to data_dir: ${describeFileFailure(error)}`);
-  }
+  const problem = dataDir === "" ? undefined : writeFileWhole(join(dataDir, fileName), `${address}\n`, 0o644);
+  if (problem !== undefined) logger.log("WARN", `agent: Failed to write to data_dir: ${problem}`);
 }
 
 /** Returns an empty string if no agent has left its address there. */

@@ -32,3 +32,13 @@ function readLink(path: string): string | undefined {
     return undefined;
   }
 }
+
+/** True if both paths lead to one file or directory that exists. */
+export function isSameFile(one: string, other: string): boolean {
+  try {
+    const [a, b] = [statSync(one, { bigint: true }), statSync(other, { bigint: true })];
+    return a.dev === b.dev && a.ino === b.ino;
+  } catch {
+    return false;
+  }
+}

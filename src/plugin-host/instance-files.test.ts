@@ -14,6 +14,8 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const sample = '{\n  "plugin": "hosts",\n  "options": {"domain": "zürich"}\n}\n';
 const config = { plugin: "hosts", origin: { kind: "built-in" }, enabled: true, options: { domain: "zürich" } };
 
+const filesIn = (home: string, ...first: string[]) => new InstanceFiles({ all: [...first, home], home });
+
 function write(name: string, content: string | Uint8Array): void {
   writeFileSync(join(folder, name), content);
 }
@@ -24,7 +26,7 @@ test("instances are read in every form in which editors save them", () => {
   write("c.json", Buffer.from(`\ufeff${sample}`, "utf16le"));
   write(".#a.json", "");
   write("._a.json", "\0\x05");
-  expect(new InstanceFiles(folder).read()).toEqual({
+  expect(filesIn(folder).read()).toEqual({
     configs: ["a", "b", "c"].map((name) => ({ name, ...config })),
     broken: [],
   });
@@ -35,7 +37,7 @@ test("files that are no instances are named with what is wrong", () => {
   write("b.json", '{\n  "plugin": "hosts",\n}');
   write("c.json", '{"plugin": "hosts"\0\0\0');
   symlinkSync("/nowhere", join(folder, "d.json"));
-  const { configs, broken } = new InstanceFiles(folder).read();
+  const { configs, broken } = filesIn(folder).read();
   expect(configs).toEqual([]);
   const problems = broken.map(({ name, problem }) => problem.replaceAll(`${join(folder, name)}.json`, name));
   expect(problems).toEqual([
@@ -47,7 +49,7 @@ test("files that are no instances are named with what is wrong", () => {
 });
 
 test("an instance that is written is read back as it was", () => {
-  const files = new InstanceFiles(join(folder, "new"));
+  const files = filesIn(join(folder, "new"));
   const instance: InstanceConfig = { name: "web", ...config, origin: { kind: "package", package: "x" } };
   files.write(instance);
   expect(files.read()).toEqual({ configs: [instance], broken: [] });
@@ -57,18 +59,18 @@ test("new instances go to the data directory, and those next to the configuratio
   const state = join(folder, "state");
   write("old.json", sample);
   mkdirSync(join(folder, "data/old"), { recursive: true });
-  const files = new InstanceFiles(state, folder);
+  const files = filesIn(state, folder);
   const [added, changed] = ["new", "old"].map((name) => ({ ...config, name, enabled: false }) as InstanceConfig);
   files.write(added!);
   files.write(changed!);
   expect(files.read().configs).toEqual([added, changed]);
-  expect([state, folder].map((one) => new InstanceFiles(one).read().configs)).toEqual([[added], [changed]]);
+  expect([state, folder].map((one) => filesIn(one).read().configs)).toEqual([[added], [changed]]);
   expect([files.dataFolder("new"), files.packagesFolder("new")]).toEqual([`${state}/data/new`, `${state}/packages`]);
   expect([files.dataFolder("old"), files.packagesFolder("old")]).toEqual([`${folder}/data/old`, `${folder}/packages`]);
 });
 
 test("a file next to the configuration replaces an installed instance, and a removal deletes both", () => {
-  const files = new InstanceFiles(join(folder, "state"), folder);
+  const files = filesIn(join(folder, "state"), folder);
   files.write({ ...config, name: "a", enabled: false } as InstanceConfig);
   write("a.json", sample);
   expect(files.read().configs).toEqual([{ ...config, name: "a" }]);

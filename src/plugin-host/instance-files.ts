@@ -9,6 +9,7 @@ import { listJsonFiles } from "../host/list-json-files.ts";
 import { makePrivateDirectory, removeFile, writeFileWhole } from "../host/replace-file.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { InstanceConfig, InstanceOrigin } from "./instance-config.ts";
+import type { PluginFolders } from "./plugin-folders.ts";
 
 /** Only the owner may read the files, because options can hold secrets. */
 const fileMode = 0o600;
@@ -26,23 +27,19 @@ export interface ReadFiles {
 }
 
 export class InstanceFiles {
-  private readonly folder: string;
-  private readonly configured: string;
+  private readonly folders: readonly string[];
+  private readonly home: string;
 
-  /**
-   * New instances go to `folder`. An instance with a file in `configured`, the directory next to the agent's
-   * configuration, is read and changed there. So a saved copy never hides a file that an operator has deployed.
-   */
-  constructor(folder: string, configured = folder) {
-    this.folder = folder;
-    this.configured = configured;
+  constructor({ all, home }: PluginFolders) {
+    this.folders = all;
+    this.home = home;
   }
 
   /** Returns every instance in alphabetical order, or none if the folder does not exist. Throws PLUGIN_FILE_FAILED. */
   read(): ReadFiles {
     const configs: InstanceConfig[] = [];
     const broken: BrokenFile[] = [];
-    const files = [this.folder, this.configured].flatMap((folder) => this.listFiles(folder));
+    const files = this.folders.flatMap((folder) => this.listFiles(folder));
     for (const file of new Set(files.map((path) => basename(path)).sort())) {
       const name = basename(file, ".json");
       const config = this.readFile(name);
@@ -73,7 +70,7 @@ export class InstanceFiles {
   /** Deletes the file of an instance. Throws PLUGIN_FILE_FAILED. */
   remove(name: string): void {
     try {
-      for (const folder of [this.configured, this.folder]) removeFile(join(folder, `${name}.json`));
+      for (const folder of this.folders) removeFile(join(folder, `${name}.json`));
     } catch (error) {
       throw failed(describeFileFailure(error));
     }
@@ -81,8 +78,7 @@ export class InstanceFiles {
 
   /** Creates and returns the data folder of an instance. Throws PLUGIN_FILE_FAILED. */
   dataFolder(name: string): string {
-    const former = join(this.configured, "data", name);
-    const folder = existsSync(former) ? former : join(this.folder, "data", name);
+    const folder = join(this.folderWith(join("data", name)), "data", name);
     try {
       makePrivateDirectory(folder);
     } catch (error) {
@@ -93,11 +89,15 @@ export class InstanceFiles {
 
   /** Returns the folder with the npm package of an instance. Without a name, it is the folder for new packages. */
   packagesFolder(name?: string): string {
-    return join(name === undefined ? this.folder : this.folderOf(name), "packages");
+    return join(name === undefined ? this.home : this.folderOf(name), "packages");
   }
 
   private folderOf(name: string): string {
-    return existsSync(join(this.configured, `${name}.json`)) ? this.configured : this.folder;
+    return this.folderWith(`${name}.json`);
+  }
+
+  private folderWith(entry: string): string {
+    return this.folders.find((folder) => existsSync(join(folder, entry))) ?? this.home;
   }
 
   private pathOf(name: string): string {

@@ -47,6 +47,15 @@ function expectReplaced(content: string): void {
   expect(readdirSync(join(folder, "disk"))).toEqual(["file"]);
 }
 
+test("a link with .. leads out of its real directory, also if another link leads to that one", () => {
+  mkdirSync(join(folder, "disk/sites"));
+  symlinkSync("../file", join(folder, "disk/sites/enabled"));
+  symlinkSync("../disk/sites", join(folder, "etc/sites"));
+  expect(writeFileWhole(join(folder, "etc/sites/enabled"), "new", 0o600)).toBeUndefined();
+  expect(readFileSync(target, "utf8")).toBe("new");
+  expect(lstatSync(link).isSymbolicLink()).toBe(true);
+});
+
 describe.each([true, false])("a file behind a link (that is there: %s)", (exists) => {
   beforeEach(() => {
     if (exists) writeFileSync(target, "old");

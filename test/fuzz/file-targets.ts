@@ -111,7 +111,7 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
       '{"plugin": "hosts", "enabled": false, "options": {"domain": "serf"}}',
       '{"plugin": "x", "folder": "/x"}',
     ),
-    decode: (input) => readingFile(input, () => new InstanceFiles(folder).read()),
+    decode: (input) => readingFile(input, () => new InstanceFiles({ all: [folder], home: folder }).read()),
     isRefusal: (result) => (result as { broken: readonly unknown[] }).broken.length > 0,
     resultBytesMax: (bytes) => 2000 + 100 * bytes,
   },

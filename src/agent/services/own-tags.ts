@@ -8,10 +8,10 @@ import type { Tags } from "../../serf/members/member.ts";
 import { sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";
 import { writeTagsFile } from "../state-files.ts";
 import { announcedTags, checkRoom } from "./announced-tags.ts";
 import { readServices, type ServiceDeclaration } from "./declaration.ts";
-import { readMaintenance, saveMaintenance } from "./maintenance-file.ts";
 import { ServiceWatch } from "./service-watch.ts";
 
 export interface OwnTagsDeps {
@@ -32,7 +32,7 @@ export class OwnTags {
 
   /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
   constructor(config: AgentConfig, restored: Tags, deps: OwnTagsDeps) {
-    const reason = config.tagsFile === "" && config.dataDir !== "" ? readMaintenance(config.dataDir) : undefined;
+    const reason = config.dataDir === "" ? undefined : readMaintenance(config.dataDir);
     this.config = config;
     this.deps = deps;
     this.configured = config.tags;
@@ -113,12 +113,15 @@ export class OwnTags {
   private save(tags: Tags): void {
     const { tagsFile, dataDir } = this.config;
     const reason = maintenanceOf({ tags });
+    let isSaved = false;
     try {
       if (tagsFile !== "") writeTagsFile(tagsFile, tags);
-      else if (dataDir !== "" && reason !== maintenanceOf({ tags: this.tags })) saveMaintenance(dataDir, reason);
+      isSaved = tagsFile !== "";
+      // Also beside a tags file, so that maintenance lasts if that option is added or removed.
+      if (dataDir !== "" && reason !== maintenanceOf({ tags: this.tags })) saveMaintenance(dataDir, reason);
     } catch (error) {
-      this.deps.log("ERR", messageOf(error));
-      throw error;
+      this.deps.log(isSaved ? "WARN" : "ERR", messageOf(error));
+      if (!isSaved) throw error;
     }
   }
 

@@ -1,7 +1,6 @@
-/** Runs the plugins of `serf agent`: creates their host, finds their directory and forwards signals. */
+/** Runs the plugins of `serf agent`: creates their host and forwards signals. */
 
-import { statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { join } from "node:path";
 import type { Agent } from "../../agent/agent.ts";
 import type { AgentConfig } from "../../agent/config/config.ts";
 import { opensPluginsToStrangers } from "../../agent/rpc/client-identity.ts";
@@ -10,6 +9,7 @@ import type { Logger } from "../../base/host.ts";
 import { InstanceFiles } from "../../plugin-host/instance-files.ts";
 import { PluginAdmin } from "../../plugin-host/plugin-admin.ts";
 import { PluginCommands } from "../../plugin-host/plugin-commands.ts";
+import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
 import { PluginHost } from "../../plugin-host/plugin-host.ts";
 import { workerThreads } from "../../plugin-host/worker-thread.ts";
 import { builtInPlugins } from "../../plugins/built-in.ts";
@@ -30,7 +30,9 @@ export interface AgentPluginsHandle {
  * problem.
  */
 export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger): AgentPluginsHandle {
-  const [folder, configured] = choosePluginFolders(config);
+  const folders = choosePluginFolders(config);
+  const unused = folders && findUnusedPlugins(config, folders);
+  if (unused !== undefined) logger.log("WARN", `plugins: ${unused}`);
   const host = new PluginHost({
     agent,
     rpcAccess: { address: agent.rpcAddress, authKey: config.rpcAuthKey },
@@ -39,7 +41,7 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
     timers: realTimers,
     logger,
     builtIn: builtInPlugins,
-    files: folder === undefined ? undefined : new InstanceFiles(folder, configured),
+    files: folders && new InstanceFiles(folders),
   });
   const admin = new PluginAdmin(host);
   agent.plugins = new PluginCommands(host, admin, config.pluginAccess);
@@ -61,12 +63,4 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
       await host.stop();
     },
   };
-}
-
-/** Returns up to two plugin directories. New instances go to the first. */
-function choosePluginFolders({ pluginDir, dataDir, configPaths }: AgentConfig): readonly string[] {
-  if (pluginDir !== "") return [resolve(pluginDir)];
-  const isFolder = (path: string) => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  const place = configPaths.find(isFolder) ?? configPaths.map((path) => dirname(path))[0];
-  return [dataDir, place].flatMap((parent) => (parent ? [resolve(parent, "plugins")] : []));
 }

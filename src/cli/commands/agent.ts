@@ -2,6 +2,7 @@ import { hostname } from "node:os";
 import { resolveNetwork } from "../../agent/addresses.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { type AgentConfig, loadConfig, needsRestart } from "../../agent/config/config.ts";
+import { claimDataDir } from "../../agent/data-dir/claim.ts";
 import { retryJoinPlan } from "../../agent/joining/retry-join.ts";
 import { type AgentLog, openAgentLog } from "../../agent/log/agent-log.ts";
 import { joinErrorText } from "../../agent/messages.ts";
@@ -74,6 +75,9 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
     log = openAgentLog(config, (line) => banner.logLine(line));
     // JSON output has no banner that log lines could interrupt, so print them at once.
     if (config.logFormat === "json") log.release();
+    // Before signals are held back, so that they can end the wait.
+    const lock = await claimDataDir(config.dataDir, (warning) => banner.announce(`Warning: ${warning}`, "WARN"));
+    process.on("exit", () => void lock.release());
     signals = new EarlySignals();
     const network = await resolveNetwork(config);
     for (const notice of network.notices) banner.announce(notice, "WARN");

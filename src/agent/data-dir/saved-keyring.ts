@@ -8,13 +8,14 @@
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
-import { base64Decode, base64Encode } from "../base/bytes.ts";
-import { SerfError } from "../base/errors.ts";
-import type { Logger } from "../base/host.ts";
-import { describeFileFailure } from "../host/file-failure.ts";
-import { readJsonFile } from "../host/json-file.ts";
-import { makePrivateDirectory, writeFileWhole } from "../host/replace-file.ts";
-import { isKeyLength } from "../wire/cipher.ts";
+import { base64Decode, base64Encode } from "../../base/bytes.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { Logger } from "../../base/host.ts";
+import { describeFileFailure } from "../../host/file-failure.ts";
+import { readJsonFile } from "../../host/json-file.ts";
+import { makePrivateDirectory, writeFileWhole } from "../../host/replace-file.ts";
+import { isKeyLength } from "../../wire/cipher.ts";
+import { mayWrite } from "./claim.ts";
 
 const savedKey = v.pipe(
   v.string(),
@@ -35,18 +36,32 @@ export interface RestoredKeys {
   readonly saveKeys?: (keys: readonly Uint8Array[]) => string | undefined;
 }
 
-/** Writes nothing before the first change, so a start with a wrong key destroys nothing. Throws STATE_FILE_FAILED. */
-export function openSavedKeyring(dataDir: string, given: Uint8Array, logger: Logger): RestoredKeys {
-  // Without ".json", because the directory may also be the one of the configuration.
-  const path = join(dataDir, "keyring");
+/** Without ".json", because the directory may also be the one of the configuration. */
+export function savedKeyringPath(dataDir: string): string {
+  return join(dataDir, "keyring");
+}
+
+/**
+ * `given` is the key of the configuration, if it has one. Writes nothing before the first change, so a start with a
+ * wrong key destroys nothing. Throws STATE_FILE_FAILED.
+ */
+export function openSavedKeyring(dataDir: string, given: Uint8Array | undefined, logger: Logger): RestoredKeys {
+  const path = savedKeyringPath(dataDir);
   const saved = read(path);
-  const givenHash = hash(given);
   const continueWith = (keys: readonly Uint8Array[], hashes: readonly string[]): RestoredKeys => {
-    const primaryHashes = new Set([...hashes, givenHash]);
+    const primaryHashes = new Set([...hashes, hash(keys[0]!)]);
     return { keys, saveKeys: (changed) => write(path, changed, primaryHashes.add(hash(changed[0]!))) };
   };
-  if (saved === undefined) return continueWith([given], []);
+  if (saved === undefined) {
+    if (given === undefined) return { keys: [] };
+    return mayWrite(dataDir) ? continueWith([given], []) : { keys: [given] };
+  }
+  if (given === undefined) {
+    warnOfUnconfiguredKeys(path, logger);
+    return continueWith(saved.keys, saved.primary_hashes);
+  }
 
+  const givenHash = hash(given);
   const wasPrimary = saved.primary_hashes.includes(givenHash);
   const others = saved.keys.filter((key) => hash(key) !== givenHash);
   if (!wasPrimary && others.length === saved.keys.length) {
@@ -58,6 +73,11 @@ export function openSavedKeyring(dataDir: string, given: Uint8Array, logger: Log
   if (hash(keys[0]!) !== givenHash)
     logger.log("WARN", "agent: encrypt_key is a former key. Set it to the primary key, so that new members can join");
   return continueWith(keys, saved.primary_hashes);
+}
+
+export function warnOfUnconfiguredKeys(path: string, logger: Logger): void {
+  const advice = "To run without encryption, delete this file";
+  logger.log("WARN", `agent: No key is configured, so the agent encrypts with the keys in ${path}. ${advice}`);
 }
 
 function hash(key: Uint8Array): string {
@@ -76,7 +96,7 @@ function read(path: string): v.InferOutput<typeof savedKeyring> | undefined {
     problem = describeFileFailure(error);
   }
   throw new SerfError("STATE_FILE_FAILED", `Failed to read the saved keyring: ${problem}`, {
-    hint: "Copy the file from a working member, or delete it to start with encrypt_key alone.",
+    hint: "Copy the file from a working member, or delete it to start with encrypt_key alone, or without encryption.",
   });
 }
 

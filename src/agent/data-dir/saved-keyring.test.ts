@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { base64Encode } from "../base/bytes.ts";
-import { silentLogger } from "../host/loggers.ts";
+import { base64Encode } from "../../base/bytes.ts";
+import { silentLogger } from "../../host/loggers.ts";
 import { openSavedKeyring } from "./saved-keyring.ts";
 
 let folder = "";

@@ -1,0 +1,63 @@
+/** Makes an agent the only one that uses its data directory. */
+
+import { accessSync, constants } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { formatDuration } from "../../base/duration.ts";
+import { SerfError } from "../../base/errors.ts";
+import { type DirectoryLock, tryLockDirectory } from "../../host/directory-lock.ts";
+import { describeFileFailure } from "../../host/file-failure.ts";
+import { makePrivateDirectory } from "../../host/replace-file.ts";
+
+/** Longer than an agent needs to leave and to stop its plugins. */
+const waitMsDefault = 20_000;
+const retryMs = 100;
+const noLock: DirectoryLock = { release: async () => undefined };
+
+/**
+ * Call it before any state is read: in an overlapping restart, the former agent still writes. Waits for that agent to
+ * end, and rejects with STATE_FILE_FAILED if it stays. If the directory cannot be locked, it only warns.
+ */
+export async function claimDataDir(
+  dataDir: string,
+  warn: (message: string) => void,
+  waitMs = waitMsDefault,
+): Promise<DirectoryLock> {
+  if (dataDir === "") return noLock;
+  const endMs = performance.now() + waitMs;
+  for (let attempt = 1; performance.now() < endMs; attempt++) {
+    const lock = await tryClaim(dataDir, warn);
+    if (lock !== undefined) return lock;
+    if (attempt === 1) warn(`Another agent uses data_dir ${dataDir}. Waiting ${formatDuration(waitMs)} for it to end`);
+    // At random, so that two agents that start together do not meet again.
+    await sleep(retryMs * (0.5 + Math.random()));
+  }
+  throw new SerfError("STATE_FILE_FAILED", `Another running agent uses data_dir ${dataDir}`, {
+    hint: "Stop that agent, or give each agent its own -data-dir.",
+  });
+}
+
+/** False only if the directory exists, and this user may not write to it. */
+export function mayWrite(dataDir: string): boolean {
+  try {
+    accessSync(dataDir, constants.W_OK);
+    return true;
+  } catch (error) {
+    return !["EACCES", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "");
+  }
+}
+
+async function tryClaim(dataDir: string, warn: (message: string) => void): Promise<DirectoryLock | undefined> {
+  if (!mayWrite(dataDir)) {
+    warn(
+      `This user cannot write to data_dir ${dataDir}, so nothing is saved there. Change its owner, or set -data-dir`,
+    );
+    return noLock;
+  }
+  try {
+    makePrivateDirectory(dataDir);
+    return await tryLockDirectory(dataDir);
+  } catch (error) {
+    warn(`Cannot lock data_dir ${dataDir}: ${describeFileFailure(error)}. Make sure that no other agent uses it`);
+    return noLock;
+  }
+}

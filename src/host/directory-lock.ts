@@ -1,0 +1,94 @@
+/**
+ * A lock on a directory that ends with its process, however that ends. Node has no `flock`, and a process id means
+ * nothing in another container. So the holder listens on a Unix socket in the directory.
+ *
+ * A contender first listens under a name of its own, and then tries the other sockets. It has the lock if none answers.
+ * Of two contenders, the later one always finds the earlier one. If both find each other, both withdraw.
+ */
+
+import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { closeSync, existsSync, openSync, readdirSync, realpathSync, rmSync } from "node:fs";
+import { connect, createServer, type Server } from "node:net";
+import { join } from "node:path";
+import { system } from "./system.ts";
+
+export interface DirectoryLock {
+  /** Further calls do nothing. */
+  release(): Promise<void>;
+}
+
+const lockName = /^lock-[\da-f]{12}$/;
+/** The shortest limit of the systems. Node would cut a longer path. */
+const socketPathBytesMax = 103;
+
+/** Resolves to undefined if another process has the lock, or wants it too. Rejects if no socket can be made there. */
+export async function tryLockDirectory(directory: string): Promise<DirectoryLock | undefined> {
+  if (!system.isUnix) return tryLockByPipe(directory);
+  const descriptor = openSync(directory, "r");
+  let server: Server | undefined;
+  let released: Promise<void> | undefined;
+  const release = (): Promise<void> => {
+    // Closing removes the socket's file, by a path that needs the descriptor.
+    released ??= Promise.resolve(server && close(server)).then(() => closeSync(descriptor));
+    return released;
+  };
+  try {
+    const short = `/proc/self/fd/${descriptor}`;
+    const base = existsSync(short) ? short : directory;
+    const own = `lock-${randomBytes(6).toString("hex")}`;
+    if (Buffer.byteLength(join(base, own)) > socketPathBytesMax) throw new Error("its path is too long for a socket");
+    server = await listen(join(base, own));
+    const others = readdirSync(base).filter((name) => lockName.test(name) && name !== own);
+    const held = await Promise.all(others.map((name) => isHeld(join(base, name))));
+    // Another contender can have removed this socket, in the moment before it began to listen.
+    if (!held.includes(true) && existsSync(join(base, own))) return { release };
+  } catch (error) {
+    await release();
+    throw error;
+  }
+  await release();
+  return undefined;
+}
+
+/** Windows has no sockets in directories, but only one process can create a named pipe. */
+async function tryLockByPipe(directory: string): Promise<DirectoryLock | undefined> {
+  const name = createHash("sha256").update(realpathSync.native(directory).toLowerCase()).digest("hex");
+  try {
+    const server = await listen(`\\\\.\\pipe\\serf-ts-${name}`);
+    return { release: () => close(server) };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") return undefined;
+    throw error;
+  }
+}
+
+/** Every user can connect, because the next agent may run as another one. */
+async function listen(path: string): Promise<Server> {
+  const server = createServer((socket) => socket.destroy()).unref();
+  server.listen({ path, exclusive: true, writableAll: system.isUnix });
+  await once(server, "listening");
+  // A failed accept must not end the process.
+  return server.on("error", () => undefined);
+}
+
+function close(server: Server): Promise<void> {
+  return new Promise((resolve) => server.close(() => resolve()));
+}
+
+/** Removes the socket of a process that has ended. A backup may have restored it as an ordinary file. */
+async function isHeld(path: string): Promise<boolean> {
+  const socket = connect({ path });
+  try {
+    await once(socket, "connect");
+    return true;
+  } catch (error) {
+    // Other errors include the full queue of a process that is paused.
+    const { code = "" } = error as NodeJS.ErrnoException;
+    if (!["ECONNREFUSED", "ENOENT", "ENOTSOCK", "EACCES"].includes(code)) return true;
+    rmSync(path, { force: true });
+    return false;
+  } finally {
+    socket.destroy();
+  }
+}

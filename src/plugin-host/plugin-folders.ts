@@ -1,0 +1,52 @@
+/** Chooses the plugin directories of an agent. */
+
+import { statSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import type { AgentConfig } from "../agent/config/config.ts";
+import { mayWrite } from "../agent/data-dir/claim.ts";
+import { isSameFile } from "../host/follow-links.ts";
+import { listJsonFiles } from "../host/list-json-files.ts";
+import { isLastingVolume } from "../host/volumes.ts";
+
+type Places = Pick<AgentConfig, "pluginDir" | "dataDir" | "configPaths">;
+
+export interface PluginFolders {
+  /** An instance is read and changed in the first that has its file. So a saved copy never hides a deployed file. */
+  readonly all: readonly string[];
+  /** The one for new instances. */
+  readonly home: string;
+}
+
+/** Undefined if the agent has no place for plugins. */
+export function choosePluginFolders(places: Places, isVolume = isLastingVolume): PluginFolders | undefined {
+  const { pluginDir, dataDir, configPaths } = places;
+  if (pluginDir !== "") return { all: [resolve(pluginDir)], home: resolve(pluginDir) };
+  const isFolder = (path: string) => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  const configDir = configPaths.find(isFolder) ?? configPaths.map((path) => dirname(path))[0];
+  const all = [configDir, dataDir].flatMap((parent) => (parent ? [resolve(parent, "plugins")] : []));
+  const [first, last] = [all[0], all.at(-1)];
+  if (first === undefined || last === undefined) return undefined;
+  // A container may keep only its configuration over a replacement.
+  const lasts = (folder: string) => [folder, dirname(folder)].some((path) => isVolume(path) && mayWrite(path));
+  return { all, home: first !== last && lasts(first) && !lasts(last) ? first : last };
+}
+
+/** Returns a warning for the instances in the data directory that the agent does not read. */
+export function findUnusedPlugins({ dataDir }: Places, { all }: PluginFolders): string | undefined {
+  const saved = resolve(dataDir, "plugins");
+  if (dataDir === "" || isSameFile(saved, all[0]!)) return undefined;
+  const isRead = all.includes(saved);
+  const unused = namesIn(saved).filter((name) => !isRead || namesIn(all[0]!).includes(name));
+  if (unused.length === 0) return undefined;
+  const why = isRead ? `${all[0]} has files with the same names` : `plugin_dir is ${all[0]}`;
+  const paths = unused.map((name) => join(saved, name)).join(", ");
+  return `The saved plugins ${paths} are not used, because ${why}. Move them there, or delete them`;
+}
+
+function namesIn(folder: string): readonly string[] {
+  try {
+    return listJsonFiles(folder).map((path) => basename(path));
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,208 @@
+/** The state in an agent's data directory, when options come and go, and when agents meet there. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { claimDataDir } from "../../src/agent/data-dir/claim.ts";
+import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
+import { tryLockDirectory } from "../../src/host/directory-lock.ts";
+import { hasLastingMount } from "../../src/host/volumes.ts";
+import { choosePluginFolders, findUnusedPlugins } from "../../src/plugin-host/plugin-folders.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const sandbox = useSandbox();
+const [oldKey, newKey] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString("base64")) as [string, string];
+
+async function start(options: Partial<AgentOptions>, printLine?: (line: string) => void): Promise<Agent> {
+  const agent = await createAgent(
+    { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", ...options },
+    { ...(printLine && { printLine }) },
+  );
+  onTestFinished(() => agent.shutdown());
+  return agent;
+}
+
+const keysOf = ({ serf }: Agent) => serf.memberlist.keyring?.keys().map((key) => Buffer.from(key).toString("base64"));
+const warningsOf = (agent: Agent) => agent.logs.lines().filter((line) => line.includes("[WARN]"));
+
+async function rotate(agent: Agent): Promise<void> {
+  for (const [step, key] of [
+    ["install", newKey],
+    ["use", newKey],
+    ["remove", oldKey],
+  ] as const)
+    expect((await agent.requestKeys(step, key)).problem).toBeUndefined();
+}
+
+describe("saved keys", () => {
+  test("are used with a warning when encrypt_key is taken out, until their file is deleted", async () => {
+    const dataDir = await sandbox.folder();
+    const first = await start({ dataDir, encryptKey: oldKey });
+    await rotate(first);
+    await first.shutdown();
+    const second = await start({ dataDir });
+    expect(keysOf(second)).toEqual([newKey]);
+    expect(warningsOf(second)).toEqual([expect.stringMatching(/No key is configured.*keyring\. To run without/)]);
+    await second.shutdown();
+    rmSync(join(dataDir, "keyring"));
+    const third = await start({ dataDir });
+    expect([third.serf.encrypted, warningsOf(third)]).toEqual([false, []]);
+  });
+
+  test("stop an agent without a key if their file is damaged", async () => {
+    const dataDir = await sandbox.folder();
+    writeFileSync(join(dataDir, "keyring"), "{");
+    await expect(start({ dataDir })).rejects.toMatchObject({ code: "STATE_FILE_FAILED" });
+  });
+
+  test("in keyring.json are used when keyring_file is taken out, and named when encrypt_key replaces it", async () => {
+    const dataDir = await sandbox.folder();
+    const keyringFile = join(dataDir, "keyring.json");
+    writeFileSync(keyringFile, JSON.stringify([newKey]));
+    const cases = [
+      [{ keyringFile }, newKey, []],
+      [{}, newKey, [expect.stringContaining("No key is configured")]],
+      [{ encryptKey: oldKey }, oldKey, [expect.stringContaining("keyring.json is not used, because encrypt_key")]],
+    ] as const;
+    for (const [options, key, warnings] of cases) {
+      const agent = await start({ dataDir, ...options });
+      expect([keysOf(agent), warningsOf(agent)]).toEqual([[key], warnings]);
+      await agent.shutdown();
+    }
+  });
+
+  test("and a snapshot are named in a warning when other options replace them", async () => {
+    const dataDir = await sandbox.folder();
+    const first = await start({ dataDir, encryptKey: oldKey, snapshotPath: join(dataDir, "snapshot") });
+    await rotate(first);
+    await first.shutdown();
+    const keyringFile = join(await sandbox.folder(), "keys.json");
+    writeFileSync(keyringFile, JSON.stringify([oldKey]));
+    expect(warningsOf(await start({ dataDir, keyringFile }))).toEqual([
+      expect.stringContaining(`${dataDir}/keyring is not used`),
+      expect.stringContaining(`${dataDir}/snapshot is not used`),
+    ]);
+  });
+});
+
+test("maintenance lasts when tags_file is added or removed, and stays ended", async () => {
+  const dataDir = await sandbox.folder();
+  const tagsFile = join(dataDir, "tags");
+  /** Returns the reason at the start. */
+  const restart = async (file: string, change?: "begin" | "end") => {
+    const agent = await start({ dataDir, tagsFile: file });
+    const reason = agent.serf.localMember.tags["serf.maint"];
+    if (change === "begin") await agent.updateTags({ "serf.maint": "disk" });
+    if (change === "end") await agent.updateTags({}, ["serf.maint"]);
+    await agent.shutdown();
+    return reason;
+  };
+  await restart("", "begin");
+  expect(await restart(tagsFile, "end")).toBe("disk");
+  expect([await restart(""), await restart(tagsFile, "begin"), await restart("")]).toEqual([
+    undefined,
+    undefined,
+    "disk",
+  ]);
+});
+
+describe("saved plugins", () => {
+  test("are named if plugin_dir or a file beside the configuration hides them", async () => {
+    const [dataDir, configDir] = [await sandbox.folder(), await sandbox.folder()];
+    for (const folder of [dataDir, configDir]) mkdirSync(join(folder, "plugins"));
+    for (const path of [`${dataDir}/plugins/a.json`, `${dataDir}/plugins/b.json`, `${configDir}/plugins/b.json`])
+      writeFileSync(path, "{}");
+    const unused = (pluginDir: string, configPaths: string[]) => {
+      const places = { dataDir, pluginDir, configPaths };
+      return findUnusedPlugins(places, choosePluginFolders(places)!)?.match(/\w\.json/g);
+    };
+    expect([unused("", []), unused("", [dataDir]), unused(`${dataDir}/plugins`, [configDir])]).toEqual(
+      Array(3).fill(undefined),
+    );
+    expect(unused("", [configDir])).toEqual(["b.json"]);
+    expect(unused(`${configDir}/plugins`, [])).toEqual(["a.json", "b.json"]);
+  });
+
+  test("go beside the configuration only if that is a volume, and the data directory is not", async () => {
+    const [dataDir, configDir] = [await sandbox.folder(), await sandbox.folder()];
+    const home = (...volumes: string[]) =>
+      choosePluginFolders({ dataDir, pluginDir: "", configPaths: [configDir] }, (path) => volumes.includes(path))?.home;
+    const [saved, configured] = [`${dataDir}/plugins`, `${configDir}/plugins`];
+    expect([home(), home(dataDir), home(configured, dataDir)]).toEqual([saved, saved, saved]);
+    expect([home(configured), home(configDir)]).toEqual([configured, configured]);
+  });
+
+  test.each([
+    [true, "/var/lib/docker/volumes/plugins/_data", "ext4"],
+    [true, "/home/ops/plugins", "ext4"],
+    [false, `/var/lib/docker/volumes/${"5f".repeat(32)}/_data`, "ext4"],
+    [false, "/var/lib/kubelet/pods/1/volumes/kubernetes.io~empty-dir/plugins", "ext4"],
+    [false, "/", "tmpfs"],
+  ])("last (%s) on a mount of %s from %s", (lasts, source, type) => {
+    const table = `1 0 0:1 / / rw - overlay overlay rw\n2 1 8:1 ${source} /my\\040plugins rw - ${type} /dev/sda1 rw\n`;
+    expect([hasLastingMount(table, "/my plugins"), hasLastingMount(table, "/other")]).toEqual([lasts, false]);
+  });
+});
+
+describe("two agents with one data directory", () => {
+  test("the second is refused if the first stays", async () => {
+    const dataDir = await sandbox.folder();
+    await start({ dataDir });
+    const warn = vi.fn();
+    await expect(claimDataDir(dataDir, warn, 300)).rejects.toMatchObject({
+      message: `Another running agent uses data_dir ${dataDir}`,
+      hint: expect.stringContaining("its own -data-dir"),
+    });
+    expect(warn).toHaveBeenCalledOnce();
+  });
+
+  test("in an overlapping restart, the second starts with what the first has saved last", async () => {
+    const options = { dataDir: await sandbox.folder(), encryptKey: oldKey };
+    const first = await start(options);
+    const lines: string[] = [];
+    const second = start(options, (line) => lines.push(line));
+    await waitFor(() => lines.some((line) => line.includes("Waiting 20s")), { what: "the second to wait" });
+    await rotate(first);
+    await first.shutdown();
+    expect(keysOf(await second)).toEqual([newKey]);
+  });
+
+  test("of many that start together, one at a time has the lock, also with a long path", async () => {
+    const dataDir = join(await sandbox.folder(), process.platform === "linux" ? "long".repeat(40) : "short");
+    let holders = 0;
+    const contend = async () => {
+      const lock = await claimDataDir(dataDir, (warning) => expect(warning).toContain("Waiting"));
+      const together = ++holders;
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      holders--;
+      await lock.release();
+      return together;
+    };
+    expect(await Promise.all(Array.from({ length: 12 }, contend))).toEqual(Array(12).fill(1));
+    expect(readdirSync(dataDir)).toEqual([]);
+  });
+
+  test.skipIf(process.platform === "win32")(
+    "a paused process keeps the lock, and a killed one leaves none",
+    async () => {
+      const dataDir = await sandbox.folder();
+      const module = new URL("../../src/host/directory-lock.ts", import.meta.url);
+      const program = `import("${module}").then(async (it) => console.log(!!(await it.tryLockDirectory("${dataDir}")))); setTimeout(() => {}, 60000)`;
+      const holder = spawn(process.execPath, ["--import", "tsx", "-e", program]);
+      onTestFinished(() => void holder.kill("SIGKILL"));
+      expect(String(await once(holder.stdout, "data"))).toContain("true");
+      holder.kill("SIGSTOP");
+      // More attempts than its queue of connections holds.
+      for (let attempt = 0; attempt < 600; attempt++) expect(await tryLockDirectory(dataDir)).toBeUndefined();
+      holder.kill("SIGKILL");
+      await once(holder, "exit");
+      const lock = await tryLockDirectory(dataDir);
+      expect(lock).toBeDefined();
+      await lock?.release();
+      expect(readdirSync(dataDir)).toEqual([]);
+    },
+  );
+});

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type AgentConfig, loadConfig } from "../../src/agent/config/config.ts";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
+import { splitHandlers } from "../../src/agent/scripts/handler-list.ts";
 import { readService } from "../../src/agent/services/declaration.ts";
 import { restoreState } from "../../src/agent/state-files.ts";
 import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
@@ -124,6 +125,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: (input) => parseEventHandler(utf8Decode(input)),
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 20_000 + 400 * bytes,
+  },
+  "handler-list": {
+    ...shortText,
+    seeds: ["user:a=x,member-join,member-leave=cut -d, 'a,b' \"c,\\\"\",./z", "a\nb,c"].map(utf8Encode),
+    decode: (input) => splitHandlers(utf8Decode(input)),
+    isRefusal: (handlers) => (handlers as string[]).length < 2,
+    resultBytesMax: (bytes) => 1000 + 100 * bytes,
   },
   history: {
     ...shortText,

@@ -122,7 +122,23 @@ describe("the environment", () => {
   });
 });
 
-test("a single event handler in the environment is not split at its commas", () => {
-  const handler = "member-join,member-leave=change.sh";
+test.each([
+  "member-join,member-leave=change.sh",
+  "user:a,user:b=cut -d, -f1,2",
+  "user=echo 'a,user=b' \"c,user=d\" e\\,user=f",
+  "*=LIST=a,b run.sh",
+  "log.sh a,b",
+  '{"events": "user,query", "script": "x"}',
+])("a single event handler in the environment is not split at its commas: %s", (handler) => {
   expect(readEnvironment({ SERF_EVENT_HANDLERS: handler }).source).toEqual({ eventHandlers: [handler] });
+});
+
+test.each([
+  [["user:a=/bin/x", "user:b=/bin/y"]],
+  [["user:a=x --fast", "member-join,member-leave=y", "./z"]],
+  [["/bin/all.sh", "query:load=uptime"]],
+  [["a.sh", "b.sh"]],
+])("commas separate the event handlers %j in the environment", (eventHandlers) => {
+  for (const text of [eventHandlers.join(","), `,${eventHandlers.join(", ")},\r`])
+    expect(readEnvironment({ SERF_EVENT_HANDLERS: text }).source).toEqual({ eventHandlers });
 });

@@ -2,11 +2,12 @@
 
 import { type OptionDeclarations, type OptionType, texts } from "../../base/options.ts";
 import { serfOptions } from "../../serf/options.ts";
+import { splitHandlers } from "../scripts/handler-list.ts";
 import { clamped } from "./hashicorp-values.ts";
 
 export const eventOptions = {
   eventHandlers: {
-    type: textsOrObjects(),
+    type: handlers(),
     default: [],
     doc: "Script to run on events: `script`, `filter=script`, or a JSON object that also sets limits. A filter lists events, such as `member-join,user:deploy`. Repeatable.",
     flag: "event-handler",
@@ -59,6 +60,10 @@ export const eventOptions = {
     key: "broadcast_timeout",
   },
 } as const satisfies OptionDeclarations;
+
+function handlers(): OptionType<readonly string[]> {
+  return { ...textsOrObjects(), splitText: splitHandlers };
+}
 
 /**
  * An entry in a configuration file can be an object. It is converted to its JSON text, which is also the form in flags.

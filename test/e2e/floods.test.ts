@@ -28,4 +28,12 @@ describe.skipIf(skip)("an agent of five that is flooded", () => {
     expect(result.peakMiB).toBeLessThan(200);
     expect(result.answerMs.longest).toBeLessThan(5_000);
   });
+
+  test.each(["channels", "runs"])("stays a member, and serves a part of the %s", async (name) => {
+    const result = await runFlood(sandbox, name, { program, perSecond: 0, seconds: 2, others: fastest });
+    expect(result.dropped).toBeGreaterThan(0);
+    expect(result.offered).toBeGreaterThan(result.dropped);
+    expect(result).toMatchObject({ failures: 0 });
+    expect(result.peakMiB).toBeLessThan(300);
+  });
 });

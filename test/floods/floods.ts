@@ -15,6 +15,7 @@ import type { Sandbox } from "../support/sandbox.ts";
 import type { Kind } from "../support/serf-command.ts";
 import { sleep } from "../support/wait-for.ts";
 import { SlowConnections, sendPackets } from "./loader.ts";
+import { floodChannels, floodHandler, floodOwnerChecks, floodRuns, type Offered } from "./requests.ts";
 
 const nodes = 5;
 const key = "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=";
@@ -36,9 +37,9 @@ export interface FloodOptions {
 export interface FloodResult {
   readonly flood: string;
   readonly seconds: number;
-  /** Packets that were sent, or connections that were opened. */
+  /** Packets that were sent, or connections, channels and runs that were begun. */
   readonly offered: number;
-  /** Packets that the kernel dropped since the agent did not read them in time, or connections that it closed. */
+  /** Packets that the kernel dropped since the agent did not read them in time, or what it closed or refused. */
   readonly dropped: number;
   /** Of one core. */
   readonly cpuShare: number;
@@ -53,7 +54,7 @@ export interface FloodResult {
   readonly failures: number;
 }
 
-type Load = (target: Agent, options: FloodOptions) => Promise<{ readonly offered: number; readonly dropped: number }>;
+type Load = (target: Agent, options: FloodOptions, other: Agent) => Promise<Offered>;
 
 export const floods: Readonly<Record<string, { readonly title: string; readonly load: Load }>> = {
   none: {
@@ -78,6 +79,18 @@ export const floods: Readonly<Record<string, { readonly title: string; readonly 
     title: "1,000 streams to the gossip port, a byte a second",
     load: connectionLoad("bindPort", 1_000, "\x0a\x00\x00\xff\xff"),
   },
+  channels: {
+    title: "channels with the cluster's key that say nothing, 200 at a time",
+    load: (target, { seconds }) => floodChannels(target, key, seconds),
+  },
+  runs: {
+    title: "runs with 1 MiB from another member, 50 at a time",
+    load: (target, { seconds }, other) => floodRuns(target, other, seconds),
+  },
+  "rpc-owner": {
+    title: "RPC clients whose user must be looked up, 50 at a time",
+    load: (target, { seconds }) => floodOwnerChecks(target, seconds),
+  },
 };
 
 /** Starts a cluster, floods its first agent, and looks at all of them. */
@@ -88,10 +101,10 @@ export async function runFlood(sandbox: Sandbox, name: string, options: FloodOpt
   const turnsPath = join(await sandbox.folder(), "turns");
   const env = { NODE_OPTIONS: `--import=${watcher}`, LONGEST_TURNS: turnsPath };
   for (let index = 0; index < nodes; index++) {
-    const args = ["-log-level=info"];
+    const args = ["-log-level=info", ...(index === 0 ? [`-event-handler=${floodHandler}`] : [])];
     agents.push(
       await sandbox.startAgent({
-        kind: index === 0 ? "ours" : (options.others ?? "ours"),
+        kind: index === 0 || (index === 1 && name === "runs") ? "ours" : (options.others ?? "ours"),
         name: `n${index}`,
         profile: "lan",
         key,
@@ -110,7 +123,7 @@ export async function runFlood(sandbox: Sandbox, name: string, options: FloodOpt
   const startedMs = performance.now();
   const beganMs = Date.now();
   const watch = watchAgent(target);
-  const { offered, dropped } = await flood.load(target, options);
+  const { offered, dropped } = await flood.load(target, options, agents[1]!);
   const seconds = (performance.now() - startedMs) / 1_000;
   const cpuShare = (cpuMs(pid) - cpuBefore) / 1_000 / seconds;
   const { answersMs, peakMiB } = await watch.stop();

@@ -128,7 +128,7 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
   },
   "handler-list": {
     ...shortText,
-    seeds: ["user:a=x,member-join,member-leave=cut -d, 'a,b' \"c,\\\"\",./z", "a\nb,c"].map(utf8Encode),
+    seeds: ['user:a=x,member-join,member-leave=cut -d, \'a,b\' "c,\\"",./z', "a\nb,c"].map(utf8Encode),
     decode: (input) => splitHandlers(utf8Decode(input)),
     isRefusal: (handlers) => (handlers as string[]).length < 2,
     resultBytesMax: (bytes) => 1000 + 100 * bytes,

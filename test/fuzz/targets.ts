@@ -35,6 +35,7 @@ import { channelTargets } from "./channel-targets.ts";
 import { fileTargets } from "./file-targets.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 import { asPacket, asStream, nodeTarget } from "./node-targets.ts";
+import { runTargets } from "./run-targets.ts";
 
 const golden = readGolden();
 const plain = { label: createLabel(""), keys: [], verifyIncoming: true };
@@ -117,6 +118,7 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
     resultBytesMax: (bytes) => 1000 + 20 * bytes,
   },
   ...channelTargets,
+  ...runTargets,
   ...fileTargets,
   "rpc-frame": {
     inputBytesMax: 16_384,

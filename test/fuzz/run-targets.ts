@@ -1,0 +1,117 @@
+/** Fuzzing of what agents send each other on channels: both ends of a run, and the messages of the doctor. */
+
+import { ValiError } from "valibot";
+import { decodeAnswer, decodeRequest } from "../../src/agent/examination/messages.ts";
+import { callRun } from "../../src/agent/runs/run-caller.ts";
+import { RunServer } from "../../src/agent/runs/run-server.ts";
+import { concatBytes, emptyBytes, utf8Encode } from "../../src/base/bytes.ts";
+import { assert } from "../../src/base/errors.ts";
+import type { Channel, ChannelHandler } from "../../src/memberlist/calls/channel.ts";
+import { encodeFrame } from "../../src/rpc/framing.ts";
+import { type RunRecord, resultRecord, runRecord } from "../../src/rpc/runs.ts";
+import { SimulatedNetwork } from "../../src/simulator/index.ts";
+import { serfMember } from "../support/members.ts";
+import type { FuzzTarget } from "./fuzz.ts";
+
+const ignore = () => {};
+const peer = serfMember("peer");
+const request = { HealthTimeoutMs: 0, ID: "1", Name: "job", Node: "peer", Targets: 1, TimeoutMs: 0, User: "ops" };
+const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
+const server = new RunServer({
+  host: { ...host, logger: { enabled: () => false, log: ignore } },
+  self: () => peer,
+  acceptsRuns: () => true,
+  scripts: () => [{ filter: { event: "run", name: "job" }, script: "job" }],
+  health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
+  startScript: () => assert(false, "a request alone starts no script") as never,
+});
+const report = { version: "1", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
+
+export const runTargets: Readonly<Record<string, FuzzTarget>> = {
+  "run-request": {
+    inputBytesMax: 9_000,
+    seeds: ["run", "dry-run", "result"].map((Action) => encodeFrame({ ...request, Action })),
+    decode: serve,
+    isRefusal: (isAborted) => isAborted === true,
+    resultBytesMax: () => 1000,
+  },
+  "run-records": {
+    inputBytesMax: 9_000,
+    seeds: [
+      asMessages(runRecord("ready"), runRecord("output", { Output: utf8Encode("v1\n") }), resultRecord("ok", "")),
+      asMessages(resultRecord("refused", "busy")),
+    ],
+    decode: call,
+    isRefusal: (reason) => /invalid record|no result/.test(String(reason)),
+    resultBytesMax: (bytes) => 1000 + 4 * bytes,
+  },
+  "doctor-message": {
+    inputBytesMax: 4_096,
+    seeds: [
+      { digest: "5f", peers: ["a"] },
+      { report, alive: ["a"] },
+    ].map((it) => utf8Encode(JSON.stringify(it))),
+    decode: (input) => [decodeRequest, decodeAnswer].map((decode) => unlessInvalid(() => decode(input))),
+    isRefusal: (results) => (results as unknown[]).every((result) => result === undefined),
+    resultBytesMax: (bytes) => 2000 + 100 * bytes,
+  },
+};
+
+/** The documented errors are results; any other is not. */
+function unlessInvalid(decode: () => unknown): unknown {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof ValiError) return undefined;
+    throw error;
+  }
+}
+
+function channelWith(parts: Partial<Channel>): Channel {
+  return {
+    peer,
+    pendingBytes: 0,
+    send: () => true,
+    end: ignore,
+    pause: ignore,
+    resume: ignore,
+    stayIdle: ignore,
+    abort: ignore,
+    ...parts,
+  };
+}
+
+/** Sends the input twice, so that it is also the payload of a caller that does not wait for "ready". */
+function serve(input: Uint8Array): boolean {
+  let isAborted = false;
+  const abort = () => {
+    isAborted = true;
+  };
+  const handler = server.accept(channelWith({ abort })) as ChannelHandler;
+  handler.received(input);
+  handler.received(input);
+  return isAborted;
+}
+
+/** Each message follows a byte with its length. */
+function asMessages(...records: readonly RunRecord[]): Uint8Array {
+  return concatBytes(...records.map((record) => encodeFrame(record)).flatMap((it) => [Uint8Array.of(it.length), it]));
+}
+
+/** Returns the reason of the result. */
+function call(input: Uint8Array): string {
+  let handler: ChannelHandler | undefined;
+  let sent = 0;
+  const open = (_member: unknown, _service: string, given: ChannelHandler) => {
+    handler = given;
+    return channelWith({ send: () => ++sent > 0 });
+  };
+  const records: RunRecord[] = [];
+  const serf = { member: () => peer, memberlist: { channels: { open } } } as never;
+  callRun(serf, { ...request, Action: "run" }, emptyBytes, (record) => records.push(record));
+  for (let at = 0; at < input.length; at += 1 + input[at]!) handler!.received(input.slice(at + 1, at + 1 + input[at]!));
+  handler!.ended!();
+  assert(sent <= 2, "the payload, which starts the script, is sent at most once");
+  assert(records.findIndex(({ Type }) => Type === "result") === records.length - 1, "one result comes, and last");
+  return records.at(-1)!.Reason;
+}

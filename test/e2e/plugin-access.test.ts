@@ -1,6 +1,7 @@
 /** Who can bring code into an agent: real users, machines and sockets. Changing the user needs root. */
 
-import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -29,9 +30,13 @@ function start({ user, place = [], env = {} }: Who, args: readonly string[]): Ru
   return command;
 }
 
-async function startAgent(args: (folder: string) => readonly string[] = () => [], as: Who = { user: owner }) {
+async function startAgent(
+  args: (folder: string) => readonly string[] = () => [],
+  as: Who = { user: owner },
+  ofFolder = as.user,
+) {
   const folder = await sandbox.folder();
-  chownSync(folder, as.user, as.user);
+  chownSync(folder, ofFolder, ofFolder);
   const port = await sandbox.port();
   const common = [`-bind=127.0.0.1:${await sandbox.port()}`, `-rpc-addr=127.0.0.1:${port}`, `-data-dir=${folder}`];
   const agent = start(as, ["agent", ...common, ...args(folder)]);
@@ -136,6 +141,26 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
       expect(await bringCode({ user: stranger, place: here!.exec, env })).toMatch(refusal);
     }
     expect(agent.output).toContain(`Refused ipc.client: ${there!.address}:`);
+  });
+
+  const asNobody = ["unshare", "--user", "--map-user=65534", "--map-group=65534"];
+  const hasUserNamespaces = spawnSync(asNobody[0]!, [...asNobody.slice(1), "true"]).status === 0;
+
+  test.skipIf(!hasUserNamespaces)(
+    "users outside its user namespace are not taken for the agent's user nobody",
+    async () => {
+      // Root outside owns the folder, and is "nobody" inside.
+      const { bringCode } = await startAgent(undefined, { user: 65_534, place: asNobody }, root);
+      expect(await bringCode({ user: stranger })).toContain("its user is unknown");
+    },
+  );
+
+  test("the word of a search is never an option of npm", async () => {
+    const bin = await sandbox.folder();
+    writeFileSync(join(bin, "npm"), '#!/bin/sh\necho "$*" >"$0.words"; echo "[]"', { mode: 0o755 });
+    const { serf } = await startAgent(undefined, { user: root, env: { PATH: `${bin}:${process.env["PATH"]}` } });
+    expect(await serf({ user: stranger }, "plugin", "search", "-npm", "--", "--cache=/etc")).toMatchObject({ code: 0 });
+    expect(readFileSync(join(bin, "npm.words"), "utf8")).toMatch(/ -- .*--cache=\/etc\n$/);
   });
 
   test("plugin_access=anyone lets all in, with a warning and a problem in the doctor", async () => {

@@ -3,6 +3,7 @@ import type { ResolvedOptions } from "../base/options.ts";
 import { connectSerf, type SerfClient } from "../client/client.ts";
 import type { ReconnectOptions } from "../client/options.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";
+import { keyFromRun } from "../rpc/run-variables.ts";
 import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
@@ -22,6 +23,12 @@ export function agentAddress({ rpcAddress }: ResolvedOptions<typeof rpcOptions>,
   return rpcAddress || environment["SERF_RPC_ADDR"] || rpcAddressDefault;
 }
 
+/** Returns the agent's key from the flag, the environment or the run that has started this command. */
+export function agentKey(options: ResolvedOptions<typeof rpcOptions>, terminal: Terminal): string {
+  const { environment } = terminal;
+  return options.rpcAuthKey || environment["SERF_RPC_AUTH"] || keyFromRun(environment, agentAddress(options, terminal));
+}
+
 /**
  * Connects to the agent, calls `use` and disconnects. Resolves to the exit code of `use`. If a request fails, prints
  * the error with the prefix `failing`, such as "Error sending event", and resolves to 1. `reconnect` is for commands
@@ -38,7 +45,7 @@ export async function withAgent(
   try {
     client = await connectSerf({
       address: agentAddress(options, terminal),
-      authKey: options.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"] || "",
+      authKey: agentKey(options, terminal),
       reconnect,
     });
   } catch (error) {

@@ -17,20 +17,24 @@ async function configFile(config: object): Promise<string> {
 }
 
 test.skipIf(process.platform === "win32")(
-  "a run's script reaches its own agent, and an agent that it starts keeps its own address and key",
+  "a run's script reaches its own agent, and gives that one's address and key to no other",
   async () => {
     const rpcAddress = `127.0.0.1:${await sandbox.port()}`;
     const ofThird = await configFile({ bind: "127.0.0.1:0", node_name: "third", rpc_addr: rpcAddress });
-    const third = `${serf} agent ${ofThird} >/dev/null & export SERF_RPC_ADDR=${rpcAddress} SERF_RPC_AUTH=`;
+    const [toThird, startThird] = [`-rpc-addr=${rpcAddress}`, `${serf} agent ${ofThird} >/dev/null &`];
+    const askThird = (env: string) =>
+      `${serf} wait ${toThird} -timeout=15s && ${env} ${serf} info ${toThird}; kill $!; wait`;
     const handlers = [
       `-event-handler=run:own=${serf} info`,
-      `-event-handler=run:third=${third}; ${serf} wait -timeout=15s && ${serf} info; kill $!`,
+      `-event-handler=run:third=${startThird} ${askThird("")}`,
+      `-event-handler=run:guarded=export SERF_RPC_AUTH=key; ${startThird} ${askThird("SERF_RPC_AUTH=")}`,
     ];
     const a = await sandbox.startAgent({ kind: "ours", name: "a" });
-    const args = [await configFile({ rpc_auth: "key of b" }), ...handlers];
+    const args = [await configFile({ rpc_auth: "key" }), ...handlers];
     await sandbox.startAgent({ kind: "ours", name: "b", args, join: [a], env: { SERF_RPC_ADDR: a.rpcAddress } });
     const run = (name: string) => commandHere(["run", `-rpc-addr=${a.rpcAddress}`, "-node=b", name]);
     expect((await run("own")).stdout).toMatch(/\sname = b\n/);
     expect((await run("third")).stdout).toMatch(/\sname = third\n/);
+    expect((await run("guarded")).stdout).toContain("Authentication required");
   },
 );

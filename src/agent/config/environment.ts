@@ -19,7 +19,7 @@ const prefix = "SERF_";
  * The variables that an agent sets for its event handlers. An agent started by a handler inherits them, so they are not
  * misspelled options.
  */
-const handlerVariables = /^SERF_(EVENT|SELF_\w+|TAG_.*|USER_EVENT|USER_LTIME|QUERY_NAME|QUERY_LTIME)$/;
+const handlerVariables = /^SERF_(EVENT|SELF_\w+|TAG_.*|USER_EVENT|USER_LTIME|QUERY_NAME|QUERY_LTIME|RUN_\w+)$/;
 
 /** Kubernetes sets these if it has a service named serf. */
 const kubernetesVariables = /^SERF_SERVICE_(HOST|PORT)/;

@@ -1,10 +1,10 @@
 import { isLoopback } from "../../host/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
+import { runVariables } from "../../rpc/run-variables.ts";
 import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-run.ts";
-import { rpcVariables } from "./rpc-variables.ts";
 import { callRun, type RunCall } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunServer, type RunServerDeps } from "./run-server.ts";
@@ -32,7 +32,7 @@ export function serveRuns(
     startScript: (script, trigger, self, options) =>
       startScript(script, trigger, self, {
         ...options,
-        variables: rpcVariables(agent.rpcAddress, rpcAuthKey, process.env),
+        variables: runVariables(agent.rpcAddress, rpcAuthKey, process.env),
       }),
     self: () => serf.localMember,
     scripts: () => config().eventScripts,

@@ -7,11 +7,11 @@ import { retryJoinPlan } from "../../agent/joining/retry-join.ts";
 import { type AgentLog, openAgentLog } from "../../agent/log/agent-log.ts";
 import { joinErrorText } from "../../agent/messages.ts";
 import { agentOptions, agentOptionThemes } from "../../agent/options/agent-options.ts";
-import { addedByRun } from "../../agent/runs/rpc-variables.ts";
 import { startAgent } from "../../agent/start-agent.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Option, OptionSource } from "../../base/options.ts";
+import { removeRunVariables } from "../../rpc/run-variables.ts";
 import { startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
@@ -38,19 +38,12 @@ export const agentCommand = defineCommand({
   options: agentOptions,
   optionGroups: agentOptionThemes,
   wordAdvice: (word) => `To set the node name, use -node=${word}.`,
-  run: ({ given }, terminal) => runAgent({ flags: given, environment: ownEnvironment(terminal) }, new Banner(terminal)),
+  run: ({ given }, terminal) => runAgent({ flags: given, environment: terminal.environment }, new Banner(terminal)),
 });
 
 function listKeys(isListed: (option: Option<unknown>) => boolean): string {
   const options: readonly Option<unknown>[] = Object.values(agentOptions);
   return options.flatMap((option) => (option.key === undefined || !isListed(option) ? [] : [option.key])).join(", ");
-}
-
-/** Removes what a run has added for its script, also for this agent's own scripts. */
-function ownEnvironment({ environment }: Terminal): Terminal["environment"] {
-  const added = addedByRun(environment);
-  for (const name of added) delete process.env[name];
-  return Object.fromEntries(Object.entries(environment).filter(([name]) => !added.includes(name)));
 }
 
 /** The sources of options other than files. */
@@ -72,6 +65,7 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
     config = loadAndNotify(given, banner);
     // Scripts and plugins inherit the environment but do not need the key.
     delete process.env["SERF_ENCRYPT_KEY"];
+    removeRunVariables(process.env);
     log = openAgentLog(config, (line) => banner.logLine(line));
     // JSON output has no banner that log lines could interrupt, so print them at once.
     if (config.logFormat === "json") log.release();

@@ -6,7 +6,7 @@ import { reconnect } from "../../dashboard/limits.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { openBrowser } from "../open-browser.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { agentAddress, failed, withAgent } from "../with-agent.ts";
+import { agentAddress, agentKey, failed, withAgent } from "../with-agent.ts";
 
 const options = {
   httpAddress: {
@@ -84,7 +84,7 @@ export const dashboardCommand = defineCommand({
 async function serve(client: SerfClient, flags: DashboardFlags, terminal: Terminal): Promise<number> {
   const server = await start(client, flags, terminal).catch(failed("Error starting the dashboard"));
   terminal.print(server.url);
-  if (server.isOpen && (flags.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"]))
+  if (server.isOpen && agentKey(flags, terminal) !== "")
     terminal.printError("Everyone on this machine can now use the agent without its key. Set -token to prevent that.");
   const noBrowser = (): void => terminal.printError(`No browser was found. Open ${server.url} yourself.`);
   if (flags.open) openBrowser(server.url, noBrowser);
@@ -104,7 +104,7 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
     cluster: client,
     listen: httpAddress,
     rpcAddress: agentAddress(flags, terminal),
-    rpcAuthKey: flags.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"] || "",
+    rpcAuthKey: agentKey(flags, terminal),
     dataDirectory: flags.dataDirectory,
     warn: (message) => terminal.printError(message),
     publicUrl: flags.publicUrl,

@@ -13,7 +13,7 @@ import { printableJson } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { separateTags } from "../tags.ts";
 import { findMissing, type WaitConditions } from "../wait-conditions.ts";
-import { agentAddress } from "../with-agent.ts";
+import { agentAddress, agentKey } from "../with-agent.ts";
 
 const askEveryMs = 200;
 /** The last attempt gets this time, even if that exceeds the timeout. */
@@ -67,7 +67,7 @@ export const waitCommand = defineCommand({
   },
   async run({ options }, terminal) {
     const address = agentAddress(options, terminal);
-    const authKey = options.rpcAuthKey || terminal.environment["SERF_RPC_AUTH"] || "";
+    const authKey = agentKey(options, terminal);
     let missing: readonly string[];
     try {
       parseRpcAddress(address);

@@ -266,7 +266,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
 
   test("starts nothing for an empty selection, and names the way to select members without a tag", async () => {
     const { client, serf, path } = await start("touch $SERF_SELF_NAME", [{ tags: { env: "staging" } }, {}]);
-    const values = ["", "|", "(|)", [], ["staging", ""]];
+    const values = ["", "|", "(|)", "staging|", "(|staging)", undefined as never, [], ["staging", ""]];
     const empty = [{ nodes: [] }, { tags: {} }, { nodes: [], tags: { env: "staging" } }];
     for (const selection of [...empty, ...values.map((env) => ({ tags: { env } }))])
       await expect(client.run("job", "", selection), JSON.stringify(selection)).rejects.toThrow(/ empty\. To /);
@@ -276,6 +276,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect((await serf("-tag", "env=^$", "job")).code).toBe(0);
     expect(ran()).toEqual(["web-2"]);
     expect(statuses(await client.run("job", "", { nodes: ["web-1"], tags: {} }))).toBe("ok");
+    expect(statuses(await client.run("job", "", { tags: { env: "staging(|-eu)|a\\|" } }))).toBe("ok");
     expect(statuses(await client.run("job"))).toBe("ok ok");
   });
 

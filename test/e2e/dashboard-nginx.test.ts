@@ -121,7 +121,7 @@ withPeers(
     const click = (name: string) => page.getByRole("button", { name }).click();
     await page.getByLabel("Only with tags").fill("role=");
     await click("Start run");
-    await see("the value of the tag role is empty");
+    await see("the value of the tag role, or a choice in it, is empty");
     await page.getByLabel("Only with tags").fill("late=^$");
     await agents[2]!.command(["tags", "-set", "late=1"]);
     await waitFor(async () => (await agents[0]!.members()).some(({ tags }) => "late" in tags), { what: "the tag" });

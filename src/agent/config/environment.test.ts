@@ -128,6 +128,7 @@ test.each([
   "user=echo 'a,user=b' \"c,user=d\" e\\,user=f",
   "*=LIST=a,b run.sh",
   "log.sh a,b",
+  "user:a=logger role=web,user=bob",
   '{"events": "user,query", "script": "x"}',
 ])("a single event handler in the environment is not split at its commas: %s", (handler) => {
   expect(readEnvironment({ SERF_EVENT_HANDLERS: handler }).source).toEqual({ eventHandlers: [handler] });

@@ -25,7 +25,10 @@ function splitAtCommas(line: string): readonly string[] {
 function separates(before: string, after: string): boolean {
   if (!before.includes("=") && areFilters(before)) return false;
   const script = before.slice(before.indexOf("=") + 1);
-  return /^[\w./~$-]*$/.test(script) || areFilters(/^([^=]*)=/.exec(after)?.[1] ?? "");
+  if (/^[\w./~$-]*$/.test(script)) return true;
+  // An argument such as "role=web,user=bob".
+  if (/\s\w+=\S*$/.test(script) && /^(user|query)=/.test(after)) return false;
+  return areFilters(/^([^=]*)=/.exec(after)?.[1] ?? "");
 }
 
 function areFilters(text: string): boolean {

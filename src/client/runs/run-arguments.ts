@@ -23,6 +23,7 @@ const checks: Checks = {
       Object.prototype.toString.call(tags) === "[object Object]",
       `${name} must be an object, such as { role: "web" }`,
     );
+    for (const [tag, value] of Object.entries(tags)) expect(value !== undefined, emptyTag(tag));
     expectList(name, Object.values(tags).flat());
   },
   batch: (name, batch) => {
@@ -59,10 +60,21 @@ export function checkSelection({ nodes, tags }: RunTargets): void {
   expect(tags === undefined || conditions.length > 0 || nodes !== undefined, `the tags are empty. ${leaveOut}`);
   for (const [tag, given] of conditions) {
     const expressions = [given].flat();
-    // "($A|$B)" is empty too.
-    const isEmpty = expressions.length === 0 || expressions.some((expression) => /^[(|)]*$/.test(expression));
-    expect(!isEmpty, `the value of the tag ${tag} is empty. To select members that lack this tag, write '${tag}=^$'`);
+    expect(expressions.length > 0 && !expressions.some(hasEmptyChoice), emptyTag(tag));
   }
+}
+
+/** True for "", and for what "$A|$B" or "($A|$B)" becomes if a variable is unset. */
+function hasEmptyChoice(expression: string): boolean {
+  const bare = expression.replace(/\\./gs, "x").replace(/^\(([^()]*)\)$/s, "$1");
+  return bare
+    .replace(/\([^()]*\)|\[[^\]]*\]/g, "x")
+    .split("|")
+    .includes("");
+}
+
+function emptyTag(tag: string): string {
+  return `the value of the tag ${tag}, or a choice in it, is empty. To select members that lack this tag, write '${tag}=^$'`;
 }
 
 export function expectLabel(name: string, value: string): void {

@@ -3,7 +3,7 @@ import { type AgentNetwork, decideAdvertised, sourceOf } from "./addresses.ts";
 import { Agent } from "./agent.ts";
 import type { AgentDeps, AgentLogs, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
-import { findUnusedState } from "./data-dir/unused-state.ts";
+import { reviewPaths } from "./data-dir/former-paths.ts";
 import { prefixErrors } from "./prefix-errors.ts";
 import { shareOpenFiles } from "./resources/open-files.ts";
 import { type RestoredState, restoreState } from "./state-files.ts";
@@ -21,7 +21,7 @@ export async function startAgent(
   shared?: SharedParts,
 ): Promise<Agent> {
   const restored = await prefixErrors("Failed to setup the Serf agent", async () => restoreState(config, logs));
-  for (const warning of findUnusedState(config)) logs.log("WARN", `agent: ${warning}`);
+  for (const warning of reviewPaths(config)) logs.log("WARN", `agent: ${warning}`);
   logs.log("INFO", "agent: Serf agent starting");
   const telemetry =
     shared?.telemetry ?? (await prefixErrors("Failed to start telemetry", async () => startTelemetry(config, logs)));

@@ -1,7 +1,6 @@
 /** Reads and writes an agent's tags file and keyring file. The format and the messages are those of HashiCorp Serf. */
 
-import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { statSync } from "node:fs";
 import { byName } from "../base/by-name.ts";
 import { base64Decode, base64Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
@@ -16,6 +15,7 @@ import { writeFileWhole } from "../host/replace-file.ts";
 import type { Tags } from "../serf/members/member.ts";
 import { isKeyLength } from "../wire/cipher.ts";
 import type { AgentConfig } from "./config/config.ts";
+import { keyringFileOf } from "./data-dir/former-paths.ts";
 import { openSavedKeyring, type RestoredKeys, warnOfUnconfiguredKeys } from "./data-dir/saved-keyring.ts";
 
 /** Tags and keys can be confidential. */
@@ -61,17 +61,6 @@ function restoreTags(config: AgentConfig, logger: Logger): Tags {
   const restored = readTags(nullsAsEmpty(readJson(path, "tags")));
   logger.log("INFO", `agent: Restored ${Object.keys(restored).length} tag(s) from ${path}`);
   return restored;
-}
-
-/** The place that the manual recommends for `keyring_file`. */
-export function usualKeyringFile(dataDir: string): string {
-  return join(dataDir, "keyring.json");
-}
-
-/** Empty if there is none. Without any configured key, one at the usual place counts: a lost option must not decrypt. */
-export function keyringFileOf({ encryptKey, keyringFile, dataDir }: AgentConfig): string {
-  if (keyringFile !== "" || encryptKey !== "" || dataDir === "") return keyringFile;
-  return existsSync(usualKeyringFile(dataDir)) ? usualKeyringFile(dataDir) : "";
 }
 
 /** Only reads. Throws as `restoreState` does. */

@@ -11,6 +11,7 @@ import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
+import { messageOf } from "../base/errors.ts";
 import { system } from "./system.ts";
 
 export interface DirectoryLock {
@@ -44,8 +45,11 @@ export async function tryLockDirectory(directory: string): Promise<DirectoryLock
     // Another contender can have removed this socket, in the moment before it began to listen.
     if (!held.includes(true) && existsSync(join(base, own))) return { release };
   } catch (error) {
-    await release();
-    throw error;
+    // The same, in the moment before the socket got its mode.
+    if (!/chmod ENOENT/.test(messageOf(error))) {
+      await release();
+      throw error;
+    }
   }
   await release();
   return undefined;

@@ -19,11 +19,9 @@ export interface PluginFolders {
 
 /** Undefined if the agent has no place for plugins. */
 export function choosePluginFolders(places: Places, isVolume = isLastingVolume): PluginFolders | undefined {
-  const { pluginDir, dataDir, configPaths } = places;
+  const { pluginDir } = places;
   if (pluginDir !== "") return { all: [resolve(pluginDir)], home: resolve(pluginDir) };
-  const isFolder = (path: string) => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  const configDir = configPaths.find(isFolder) ?? configPaths.map((path) => dirname(path))[0];
-  const all = [configDir, dataDir].flatMap((parent) => (parent ? [resolve(parent, "plugins")] : []));
+  const all = defaultFolders(places);
   const [first, last] = [all[0], all.at(-1)];
   if (first === undefined || last === undefined) return undefined;
   // A container may keep only its configuration over a replacement.
@@ -31,16 +29,24 @@ export function choosePluginFolders(places: Places, isVolume = isLastingVolume):
   return { all, home: first !== last && lasts(first) && !lasts(last) ? first : last };
 }
 
-/** Returns a warning for the instances in the data directory that the agent does not read. */
-export function findUnusedPlugins({ dataDir }: Places, { all }: PluginFolders): string | undefined {
-  const saved = resolve(dataDir, "plugins");
-  if (dataDir === "" || isSameFile(saved, all[0]!)) return undefined;
-  const isRead = all.includes(saved);
-  const unused = namesIn(saved).filter((name) => !isRead || namesIn(all[0]!).includes(name));
+/** Returns a warning for the instances in the default directories that the agent does not read. */
+export function findUnusedPlugins(places: Places, { all }: PluginFolders): string | undefined {
+  const [first = ""] = all;
+  const others = defaultFolders(places).filter((folder) => !isSameFile(folder, first));
+  const unused = others.flatMap((folder) =>
+    namesIn(folder)
+      .filter((name) => !all.includes(folder) || namesIn(first).includes(name))
+      .map((name) => join(folder, name)),
+  );
   if (unused.length === 0) return undefined;
-  const why = isRead ? `${all[0]} has files with the same names` : `plugin_dir is ${all[0]}`;
-  const paths = unused.map((name) => join(saved, name)).join(", ");
-  return `The saved plugins ${paths} are not used, because ${why}. Move them there, or delete them`;
+  const why = places.pluginDir === "" ? `${first} has files with the same names` : `plugin_dir is ${first}`;
+  return `The plugins ${unused.join(", ")} are not used, because ${why}. Move them there, or delete them`;
+}
+
+function defaultFolders({ dataDir, configPaths }: Places): readonly string[] {
+  const isFolder = (path: string) => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  const configDir = configPaths.find(isFolder) ?? configPaths.map((path) => dirname(path))[0];
+  return [configDir, dataDir].flatMap((parent) => (parent ? [resolve(parent, "plugins")] : []));
 }
 
 function namesIn(folder: string): readonly string[] {

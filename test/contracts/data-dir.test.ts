@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { Server } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { claimDataDir } from "../../src/agent/data-dir/claim.ts";
@@ -26,7 +27,7 @@ async function start(options: Partial<AgentOptions>, printLine?: (line: string) 
 }
 
 const keysOf = ({ serf }: Agent) => serf.memberlist.keyring?.keys().map((key) => Buffer.from(key).toString("base64"));
-const warningsOf = (agent: Agent) => agent.logs.lines().filter((line) => line.includes("[WARN]"));
+const warningsOf = (agent: Agent) => agent.logs.lines().filter((line) => line.includes("[WARN] agent:"));
 
 async function rotate(agent: Agent): Promise<void> {
   for (const [step, key] of [
@@ -58,14 +59,22 @@ describe("saved keys", () => {
     await expect(start({ dataDir })).rejects.toMatchObject({ code: "STATE_FILE_FAILED" });
   });
 
-  test("in keyring.json are used when keyring_file is taken out, and named when encrypt_key replaces it", async () => {
+  test("may be in a former keyring file, so a damaged list of paths stops only an agent without a key", async () => {
     const dataDir = await sandbox.folder();
-    const keyringFile = join(dataDir, "keyring.json");
+    writeFileSync(join(dataDir, "paths"), "");
+    await expect(start({ dataDir })).rejects.toMatchObject({ code: "STATE_FILE_FAILED" });
+    expect(warningsOf(await start({ dataDir, encryptKey: oldKey }))).toEqual([expect.stringContaining("former paths")]);
+  });
+
+  test("in a keyring file are used when keyring_file is taken out, and named when encrypt_key replaces it", async () => {
+    const dataDir = await sandbox.folder();
+    const keyringFile = join(dataDir, "keys.json");
     writeFileSync(keyringFile, JSON.stringify([newKey]));
     const cases = [
       [{ keyringFile }, newKey, []],
       [{}, newKey, [expect.stringContaining("No key is configured")]],
-      [{ encryptKey: oldKey }, oldKey, [expect.stringContaining("keyring.json is not used, because encrypt_key")]],
+      [{}, newKey, [expect.stringContaining("No key is configured")]],
+      [{ encryptKey: oldKey }, oldKey, [expect.stringContaining("keys.json is not used, because keyring_file")]],
     ] as const;
     for (const [options, key, warnings] of cases) {
       const agent = await start({ dataDir, ...options });
@@ -74,17 +83,28 @@ describe("saved keys", () => {
     }
   });
 
-  test("and a snapshot are named in a warning when other options replace them", async () => {
+  test("are named in a warning if other options replace them, like tags, a snapshot and plugins", async () => {
     const dataDir = await sandbox.folder();
-    const first = await start({ dataDir, encryptKey: oldKey, snapshotPath: join(dataDir, "snapshot") });
+    const [tagsFile, snapshotPath, pluginDir] = ["t", "s", "p"].map((name) => join(dataDir, name)) as [
+      string,
+      string,
+      string,
+    ];
+    mkdirSync(pluginDir);
+    const first = await start({ dataDir, encryptKey: oldKey, tagsFile, snapshotPath, pluginDir });
+    await first.updateTags({ role: "web" });
     await rotate(first);
     await first.shutdown();
     const keyringFile = join(await sandbox.folder(), "keys.json");
     writeFileSync(keyringFile, JSON.stringify([oldKey]));
-    expect(warningsOf(await start({ dataDir, keyringFile }))).toEqual([
-      expect.stringContaining(`${dataDir}/keyring is not used`),
-      expect.stringContaining(`${dataDir}/snapshot is not used`),
-    ]);
+    const unused = async () => {
+      const agent = await start({ dataDir, keyringFile });
+      await agent.shutdown();
+      return warningsOf(agent).map((line) => /(\w+) is not used/.exec(line)?.[1] ?? line);
+    };
+    expect([await unused(), await unused()]).toEqual(Array(2).fill(["keyring", "t", "s", "p"]));
+    for (const name of ["keyring", "t", "s", "p"]) rmSync(join(dataDir, name), { recursive: true });
+    expect(await unused()).toEqual([]);
   });
 });
 
@@ -107,6 +127,9 @@ test("maintenance lasts when tags_file is added or removed, and stays ended", as
     undefined,
     "disk",
   ]);
+  // As serf-ts 0.3.0 ends it, after a rollback.
+  writeFileSync(tagsFile, "{}");
+  expect(await restart(tagsFile)).toBeUndefined();
 });
 
 describe("saved plugins", () => {
@@ -119,10 +142,8 @@ describe("saved plugins", () => {
       const places = { dataDir, pluginDir, configPaths };
       return findUnusedPlugins(places, choosePluginFolders(places)!)?.match(/\w\.json/g);
     };
-    expect([unused("", []), unused("", [dataDir]), unused(`${dataDir}/plugins`, [configDir])]).toEqual(
-      Array(3).fill(undefined),
-    );
-    expect(unused("", [configDir])).toEqual(["b.json"]);
+    expect([unused("", []), unused("", [dataDir]), unused(`${dataDir}/plugins`, [])]).toEqual(Array(3).fill(undefined));
+    expect([unused("", [configDir]), unused(`${dataDir}/plugins`, [configDir])]).toEqual([["b.json"], ["b.json"]]);
     expect(unused(`${configDir}/plugins`, [])).toEqual(["a.json", "b.json"]);
   });
 
@@ -183,6 +204,17 @@ describe("two agents with one data directory", () => {
     };
     expect(await Promise.all(Array.from({ length: 12 }, contend))).toEqual(Array(12).fill(1));
     expect(readdirSync(dataDir)).toEqual([]);
+  });
+
+  test.skipIf(process.platform === "win32")("one whose new socket was removed as stale tries again", async () => {
+    const dataDir = await sandbox.folder();
+    const listen = vi.spyOn(Server.prototype, "listen").mockImplementationOnce(() => {
+      throw new Error("uv_pipe_chmod ENOENT");
+    });
+    onTestFinished(() => listen.mockRestore());
+    const lock = await claimDataDir(dataDir, () => undefined);
+    expect(await tryLockDirectory(dataDir)).toBeUndefined();
+    await lock.release();
   });
 
   test.skipIf(process.platform === "win32")(

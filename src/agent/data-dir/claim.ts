@@ -49,7 +49,7 @@ export function mayWrite(dataDir: string): boolean {
 async function tryClaim(dataDir: string, warn: (message: string) => void): Promise<DirectoryLock | undefined> {
   if (!mayWrite(dataDir)) {
     warn(
-      `This user cannot write to data_dir ${dataDir}, so nothing is saved there. Change its owner, or set -data-dir`,
+      `This user cannot write to data_dir ${dataDir}, so nothing is saved there. Make it writable, or set -data-dir`,
     );
     return noLock;
   }

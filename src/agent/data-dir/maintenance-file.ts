@@ -1,44 +1,32 @@
-/** Keeps maintenance over a restart, as a file in the data directory. */
+/** Keeps maintenance over a restart, as a file in the data directory. It lasts if `tags_file` is added or removed. */
 
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import * as v from "valibot";
 import { SerfError } from "../../base/errors.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
-import { readJsonFile } from "../../host/json-file.ts";
-import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/replace-file.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { readStateFile, writeStateFile } from "./state-file.ts";
 
-/** Without ".json", because the directory may also be the one of the configuration. */
+type Places = Pick<AgentConfig, "dataDir" | "tagsFile">;
+
 const fileName = "maintenance";
-const content = v.object({ version: v.literal(1), reason: v.string() });
+const maintenanceFile = {
+  what: "maintenance file",
+  /** `tags_file` names the file that has the reason too. */
+  schema: v.object({ version: v.literal(1), reason: v.string(), tags_file: v.optional(v.string()) }),
+  hint: "Delete the file to start without maintenance.",
+};
 
-/** Returns the reason, or undefined if the node was not in maintenance. Throws STATE_FILE_FAILED. */
-export function readMaintenance(dataDir: string): string | undefined {
-  const path = join(dataDir, fileName);
-  let problem: string;
-  try {
-    const json = readJsonFile(path);
-    if ("value" in json && v.is(content, json.value)) return json.value.reason;
-    problem = `${path}: ${"problem" in json ? json.problem : "not a maintenance file of version 1"}`;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    problem = describeFileFailure(error);
-  }
-  throw new SerfError("STATE_FILE_FAILED", `Failed to read the maintenance file: ${problem}`, {
-    hint: "Delete the file to start without maintenance.",
-  });
+/** Returns the reason, or undefined if there is none that the tags file could lack. Throws STATE_FILE_FAILED. */
+export function readMaintenance({ dataDir, tagsFile }: Places): string | undefined {
+  const saved = readStateFile(join(dataDir, fileName), maintenanceFile);
+  // An operator, or serf-ts 0.3.0 after a rollback, may have ended maintenance in the tags file alone.
+  return tagsFile !== "" && saved?.tags_file === resolve(tagsFile) ? undefined : saved?.reason;
 }
 
 /** Without a reason, removes the file. Throws STATE_FILE_FAILED. */
-export function saveMaintenance(dataDir: string, reason: string | undefined): void {
-  const path = join(dataDir, fileName);
-  let problem: string | undefined;
-  try {
-    makePrivateDirectory(dataDir);
-    if (reason === undefined) removeFile(path);
-    else problem = writeFileWhole(path, `${JSON.stringify({ version: 1, reason })}\n`, 0o600);
-  } catch (error) {
-    problem = describeFileFailure(error);
-  }
+export function saveMaintenance({ dataDir, tagsFile }: Places, reason: string | undefined): void {
+  const content = { version: 1, reason, ...(tagsFile !== "" && { tags_file: resolve(tagsFile) }) };
+  const problem = writeStateFile(join(dataDir, fileName), reason === undefined ? undefined : content);
   if (problem !== undefined)
     throw new SerfError("STATE_FILE_FAILED", `Failed to write the maintenance file: ${problem}`);
 }

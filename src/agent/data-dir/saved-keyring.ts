@@ -6,27 +6,28 @@
  */
 
 import { createHash } from "node:crypto";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import * as v from "valibot";
 import { base64Decode, base64Encode } from "../../base/bytes.ts";
-import { SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
-import { readJsonFile } from "../../host/json-file.ts";
-import { makePrivateDirectory, writeFileWhole } from "../../host/replace-file.ts";
 import { isKeyLength } from "../../wire/cipher.ts";
 import { mayWrite } from "./claim.ts";
+import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const savedKey = v.pipe(
   v.string(),
   v.transform((text) => base64Decode(text) ?? new Uint8Array()),
   v.check((key) => isKeyLength(key.length)),
 );
-const savedKeyring = v.object({
-  version: v.literal(1),
-  keys: v.pipe(v.array(savedKey), v.nonEmpty()),
-  primary_hashes: v.array(v.string()),
-});
+const savedKeyring = {
+  what: "saved keyring",
+  schema: v.object({
+    version: v.literal(1),
+    keys: v.pipe(v.array(savedKey), v.nonEmpty()),
+    primary_hashes: v.array(v.string()),
+  }),
+  hint: "Copy the file from a working member. If you delete it, the agent starts with encrypt_key alone, or without encryption.",
+};
 
 /** The keys that an agent starts with. */
 export interface RestoredKeys {
@@ -36,7 +37,6 @@ export interface RestoredKeys {
   readonly saveKeys?: (keys: readonly Uint8Array[]) => string | undefined;
 }
 
-/** Without ".json", because the directory may also be the one of the configuration. */
 export function savedKeyringPath(dataDir: string): string {
   return join(dataDir, "keyring");
 }
@@ -47,7 +47,7 @@ export function savedKeyringPath(dataDir: string): string {
  */
 export function openSavedKeyring(dataDir: string, given: Uint8Array | undefined, logger: Logger): RestoredKeys {
   const path = savedKeyringPath(dataDir);
-  const saved = read(path);
+  const saved = readStateFile(path, savedKeyring);
   const continueWith = (keys: readonly Uint8Array[], hashes: readonly string[]): RestoredKeys => {
     const primaryHashes = new Set([...hashes, hash(keys[0]!)]);
     return { keys, saveKeys: (changed) => write(path, changed, primaryHashes.add(hash(changed[0]!))) };
@@ -76,7 +76,7 @@ export function openSavedKeyring(dataDir: string, given: Uint8Array | undefined,
 }
 
 export function warnOfUnconfiguredKeys(path: string, logger: Logger): void {
-  const advice = "To run without encryption, delete this file";
+  const advice = "To run without encryption, move this file away";
   logger.log("WARN", `agent: No key is configured, so the agent encrypts with the keys in ${path}. ${advice}`);
 }
 
@@ -84,30 +84,11 @@ function hash(key: Uint8Array): string {
   return createHash("sha256").update(key).digest("hex");
 }
 
-function read(path: string): v.InferOutput<typeof savedKeyring> | undefined {
-  let problem: string;
-  try {
-    const json = readJsonFile(path);
-    const parsed = v.safeParse(savedKeyring, "value" in json ? json.value : undefined);
-    if (parsed.success) return parsed.output;
-    problem = `${path}: ${"problem" in json ? json.problem : "not a saved keyring of version 1"}`;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    problem = describeFileFailure(error);
-  }
-  throw new SerfError("STATE_FILE_FAILED", `Failed to read the saved keyring: ${problem}`, {
-    hint: "Copy the file from a working member, or delete it to start with encrypt_key alone, or without encryption.",
-  });
-}
-
 function write(path: string, keys: readonly Uint8Array[], primaryHashes: ReadonlySet<string>): string | undefined {
-  const content = { version: 1, keys: keys.map(base64Encode), primary_hashes: [...primaryHashes] };
-  let problem: string | undefined;
-  try {
-    makePrivateDirectory(dirname(path));
-    problem = writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, 0o600);
-  } catch (error) {
-    problem = describeFileFailure(error);
-  }
+  const problem = writeStateFile(path, {
+    version: 1,
+    keys: keys.map(base64Encode),
+    primary_hashes: [...primaryHashes],
+  });
   return problem && `Failed to write keyring file: ${problem}`;
 }

@@ -32,7 +32,7 @@ export class OwnTags {
 
   /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
   constructor(config: AgentConfig, restored: Tags, deps: OwnTagsDeps) {
-    const reason = config.dataDir === "" ? undefined : readMaintenance(config.dataDir);
+    const reason = config.dataDir === "" ? undefined : readMaintenance(config);
     this.config = config;
     this.deps = deps;
     this.configured = config.tags;
@@ -117,8 +117,7 @@ export class OwnTags {
     try {
       if (tagsFile !== "") writeTagsFile(tagsFile, tags);
       isSaved = tagsFile !== "";
-      // Also beside a tags file, so that maintenance lasts if that option is added or removed.
-      if (dataDir !== "" && reason !== maintenanceOf({ tags: this.tags })) saveMaintenance(dataDir, reason);
+      if (dataDir !== "" && reason !== maintenanceOf({ tags: this.tags })) saveMaintenance(this.config, reason);
     } catch (error) {
       this.deps.log(isSaved ? "WARN" : "ERR", messageOf(error));
       if (!isSaved) throw error;

@@ -1,0 +1,85 @@
+/** Remembers where earlier starts kept their state, so that a removed or changed option loses none without a word. */
+
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import * as v from "valibot";
+import { messageOf } from "../../base/errors.ts";
+import { isSameFile } from "../../host/follow-links.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { mayWrite } from "./claim.ts";
+import { savedKeyringPath } from "./saved-keyring.ts";
+import { readStateFile, writeStateFile } from "./state-file.ts";
+
+const fileName = "paths";
+const pathsFile = {
+  what: "list of former paths",
+  schema: v.object({ version: v.literal(1), paths: v.record(v.string(), v.string()) }),
+  hint: "Check that the configuration still has its key, and then delete the file.",
+};
+
+/** By the key of the option. */
+type Paths = Readonly<Record<string, string>>;
+
+function readPaths(dataDir: string): Paths {
+  return readStateFile(join(dataDir, fileName), pathsFile)?.paths ?? {};
+}
+
+/** Empty if there is none. Without any configured key, the former one counts. Throws STATE_FILE_FAILED. */
+export function keyringFileOf({ encryptKey, keyringFile, dataDir }: AgentConfig): string {
+  if (keyringFile !== "" || encryptKey !== "" || dataDir === "") return keyringFile;
+  const { keyring_file: former = "" } = readPaths(dataDir);
+  return existsSync(former) ? former : "";
+}
+
+/** Saves the paths of this start, and returns a warning for all state that it leaves unused. */
+export function reviewPaths(config: AgentConfig): readonly string[] {
+  const { dataDir } = config;
+  if (dataDir === "") return [];
+  const keyringFile = keyringFileOf(config);
+  const saved = savedKeyringPath(dataDir);
+  const warnings = keyringFile !== "" && isUnused(saved, keyringFile) ? [unused(saved, "keyring_file is set")] : [];
+  let former: Paths = {};
+  try {
+    former = readPaths(dataDir);
+  } catch (error) {
+    // Only an agent without a key depends on the list.
+    warnings.push(messageOf(error));
+  }
+  const { paths, left } = comparePaths(former, { ...config, keyringFile });
+  warnings.push(...left);
+  if (isDeepStrictEqual(paths, former) || !mayWrite(dataDir)) return warnings;
+  // Every user may read it, so that one start as root does not stop the service's user.
+  const problem = writeStateFile(join(dataDir, fileName), { version: 1, paths }, 0o644);
+  return problem === undefined ? warnings : [...warnings, `Failed to write to data_dir: ${problem}`];
+}
+
+/** Returns the paths to remember, and a warning for each that is left behind. */
+function comparePaths(former: Paths, config: AgentConfig): { paths: Paths; left: readonly string[] } {
+  const { dataDir, encryptKey, keyringFile, pluginDir, snapshotPath, tagsFile } = config;
+  const present = {
+    keyring_file: keyringFile,
+    tags_file: tagsFile,
+    snapshot_path: snapshotPath,
+    plugin_dir: pluginDir,
+  };
+  const paths: Record<string, string> = {};
+  const left: string[] = [];
+  for (const [option, path] of Object.entries(present)) {
+    const before = former[option] ?? "";
+    const isLeft = isUnused(before, option === "plugin_dir" ? path || join(dataDir, "plugins") : path);
+    if (isLeft) left.push(unused(before, `${option} no longer names it`));
+    // A pipe such as /dev/stdin is something else at the next start. encrypt_key replaces a keyring file for good.
+    if (path !== "" && !/^\/(dev\/(fd|std|null)|proc\/)/.test(path)) paths[option] = resolve(path);
+    else if (isLeft && (option !== "keyring_file" || encryptKey === "")) paths[option] = before;
+  }
+  return { paths, left };
+}
+
+function isUnused(path: string, used: string): boolean {
+  return existsSync(path) && !isSameFile(path, used);
+}
+
+function unused(path: string, why: string): string {
+  return `The state in ${path} is not used, because ${why}. If that is intended, move it away`;
+}

@@ -1,0 +1,46 @@
+/** The small JSON files in the data directory. Their names have no ".json": it may also be the configuration's. */
+
+import { dirname } from "node:path";
+import * as v from "valibot";
+import { SerfError } from "../../base/errors.ts";
+import { describeFileFailure } from "../../host/file-failure.ts";
+import { readJsonFile } from "../../host/json-file.ts";
+import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/replace-file.ts";
+
+export interface StateFile<T> {
+  /** Such as "saved keyring". */
+  readonly what: string;
+  readonly schema: v.GenericSchema<unknown, T>;
+  /** The next step if it is damaged. */
+  readonly hint: string;
+}
+
+/** Returns undefined if the file does not exist. Throws STATE_FILE_FAILED. */
+export function readStateFile<T>(path: string, { what, schema, hint }: StateFile<T>): T | undefined {
+  const failed = (problem: string, next = hint) =>
+    new SerfError("STATE_FILE_FAILED", `Failed to read the ${what}: ${problem}`, { hint: next });
+  let json: ReturnType<typeof readJsonFile>;
+  try {
+    json = readJsonFile(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT") return undefined;
+    const denied = "Give data_dir and its files to the agent's user, or set another -data-dir.";
+    throw failed(describeFileFailure(error), code === "EACCES" ? denied : hint);
+  }
+  const parsed = v.safeParse(schema, "value" in json ? json.value : undefined);
+  if (parsed.success) return parsed.output;
+  throw failed(`${path}: ${"problem" in json ? json.problem : `not a ${what} of version 1`}`);
+}
+
+/** Without content, removes the file. Returns the problem if it fails. */
+export function writeStateFile(path: string, content: object | undefined, mode = 0o600): string | undefined {
+  try {
+    makePrivateDirectory(dirname(path));
+    if (content !== undefined) return writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, mode);
+    removeFile(path);
+    return undefined;
+  } catch (error) {
+    return describeFileFailure(error);
+  }
+}

@@ -2,8 +2,7 @@ import { messageOf } from "../base/errors.ts";
 import type { ResolvedOptions } from "../base/options.ts";
 import { connectSerf, type SerfClient } from "../client/client.ts";
 import type { ReconnectOptions } from "../client/options.ts";
-import { rpcAddressDefault } from "../rpc/address.ts";
-import { keyFromRun } from "../rpc/run-variables.ts";
+import { addressIn, keyIn } from "../rpc/run-variables.ts";
 import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
@@ -20,13 +19,12 @@ export function failed(failing: string): (error: unknown) => never {
 
 /** Returns the address of the agent from the flag, the environment or the default. */
 export function agentAddress({ rpcAddress }: ResolvedOptions<typeof rpcOptions>, { environment }: Terminal): string {
-  return rpcAddress || environment["SERF_RPC_ADDR"] || rpcAddressDefault;
+  return rpcAddress || addressIn(environment);
 }
 
 /** Returns the agent's key from the flag, the environment or the run that has started this command. */
 export function agentKey(options: ResolvedOptions<typeof rpcOptions>, terminal: Terminal): string {
-  const { environment } = terminal;
-  return options.rpcAuthKey || environment["SERF_RPC_AUTH"] || keyFromRun(environment, agentAddress(options, terminal));
+  return options.rpcAuthKey || keyIn(terminal.environment, agentAddress(options, terminal));
 }
 
 /**

@@ -1,35 +1,42 @@
 /**
- * The variables that lead `serf` in the script of a run to the agent that started it.
+ * The variables that lead the command `serf` in the script of a run to the agent that started it.
  *
- * A script may also start an agent, or talk to another one. So the key is not in SERF_RPC_AUTH, which both would take
- * as theirs. And the address has a copy, by which a new agent knows that no operator has set it.
+ * They are not SERF_RPC_ADDR and SERF_RPC_AUTH, because `serf agent` reads those as options. A script that restarts its
+ * agent would keep the old address against the new configuration, perhaps one that is open to the network.
  */
+
+import { rpcAddressDefault } from "./address.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
+const names = ["SERF_RUN_RPC_ADDR", "SERF_RUN_RPC_AUTH", "SERF_RUN_INHERITED_ADDR"] as const;
+
 /** Returns the variables to add to those that the script inherits. */
-export function runVariables(address: string, authKey: string, inherited: Environment): Record<string, string> {
-  const isInherited = inherited["SERF_RPC_ADDR"] === address;
+export function runVariables(
+  address: string,
+  authKey: string,
+  inherited: Environment,
+): Record<(typeof names)[number], string> {
   return {
-    SERF_RPC_ADDR: address,
-    ...(!isInherited && { SERF_RUN_DEFAULT_ADDR: address }),
-    ...(authKey !== "" && { SERF_RUN_RPC_KEY: `${authKey}@${address}` }),
+    SERF_RUN_RPC_ADDR: address,
+    SERF_RUN_RPC_AUTH: authKey,
+    SERF_RUN_INHERITED_ADDR: inherited["SERF_RPC_ADDR"] ?? "",
   };
 }
 
-/** Returns the key of the run's agent if that is at `address`, and otherwise an empty string. */
-export function keyFromRun({ SERF_RUN_RPC_KEY: given = "" }: Environment, address: string): string {
-  return given.endsWith(`@${address}`) ? given.slice(0, -address.length - 1) : "";
+/** The address for a command without -rpc-addr. In a run, SERF_RPC_ADDR counts only if the script has changed it. */
+export function addressIn(environment: Environment): string {
+  const { SERF_RPC_ADDR: given = "", SERF_RUN_RPC_ADDR: ofRun, SERF_RUN_INHERITED_ADDR: inherited } = environment;
+  return (given === inherited ? ofRun : given) || rpcAddressDefault;
 }
 
-/** Whether SERF_RPC_ADDR is what a run has set. A new agent then prefers the address in its files. */
-export function isAddressFromRun({ SERF_RPC_ADDR: address, SERF_RUN_DEFAULT_ADDR: copy }: Environment): boolean {
-  return address !== undefined && address === copy;
+/** The key for a command without -rpc-auth. That of a run goes only to its agent. */
+export function keyIn(environment: Environment, address: string): string {
+  const { SERF_RPC_AUTH: given, SERF_RUN_RPC_ADDR: ofRun, SERF_RUN_RPC_AUTH: key } = environment;
+  return given || (address === ofRun && key) || "";
 }
 
-/** A new agent does not pass them on to its own scripts. */
+/** An agent that a run has started does not pass them on to its own scripts. */
 export function removeRunVariables(environment: Record<string, string | undefined>): void {
-  if (isAddressFromRun(environment)) delete environment["SERF_RPC_ADDR"];
-  delete environment["SERF_RUN_DEFAULT_ADDR"];
-  delete environment["SERF_RUN_RPC_KEY"];
+  for (const name of names) delete environment[name];
 }

@@ -21,11 +21,11 @@ test.skipIf(process.platform === "win32")(
   async () => {
     const rpcAddress = `127.0.0.1:${await sandbox.port()}`;
     const ofThird = await configFile({ bind: "127.0.0.1:0", node_name: "third", rpc_addr: rpcAddress });
-    const [toThird, startThird] = [`-rpc-addr=${rpcAddress}`, `${serf} agent ${ofThird} >/dev/null &`];
+    const [toThird, startThird] = [`-rpc-addr=${rpcAddress}`, `SERF_RPC_ADDR= ${serf} agent ${ofThird} >/dev/null &`];
     const askThird = (env: string) =>
       `${serf} wait ${toThird} -timeout=15s && ${env} ${serf} info ${toThird}; kill $!; wait`;
     const handlers = [
-      `-event-handler=run:own=${serf} info`,
+      `-event-handler=run:own=${serf} info; echo "agents inherit $SERF_RPC_ADDR."`,
       `-event-handler=run:third=${startThird} ${askThird("")}`,
       `-event-handler=run:guarded=export SERF_RPC_AUTH=key; ${startThird} ${askThird("SERF_RPC_AUTH=")}`,
     ];
@@ -33,7 +33,7 @@ test.skipIf(process.platform === "win32")(
     const args = [await configFile({ rpc_auth: "key" }), ...handlers];
     await sandbox.startAgent({ kind: "ours", name: "b", args, join: [a], env: { SERF_RPC_ADDR: a.rpcAddress } });
     const run = (name: string) => commandHere(["run", `-rpc-addr=${a.rpcAddress}`, "-node=b", name]);
-    expect((await run("own")).stdout).toMatch(/\sname = b\n/);
+    expect((await run("own")).stdout).toMatch(new RegExp(`\\sname = b\\n.*agents inherit ${a.rpcAddress}\\.`, "s"));
     expect((await run("third")).stdout).toMatch(/\sname = third\n/);
     expect((await run("guarded")).stdout).toContain("Authentication required");
   },

@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
 import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options.ts";
-import { isAddressFromRun } from "../../rpc/run-variables.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, hasCommand, parseEventHandler } from "../scripts/event-handler.ts";
@@ -38,13 +37,11 @@ const broadcastTimeoutMsMin = 1000;
  * and its place.
  */
 export function loadConfig(flags: OptionSource, hostName: string, environment: Environment = {}): LoadedConfig {
-  const { SERF_RPC_ADDR: rpcAddress, ...others } = environment;
-  const fromRun = isAddressFromRun(environment);
-  const { source, notices } = readEnvironment(fromRun ? others : environment);
+  const { source, notices } = readEnvironment(environment);
   const given = mergeSources(agentOptions, [source, flags]);
   const { configPaths = [] }: Partial<AgentOptions> = given;
   const files = readConfigPaths(configPaths.filter(isNotBlank), given);
-  const merged = mergeSources(agentOptions, [fromRun ? { rpcAddress } : {}, ...files.sources, source, flags]);
+  const merged = mergeSources(agentOptions, [...files.sources, source, flags]);
   const loaded = completeConfig(resolveOptions(agentOptions, merged), hostName);
   return { ...loaded, notices: [...notices, ...files.notices, ...loaded.notices] };
 }

@@ -36,7 +36,11 @@ export function compileMemberFilter(
   { name = "", status = "", tags = {} }: MemberCriteria,
   mode: MatchMode,
 ): MemberFilter | { readonly problem: string } {
-  const compile = (expression: string) => RE2JS.compile(modes[mode](expression));
+  const compile = (expression: string) => {
+    // The added parentheses would make "a)|(b" valid.
+    if (mode === "whole") RE2JS.compile(modes.anchored(expression));
+    return RE2JS.compile(modes[mode](expression));
+  };
   try {
     const ofTags = Object.entries(tags).flatMap(([tag, expressions]) =>
       [expressions].flat().map((expression) => ({ tag, pattern: compile(expression) })),

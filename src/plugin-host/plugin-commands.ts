@@ -84,8 +84,12 @@ export class PluginCommands {
     const known = action as PluginActionName;
     const read = v.safeParse(inputs[known] as v.GenericSchema<unknown, never>, input);
     if (!read.success) throw new SerfError("INVALID_OPTION", `plugin ${action}: ${read.issues[0].message}`);
-    const isOpen = known === "call" && this.isOpen(read.output);
-    const refusal = isOpen ? undefined : await findRefusal(`plugin ${known}`, actionRules[known], this.access, caller);
+    const call = known === "call" ? (read.output as PluginActionInput<"call">) : undefined;
+    const what = call === undefined ? known : `${call.name} ${call.action}`;
+    const refusal =
+      call && this.isOpen(call)
+        ? undefined
+        : await findRefusal(`plugin ${what}`, actionRules[known], this.access, caller);
     if (refusal === undefined) return this.performers[known](read.output, caller);
     caller?.refused(refusal);
     throw new SerfError("PLUGIN_REFUSED", refusal);

@@ -58,6 +58,7 @@ describe("an event handler", () => {
     ['{"script":"x","concurrency":0}', /"concurrency" must be an integer from 1 to 64/],
     ['{"script":"x","concurrency":"2"}', /"concurrency" must be/],
     ['{"script":"x","tags":["role"]}', /"tags" must be an object of regular expressions/],
+    ['{"script":"x","tags":{"role":"web)|(db"}}', /"tags": Failed to compile regex/],
     ['{"script":"x","tags":{"role":"("}}', /"tags": Failed to compile regex/],
   ])("%s is refused with what is wrong", (text, problem) => {
     expect(() => parsed(text)).toThrow(problem);

@@ -85,7 +85,8 @@ export function restoreKeys(config: AgentConfig, logger: Logger): RestoredKeys {
   }
   const keys = readKeys(readJson(path, "keyring"));
   logger.log("INFO", `agent: Restored keyring with ${keys.length} keys from ${path}`);
-  return { keys, saveKeys: (changed) => writeKeyringFile(path, changed) };
+  // A file that no option names may belong to another agent by now.
+  return path === config.keyringFile ? { keys, saveKeys: (changed) => writeKeyringFile(path, changed) } : { keys };
 }
 
 function readTags(json: unknown): Tags {

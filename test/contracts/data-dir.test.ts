@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Server } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -46,7 +46,7 @@ describe("saved keys", () => {
     await first.shutdown();
     const second = await start({ dataDir });
     expect(keysOf(second)).toEqual([newKey]);
-    expect(warningsOf(second)).toEqual([expect.stringMatching(/No key is configured.*keyring\. To run without/)]);
+    expect(warningsOf(second)).toEqual([expect.stringMatching(/No key is configured.*keyring\. Configure a key/)]);
     await second.shutdown();
     rmSync(join(dataDir, "keyring"));
     const third = await start({ dataDir });
@@ -81,6 +81,24 @@ describe("saved keys", () => {
       expect([keysOf(agent), warningsOf(agent)]).toEqual([[key], warnings]);
       await agent.shutdown();
     }
+  });
+
+  test("in a copied directory are that copy's, and a keyring file that no option names is never changed", async () => {
+    const [original, copy] = [await sandbox.folder(), await sandbox.folder()];
+    const keyringFile = join(original, "keys.json");
+    writeFileSync(keyringFile, JSON.stringify([oldKey]));
+    await (await start({ dataDir: original, keyringFile })).shutdown();
+    for (const name of ["paths", "keys.json"]) copyFileSync(join(original, name), join(copy, name));
+    const agent = await start({ dataDir: copy });
+    expect(warningsOf(agent)).toEqual([expect.stringContaining(`${copy}/keys.json`)]);
+    await rotate(agent);
+    for (const folder of [original, copy]) expect(readFileSync(join(folder, "keys.json"), "utf8")).toContain(oldKey);
+  });
+
+  test("in keyring.json count in a directory of 0.3.0, which has no list of paths", async () => {
+    const dataDir = await sandbox.folder();
+    writeFileSync(join(dataDir, "keyring.json"), JSON.stringify([newKey]));
+    expect(keysOf(await start({ dataDir }))).toEqual([newKey]);
   });
 
   test("are named in a warning if other options replace them, like tags, a snapshot and plugins", async () => {
@@ -129,7 +147,9 @@ test("maintenance lasts when tags_file is added or removed, and stays ended", as
   ]);
   // As serf-ts 0.3.0 ends it, after a rollback.
   writeFileSync(tagsFile, "{}");
-  expect(await restart(tagsFile)).toBeUndefined();
+  expect([await restart(tagsFile), await restart("")]).toEqual([undefined, undefined]);
+  writeFileSync(tagsFile, '{"serf.maint": "fan"}');
+  expect([await restart(tagsFile), await restart("")]).toEqual(["fan", "fan"]);
 });
 
 describe("saved plugins", () => {

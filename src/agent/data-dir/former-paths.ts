@@ -1,7 +1,7 @@
 /** Remembers where earlier starts kept their state, so that a removed or changed option loses none without a word. */
 
-import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { statSync } from "node:fs";
+import { isAbsolute, join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
 import { messageOf } from "../../base/errors.ts";
@@ -18,18 +18,19 @@ const pathsFile = {
   hint: "Check that the configuration still has its key, and then delete the file.",
 };
 
-/** By the key of the option. */
+/** By the key of the option. A path inside the data directory is relative, so that a copy has its own. */
 type Paths = Readonly<Record<string, string>>;
 
 function readPaths(dataDir: string): Paths {
-  return readStateFile(join(dataDir, fileName), pathsFile)?.paths ?? {};
+  // serf-ts 0.3.0 keeps no list. This is the usual name.
+  return readStateFile(join(dataDir, fileName), pathsFile)?.paths ?? { keyring_file: "keyring.json" };
 }
 
 /** Empty if there is none. Without any configured key, the former one counts. Throws STATE_FILE_FAILED. */
 export function keyringFileOf({ encryptKey, keyringFile, dataDir }: AgentConfig): string {
   if (keyringFile !== "" || encryptKey !== "" || dataDir === "") return keyringFile;
-  const { keyring_file: former = "" } = readPaths(dataDir);
-  return existsSync(former) ? former : "";
+  const { keyring_file: former } = readPaths(dataDir);
+  return former !== undefined && mayExist(resolve(dataDir, former)) ? resolve(dataDir, former) : "";
 }
 
 /** Saves the paths of this start, and returns a warning for all state that it leaves unused. */
@@ -66,20 +67,34 @@ function comparePaths(former: Paths, config: AgentConfig): { paths: Paths; left:
   const paths: Record<string, string> = {};
   const left: string[] = [];
   for (const [option, path] of Object.entries(present)) {
-    const before = former[option] ?? "";
+    const before = former[option] === undefined ? "" : resolve(dataDir, former[option]);
     const isLeft = isUnused(before, option === "plugin_dir" ? path || join(dataDir, "plugins") : path);
-    if (isLeft) left.push(unused(before, `${option} no longer names it`));
+    if (isLeft) left.push(unused(before, `${option} does not name it`));
     // A pipe such as /dev/stdin is something else at the next start. encrypt_key replaces a keyring file for good.
-    if (path !== "" && !/^\/(dev\/(fd|std|null)|proc\/)/.test(path)) paths[option] = resolve(path);
-    else if (isLeft && (option !== "keyring_file" || encryptKey === "")) paths[option] = before;
+    if (path !== "" && !/^\/(dev\/(fd|std|null)|proc\/)/.test(path)) paths[option] = shorten(path, dataDir);
+    else if (isLeft && (option !== "keyring_file" || encryptKey === "")) paths[option] = shorten(before, dataDir);
   }
   return { paths, left };
 }
 
+function shorten(path: string, dataDir: string): string {
+  const inside = relative(dataDir, path);
+  return inside.startsWith("..") || isAbsolute(inside) ? resolve(path) : inside;
+}
+
+/** Also true if this user cannot find out. */
+function mayExist(path: string): boolean {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ENOTDIR";
+  }
+}
+
 function isUnused(path: string, used: string): boolean {
-  return existsSync(path) && !isSameFile(path, used);
+  return mayExist(path) && !isSameFile(path, used);
 }
 
 function unused(path: string, why: string): string {
-  return `The state in ${path} is not used, because ${why}. If that is intended, move it away`;
+  return `The state in ${path} is not used, because ${why}. If no agent needs it, move it away`;
 }

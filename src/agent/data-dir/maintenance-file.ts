@@ -24,9 +24,18 @@ export function readMaintenance({ dataDir, tagsFile }: Places): string | undefin
 }
 
 /** Without a reason, removes the file. Throws STATE_FILE_FAILED. */
-export function saveMaintenance({ dataDir, tagsFile }: Places, reason: string | undefined): void {
-  const content = { version: 1, reason, ...(tagsFile !== "" && { tags_file: resolve(tagsFile) }) };
-  const problem = writeStateFile(join(dataDir, fileName), reason === undefined ? undefined : content);
+export function saveMaintenance(places: Places, reason: string | undefined): void {
+  const problem = write(places, reason);
   if (problem !== undefined)
     throw new SerfError("STATE_FILE_FAILED", `Failed to write the maintenance file: ${problem}`);
+}
+
+/** Makes the file agree with the tags file, which others may have changed. A failure loses only this copy. */
+export function copyMaintenance(places: Places, reason: string | undefined): void {
+  if (places.dataDir !== "" && places.tagsFile !== "") write(places, reason);
+}
+
+function write({ dataDir, tagsFile }: Places, reason: string | undefined): string | undefined {
+  const content = { version: 1, reason, ...(tagsFile !== "" && { tags_file: resolve(tagsFile) }) };
+  return writeStateFile(join(dataDir, fileName), reason === undefined ? undefined : content);
 }

@@ -76,7 +76,7 @@ export function openSavedKeyring(dataDir: string, given: Uint8Array | undefined,
 }
 
 export function warnOfUnconfiguredKeys(path: string, logger: Logger): void {
-  const advice = "To run without encryption, move this file away";
+  const advice = "Configure a key. To run without encryption, move this file away";
   logger.log("WARN", `agent: No key is configured, so the agent encrypts with the keys in ${path}. ${advice}`);
 }
 

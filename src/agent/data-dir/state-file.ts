@@ -1,11 +1,14 @@
 /** The small JSON files in the data directory. Their names have no ".json": it may also be the configuration's. */
 
+import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
 import * as v from "valibot";
 import { SerfError } from "../../base/errors.ts";
 import { describeFileFailure } from "../../host/file-failure.ts";
 import { readJsonFile } from "../../host/json-file.ts";
 import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/replace-file.ts";
+
+const privateMode = 0o600;
 
 export interface StateFile<T> {
   /** Such as "saved keyring". */
@@ -34,12 +37,14 @@ export function readStateFile<T>(path: string, { what, schema, hint }: StateFile
 }
 
 /** Without content, removes the file. Returns the problem if it fails. */
-export function writeStateFile(path: string, content: object | undefined, mode = 0o600): string | undefined {
+export function writeStateFile(path: string, content: object | undefined, mode = privateMode): string | undefined {
   try {
     makePrivateDirectory(dirname(path));
-    if (content !== undefined) return writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, mode);
-    removeFile(path);
-    return undefined;
+    if (content === undefined) return void removeFile(path);
+    const problem = writeFileWhole(path, `${JSON.stringify(content, undefined, 2)}\n`, mode);
+    // The umask can have narrowed it.
+    if (problem === undefined && mode !== privateMode) chmodSync(path, mode);
+    return problem;
   } catch (error) {
     return describeFileFailure(error);
   }

@@ -8,7 +8,7 @@ import type { Tags } from "../../serf/members/member.ts";
 import { sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";
+import { copyMaintenance, readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";
 import { writeTagsFile } from "../state-files.ts";
 import { announcedTags, checkRoom } from "./announced-tags.ts";
 import { readServices, type ServiceDeclaration } from "./declaration.ts";
@@ -39,6 +39,7 @@ export class OwnTags {
     this.tags = reason === undefined ? restored : { ...restored, [maintenanceTag]: reason };
     this.services = readServices(config.services);
     checkRoom(this.tags, this.services, config.protocolVersion);
+    if (reason === undefined) copyMaintenance(config, maintenanceOf({ tags: restored }));
   }
 
   /** The tags that other members see. */

@@ -7,11 +7,12 @@ import { isRejected, type Rejected } from "../base/rejected.ts";
 import { finish, WorkSlice } from "../base/work-slice.ts";
 import type { UserDataDelegate } from "../memberlist/delegates.ts";
 import type { BroadcastQueue, QueuedListener } from "../memberlist/gossip/broadcast-queue.ts";
+import { isGone } from "../memberlist/members/transitions.ts";
 import type { SerfDeps } from "./deps.ts";
+import type { Meeting, OwnJoin } from "./events/horizon.ts";
 import type { Joining } from "./join/joining.ts";
-import { decideHorizon, type OwnJoin } from "./join/past-events.ts";
 import { decodeSerfMessage, encodeSerfMessage, type LeaveIntent, type Relay, type SerfMessage } from "./messages.ts";
-import { encodePushPull, openPushPull, readPushPull } from "./push-pull-message.ts";
+import { encodePushPull, openPushPull, type PushPullMessage, readPushPull } from "./push-pull-message.ts";
 import { type ExchangedState, localState, mergeRemoteState } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
@@ -32,7 +33,7 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly rejectionLog: RateLimitedLog;
   private readonly startedMs: number;
   /** Gossip repeats events also to a node that has restarted since. Its first push/pull shows which are old. */
-  private readonly earlyEvents: Uint8Array[] = [];
+  private readonly earlyEvents: { readonly bytes: Uint8Array; readonly arrivedMs: number }[] = [];
 
   constructor(deps: GossipDelegateDeps, host: Host) {
     this.deps = deps;
@@ -47,16 +48,22 @@ export class GossipDelegate implements UserDataDelegate {
 
   receiveUserMessage(bytes: Uint8Array): void {
     this.host.metrics.sample("serf.msgs.received", bytes.length);
+    this.receiveBytes(bytes, undefined);
+  }
+
+  /** `arrivedMs`: of a message that has waited. */
+  private receiveBytes(bytes: Uint8Array, arrivedMs: number | undefined): void {
     const message = decodeSerfMessage(bytes);
     if (isRejected(message)) {
       this.note(message);
       return;
     }
     if (message.kind === "user-event" && this.isEarly) {
-      if (this.earlyEvents.length < earlyEventsMax) this.earlyEvents.push(bytesToKeep(bytes));
+      if (this.earlyEvents.length < earlyEventsMax)
+        this.earlyEvents.push({ bytes: bytesToKeep(bytes), arrivedMs: arrivedMs ?? this.host.clock.monotonicMs() });
       return;
     }
-    const queue = this.receive(message);
+    const queue = this.receive(message, arrivedMs);
     // The message is part of a whole packet, which would stay in memory.
     if (queue !== undefined) this.deps.broadcasts.passOn(queue, bytesToKeep(bytes));
   }
@@ -88,14 +95,28 @@ export class GossipDelegate implements UserDataDelegate {
     const slice = new WorkSlice();
     const remote = yield* readPushPull(state, slice);
     if (isRejected(remote)) return this.note(remote);
-    const joining = this.deps.joining();
-    const { hasJoined, replays } = joining;
-    const node = { name: this.deps.options.nodeName, startedMs: this.startedMs, hasJoined, replays };
-    const horizon = decideHorizon(node, remote, own);
-    yield* mergeRemoteState(remote, this.deps, horizon, (intent) => this.passOn(intent), slice);
-    joining.noteExchange();
+    const meeting = this.describe(remote, own);
+    yield* mergeRemoteState(remote, this.deps, meeting, (intent) => this.passOn(intent), slice);
+    this.deps.joining().noteExchange();
     if (this.earlyEvents.length > 0) yield;
-    for (const bytes of this.earlyEvents.splice(0)) this.receiveUserMessage(bytes);
+    for (const { bytes, arrivedMs } of this.earlyEvents.splice(0)) this.receiveBytes(bytes, arrivedMs);
+  }
+
+  private describe(remote: PushPullMessage, own: OwnJoin | undefined): Meeting {
+    const { joining, memberlist, options } = this.deps;
+    const { hasJoined, replays } = joining();
+    // Serf lists failed members for longer than memberlist does.
+    const { listedState = "dead" } = memberlist().names.own;
+    const listing = !remote.statusTimes.has(options.nodeName) ? "none" : isGone(listedState) ? "gone" : "living";
+    const replay = own?.replay ?? (!hasJoined && replays);
+    return {
+      isFirst: !hasJoined,
+      replay,
+      listing,
+      own,
+      startedMs: this.startedMs,
+      nowMs: this.host.clock.monotonicMs(),
+    };
   }
 
   private get isEarly(): boolean {
@@ -109,7 +130,7 @@ export class GossipDelegate implements UserDataDelegate {
   }
 
   /** Returns the queue in which the message is passed on, if it is new here. */
-  private receive(message: SerfMessage): BroadcastQueue | undefined {
+  private receive(message: SerfMessage, arrivedMs: number | undefined): BroadcastQueue | undefined {
     const { membership, events, queries, broadcasts } = this.deps;
     switch (message.kind) {
       case "leave":
@@ -120,7 +141,7 @@ export class GossipDelegate implements UserDataDelegate {
         return membership.receiveJoinIntent(message) ? broadcasts.intents : undefined;
       case "user-event":
         this.trace("messageUserEventType", message.name);
-        return events.receive(message) ? broadcasts.events : undefined;
+        return events.receive(message, arrivedMs) ? broadcasts.events : undefined;
       case "query":
         this.trace("messageQueryType", message.name);
         return queries.receive(message) ? broadcasts.queries : undefined;

@@ -61,6 +61,8 @@ function slot(time: number, ...names: string[]) {
   return { time, items: names.map((name) => ({ name, payload: new Uint8Array(0), ageMs: undefined })) };
 }
 
+const regular = { isFirst: false, replay: false, listing: "none", own: undefined, startedMs: 0, nowMs: 0 } as const;
+
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
 
 /** Returns of whom a leave was passed on. */
@@ -70,7 +72,7 @@ function merge(remote: PushPullMessage, state: ExchangedState, replay = true): s
     mergeRemoteState(
       remote,
       state,
-      replay ? {} : { lamportTime: remote.eventTime },
+      { ...regular, isFirst: !replay },
       ({ node }) => void passedOn.push(node),
       new WorkSlice(),
     ),
@@ -149,7 +151,7 @@ describe("a large remote state", () => {
       const slice = new WorkSlice();
       const remote = yield* readPushPull(encoded, slice);
       if (isRejected(remote)) throw new Error(remote.detail);
-      yield* mergeRemoteState(remote, state, {}, () => undefined, slice);
+      yield* mergeRemoteState(remote, state, regular, () => undefined, slice);
     }
     expect([...readAndMerge()].length).toBeGreaterThanOrEqual(slicesMin);
   });

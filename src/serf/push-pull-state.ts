@@ -2,7 +2,8 @@
 
 import { emptyBytes } from "../base/bytes.ts";
 import type { WorkSlice } from "../base/work-slice.ts";
-import type { Horizon, ReceivedEvents } from "./events/received-events.ts";
+import type { Meeting } from "./events/horizon.ts";
+import type { ReceivedEvents } from "./events/received-events.ts";
 import type { SerfMembership } from "./members/serf-membership.ts";
 import type { LeaveIntent } from "./messages.ts";
 import type { PushPullMessage } from "./push-pull-message.ts";
@@ -42,7 +43,7 @@ export function localState(
 export function* mergeRemoteState(
   remote: PushPullMessage,
   { membership, events, queries }: ExchangedState,
-  horizon: Horizon,
+  meeting: Meeting,
   passOn: (intent: LeaveIntent) => void,
   slice: WorkSlice,
 ): Generator<void, void> {
@@ -50,7 +51,7 @@ export function* mergeRemoteState(
   membership.clock.witness(remote.lamportTime - 1);
   queries.clock.witness(remote.queryTime - 1);
   yield* mergeStatuses(remote, membership, passOn, slice);
-  yield* events.merge(remote, horizon, slice);
+  yield* events.merge(remote, meeting, slice);
 }
 
 function* mergeStatuses(

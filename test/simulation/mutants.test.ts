@@ -258,7 +258,9 @@ describe("a planted bug is found:", () => {
   });
 
   test("a restarted node that takes old events for new", () => {
-    mutate(ReceivedEvents.prototype, "merge", (real, _, [remote, , slice]) => real(remote, {}, slice));
+    mutate(ReceivedEvents.prototype, "merge", (real, _, [remote, meeting, slice]) =>
+      real(remote, { ...meeting, replay: true }, slice),
+    );
     expect(complaints(regression("restart-without-seeds"))).toContain("old-events");
   });
 

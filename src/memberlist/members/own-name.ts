@@ -27,6 +27,8 @@ export interface OwnNameDeps extends MemberDeps {
  * predecessor is certainly gone, this node does not wait for them, and announces that it left.
  */
 export class OwnName {
+  /** The state of this node in the latest push/pull. Undefined if that did not list it at its address. */
+  listedState: Member["state"] | undefined;
   private readonly deps: OwnNameDeps;
   private readonly presence: PresenceChecks;
   /** This node before each of its last moves. */
@@ -61,6 +63,7 @@ export class OwnName {
    */
   receiveListing(listed: Member | undefined, isOwnClaim: boolean): void {
     const { clock, membership, options } = this.deps;
+    this.listedState = listed && isSameEndpoint(listed, membership.self) ? listed.state : undefined;
     if (!options.nameTakeover || membership.hasLeft || this.isStopped) return;
     const isAlone = membership.size === 1;
     if (isAlone && this.predecessor === undefined) this.arrivedMs = clock.monotonicMs();

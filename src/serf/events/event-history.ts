@@ -27,8 +27,6 @@ export class EventHistory {
   private readonly host: Host;
   private readonly known: EventDigest;
   private readonly complaints: RateLimitedLog;
-  /** Events before this time are refused. */
-  private minimumTime = 0;
   /** Only events from this time on can be missing here. Undefined until the first event or push/pull. */
   private missingFrom: number | undefined;
 
@@ -44,7 +42,6 @@ export class EventHistory {
   add(lamportTime: number, { name, payload, sentAtMs }: KnownEvent): KnownEvent | undefined {
     const { buffer, clock } = this;
     clock.witness(lamportTime);
-    if (lamportTime < this.minimumTime) return undefined;
     const admission = buffer.judge(lamportTime, clock.time, { name, payload });
     if (admission === "too-old" || admission === "full") {
       const why = admission === "full" ? "one too many " : "old ";
@@ -60,12 +57,6 @@ export class EventHistory {
     return event;
   }
 
-  /** Refuses events from before that time from now on. */
-  ignoreBefore(time: number): void {
-    this.minimumTime = Math.max(this.minimumTime, time);
-    this.missFrom(time);
-  }
-
   /** Events from before that time are not asked for. */
   missFrom(time: number): void {
     this.missingFrom = Math.max(this.missingFrom ?? 0, time);
@@ -76,7 +67,7 @@ export class EventHistory {
    * snapshot has a clock that is behind. More of its events may have been lost.
    */
   reachBackTo(time: number): void {
-    if (this.missingFrom !== undefined && time >= this.minimumTime) this.missingFrom = Math.min(this.missingFrom, time);
+    if (this.missingFrom !== undefined) this.missingFrom = Math.min(this.missingFrom, time);
   }
 
   /** Earlier events were not missed. Returns false if there was an event or a push/pull before. */

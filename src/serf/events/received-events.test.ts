@@ -74,7 +74,8 @@ describe("receiving a user event", () => {
     events.addOwn(message("own", 1));
     events.receive(message("gossiped", 2));
     const items = [{ name: "pulled", payload: new Uint8Array(0), ageMs: 0 }];
-    finish(events.merge({ eventTime: 4, events: [{ time: 3, items }] }, {}, new WorkSlice()));
+    const meeting = { isFirst: false, replay: false, listing: "none", own: undefined, startedMs: 0, nowMs: 0 } as const;
+    finish(events.merge({ eventTime: 4, events: [{ time: 3, items }] }, meeting, new WorkSlice()));
     expect(received).toEqual(["gossiped gossip", "pulled push-pull"]);
   });
 

@@ -1,4 +1,5 @@
 import { emptyBytes } from "../../base/bytes.ts";
+import { assert } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
 import type { WorkSlice } from "../../base/work-slice.ts";
 import type { LamportSlot } from "../lamport-buffer.ts";
@@ -10,19 +11,10 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import { EventHistory } from "./event-history.ts";
 import { EventOrder } from "./event-order.ts";
 import type { SerfEvent, UserEvent } from "./events.ts";
+import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, openHorizon } from "./horizon.ts";
 
 /** How an event of another member arrived. */
 export type EventSource = "gossip" | "push-pull";
-
-/** Where this node's time in the cluster begins. Earlier events are not reported. An omitted limit stays as it is. */
-export interface Horizon {
-  /** For events with an age: a time of this node's monotonic clock. */
-  readonly sinceMs?: number;
-  /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
-  readonly lamportTime?: number;
-  /** No event of this push/pull is reported. */
-  readonly skipsAll?: boolean;
-}
 
 export interface ReceivedEventsDeps {
   readonly options: {
@@ -46,8 +38,7 @@ export class ReceivedEvents {
   private readonly antiEntropy: AntiEntropy;
   private readonly counter: NamedCounter;
   private readonly host: Host;
-  private sinceMs = Number.NEGATIVE_INFINITY;
-  private sinceTime = 0;
+  private horizon: Horizon = openHorizon;
 
   constructor(deps: ReceivedEventsDeps, host: Host) {
     this.deps = deps;
@@ -71,9 +62,9 @@ export class ReceivedEvents {
   }
 
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
-  receive(message: UserEventMessage): boolean {
-    if (message.lamportTime < this.sinceTime) return false;
-    const event = this.receiveFrom("gossip", message, this.host.clock.monotonicMs());
+  receive(message: UserEventMessage, arrivedMs = this.host.clock.monotonicMs()): boolean {
+    if (isOld({ by: "gossip", lamportTime: message.lamportTime, arrivedMs }, this.horizon)) return false;
+    const event = this.receiveFrom("gossip", message, arrivedMs);
     if (event === undefined) return false;
     this.history.reachBackTo(event.lamportTime);
     this.order.take(event.lamportTime, event, false);
@@ -83,13 +74,13 @@ export class ReceivedEvents {
   /** Takes the events that a push/pull brought, after it has moved the horizon. */
   *merge(
     { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
-    { sinceMs = this.sinceMs, lamportTime, skipsAll = false }: Horizon,
+    meeting: Meeting,
     slice: WorkSlice,
   ): Generator<void, void> {
     // No message has the time that the other side's clock shows now.
     this.clock.witness(eventTime - 1);
-    this.sinceMs = sinceMs;
-    if (lamportTime !== undefined) this.skipBefore(lamportTime);
+    this.moveTo(moveHorizon(this.horizon, meeting, { eventTime, events }));
+    const by = isIntroduction(meeting) ? "introduction" : "push-pull";
     const nowMs = this.host.clock.monotonicMs();
     const isFirst = this.history.beginAt(eventTime);
     // HashiCorp Serf sends its ring of events as it is in memory, not in order.
@@ -97,7 +88,7 @@ export class ReceivedEvents {
     const newEvents: [number, UserEvent][] = [];
     for (const { time, items } of sorted) {
       for (const item of items) {
-        const event = this.receiveListed(time, item, nowMs, skipsAll);
+        const event = this.receiveListed(time, item, nowMs, by);
         if (event !== undefined) newEvents.push([time, event]);
         if (!slice.isOver()) continue;
         this.order.takeAll(newEvents.splice(0));
@@ -114,8 +105,8 @@ export class ReceivedEvents {
   resumeAfter(lamportTime: number): void {
     if (lamportTime === 0) return;
     this.clock.witness(lamportTime);
-    this.history.ignoreBefore(lamportTime + 1);
-    this.order.settleBefore(lamportTime + 1);
+    this.horizon = { ...this.horizon, restoredTime: Math.max(this.horizon.restoredTime, lamportTime) };
+    this.skipBefore(lamportTime + 1);
   }
 
   /** The digest for a push/pull that this node begins. */
@@ -134,8 +125,15 @@ export class ReceivedEvents {
     this.order.flush();
   }
 
+  private moveTo(horizon: Horizon): void {
+    const { sinceTime } = this.horizon;
+    assert(horizon.sinceTime >= sinceTime, "the Lamport time of the horizon never goes back");
+    this.horizon = horizon;
+    if (horizon.sinceTime > sinceTime) this.skipBefore(horizon.sinceTime);
+  }
+
+  /** Neither asks nor waits for earlier events. */
   private skipBefore(lamportTime: number): void {
-    this.sinceTime = Math.max(this.sinceTime, lamportTime);
     this.history.missFrom(lamportTime);
     this.order.settleBefore(lamportTime);
   }
@@ -145,13 +143,12 @@ export class ReceivedEvents {
     lamportTime: number,
     listed: RecentEvent,
     nowMs: number,
-    skips: boolean,
+    by: "push-pull" | "introduction",
   ): UserEvent | undefined {
     const { name, payload, ageMs } = listed;
     const sentAtMs = ageMs === undefined ? undefined : nowMs - ageMs;
-    const isOld = skips || (sentAtMs === undefined ? lamportTime < this.sinceTime : sentAtMs < this.sinceMs);
     const message = { kind: "user-event", lamportTime, name, payload, coalesce: false } as const;
-    if (!isOld) return this.receiveFrom("push-pull", message, sentAtMs);
+    if (!isOld({ by, lamportTime, sentAtMs }, this.horizon)) return this.receiveFrom("push-pull", message, sentAtMs);
     if (sentAtMs !== undefined) this.history.add(lamportTime, { name, payload, sentAtMs });
     return undefined;
   }

@@ -1,0 +1,86 @@
+import { describe, expect, test } from "vitest";
+import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, openHorizon } from "./horizon.ts";
+
+const gossiped = (lamportTime: number, arrivedMs: number) => ({ by: "gossip", lamportTime, arrivedMs }) as const;
+const listed = (lamportTime: number, sentAtMs?: number) => ({ by: "push-pull", lamportTime, sentAtMs }) as const;
+
+describe("an event", () => {
+  const horizon: Horizon = {
+    restoredTime: 3,
+    sinceMs: 1_000,
+    sinceTime: 20,
+    gossip: { fromMs: 2_000, untilMs: 9_000 },
+    strangers: { beforeTime: 6, beforeMs: 5_000 },
+  };
+
+  test.each([
+    ["up to the snapshot's time is old, whatever its age", listed(3, 8_000), true],
+    ["from before the horizon is old, whatever its Lamport time", listed(50, 999), true],
+    ["from after the horizon is new, also of a clock that is behind", listed(6, 1_000), false],
+    ["without an age is old before the Lamport time of the horizon", listed(19), true],
+    ["without an age is new from that time on", listed(20), false],
+    ["that gossip brings right after a restart is a repeat", gossiped(19, 1_999), true],
+    ["that gossip brings later is new", gossiped(19, 2_000), false],
+    ["that gossip brings long after the first push/pull is judged by its time", gossiped(19, 9_001), true],
+    ["that gossip brings with a later time is new", gossiped(20, 0), false],
+    ["in the history of another cluster is old", listed(5, 4_999), true],
+    ["of such a time from after that join is new", listed(5, 5_000), false],
+    ["in the answer of strangers is old", { ...listed(50, 8_000), by: "introduction" } as const, true],
+  ])("%s", (_, event, expected) => {
+    expect(isOld(event, horizon)).toBe(expected);
+  });
+});
+
+describe("a push/pull", () => {
+  const [startedMs, beganMs, nowMs] = [100, 5_000, 5_010];
+  const newcomer = { beganMs, isNewcomer: true };
+  const member = { beganMs, isNewcomer: false };
+  const joined = { restoredTime: 0, sinceMs: 200, sinceTime: 2 };
+  const sinceStart = { restoredTime: 0, sinceMs: startedMs, sinceTime: 9 };
+  const strangers = { beforeTime: 7, beforeMs: beganMs };
+  type Row = [string, Partial<Meeting> & { readonly hasAges?: false }, Horizon, boolean];
+
+  test.each<Row>([
+    [
+      "of a first join skips all before it",
+      { isFirst: true, own: newcomer },
+      { ...sinceStart, sinceMs: beganMs },
+      true,
+    ],
+    ["of a first join with replay skips nothing", { isFirst: true, own: newcomer, replay: true }, openHorizon, false],
+    ["of a rejoin skips all before the start", { isFirst: true, own: newcomer, listing: "gone" }, sinceStart, false],
+    ["that a member begins with a new node skips all before its start", { isFirst: true }, sinceStart, false],
+    [
+      "after an unnoticed restart also trusts gossip",
+      { isFirst: true, own: newcomer, listing: "living" },
+      { ...sinceStart, gossip: { fromMs: 1_100, untilMs: 10_010 } },
+      false,
+    ],
+    ["between members skips nothing more", { listing: "living" }, joined, false],
+    ["that strangers begin skips nothing more: they may be a lost half", {}, joined, false],
+    ["of a member's join to its cluster skips nothing more", { own: member, listing: "gone" }, joined, false],
+    ["of a member's join to strangers skips their events", { own: member }, { ...joined, strangers }, true],
+    ["of that join skips by time without ages", { own: member, hasAges: false }, { ...joined, sinceTime: 9 }, true],
+    ["with a second seed keeps events since the first answer", { own: newcomer }, { ...joined, strangers }, false],
+    [
+      "with a second seed skips by time without ages",
+      { own: newcomer, listing: "living", hasAges: false },
+      { ...joined, sinceTime: 9 },
+      false,
+    ],
+  ])("%s", (_, given, expected, skipsAll) => {
+    const meeting: Meeting = {
+      isFirst: false,
+      replay: false,
+      listing: "none",
+      own: undefined,
+      startedMs,
+      nowMs,
+      ...given,
+    };
+    const items = [{ name: "deploy", payload: new Uint8Array(), ageMs: given.hasAges === false ? undefined : 1 }];
+    const remote = { eventTime: 9, events: [{ time: 7, items }] };
+    expect(moveHorizon(meeting.isFirst ? openHorizon : joined, meeting, remote)).toEqual(expected);
+    expect(isIntroduction(meeting)).toBe(skipsAll);
+  });
+});

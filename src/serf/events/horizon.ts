@@ -1,0 +1,95 @@
+/** The rule for old user events: those from before this node's time in the cluster, which must not run its handlers. */
+
+import type { PushPullMessage } from "../push-pull-message.ts";
+
+/** Gossip repeats an event for about this time, also to a process that has replaced the one that got it. */
+const repeatMs = 1_000;
+/** Gossip that was on its way during the first push/pull has arrived after this time. */
+const inFlightMs = 5_000;
+
+/** Where this node's time in the cluster begins. All times in milliseconds are of its monotonic clock. */
+export interface Horizon {
+  /** A former process of this node has reported the events up to this Lamport time. */
+  readonly restoredTime: number;
+  /** For events with an age. */
+  readonly sinceMs: number;
+  /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
+  readonly sinceTime: number;
+  /** The members did not notice this node's restart. What they gossiped to it in this period is new. */
+  readonly gossip?: { readonly fromMs: number; readonly untilMs: number };
+  /** This node has joined another cluster, whose history reaches further back than its answer. */
+  readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
+}
+
+/** No event is old. */
+export const openHorizon: Horizon = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
+
+/** What is known about when an event was sent. HashiCorp Serf and serf-ts before 0.3.0 send no ages. */
+export type Sighting = { readonly lamportTime: number } & (
+  | { readonly by: "gossip"; readonly arrivedMs: number }
+  /** "introduction": see `isIntroduction`. */
+  | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }
+);
+
+export function isOld(event: Sighting, { restoredTime, sinceMs, sinceTime, gossip, strangers }: Horizon): boolean {
+  const { lamportTime } = event;
+  if (lamportTime <= restoredTime || event.by === "introduction") return true;
+  if (event.by === "gossip") {
+    const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
+    return !isFresh && lamportTime < sinceTime;
+  }
+  if (event.sentAtMs === undefined) return lamportTime < sinceTime;
+  const isOfStrangers = strangers !== undefined && lamportTime < strangers.beforeTime;
+  return event.sentAtMs < (isOfStrangers ? strangers.beforeMs : sinceMs);
+}
+
+/** A join that this node has begun. */
+export interface OwnJoin {
+  readonly replay: boolean;
+  readonly beganMs: number;
+  /** The node had met no member when the join began. */
+  readonly isNewcomer: boolean;
+}
+
+/** The circumstances of a push/pull. */
+export interface Meeting {
+  /** This node has met no member before. */
+  readonly isFirst: boolean;
+  /** The user has asked for old events. */
+  readonly replay: boolean;
+  /** How the other side lists this node's name. */
+  readonly listing: "living" | "gone" | "none";
+  /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
+  readonly own: Omit<OwnJoin, "replay"> | undefined;
+  readonly startedMs: number;
+  readonly nowMs: number;
+}
+
+/**
+ * Whether the push/pull answers a join of members that did not know this node. All its events are old. Their ages alone
+ * do not show that, because they lack the time that the answer took.
+ */
+export function isIntroduction({ isFirst, listing, own, replay }: Meeting): boolean {
+  return own !== undefined && !replay && listing === "none" && (isFirst || !own.isNewcomer);
+}
+
+/** Returns the horizon for the events of this push/pull, and for later ones. */
+export function moveHorizon(
+  horizon: Horizon,
+  meeting: Meeting,
+  { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
+): Horizon {
+  const { isFirst, listing, nowMs, own, replay, startedMs } = meeting;
+  if (replay) return { ...openHorizon, restoredTime: horizon.restoredTime, sinceTime: horizon.sinceTime };
+  const sinceTime = Math.max(horizon.sinceTime, eventTime);
+  if (isFirst) {
+    const sinceMs = own !== undefined && listing === "none" ? own.beganMs : startedMs;
+    const gossip = { fromMs: startedMs + repeatMs, untilMs: nowMs + inFlightMs };
+    return { restoredTime: horizon.restoredTime, sinceMs, sinceTime, ...(listing === "living" && { gossip }) };
+  }
+  // A member loses no event of its own cluster by a join.
+  if (own === undefined || (listing !== "none" && !own.isNewcomer)) return horizon;
+  if (events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined))) return { ...horizon, sinceTime };
+  const [oldest] = events;
+  return oldest ? { ...horizon, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : horizon;
+}

@@ -7,8 +7,8 @@ const warningsOf = ({ host }: SimulatedNode) =>
   host.logger.lines.filter(({ level }) => level === "WARN" || level === "ERR").map(({ message }) => message);
 const failuresOf = (node: SimulatedNode) => told(node).filter((line) => line.startsWith("member-failed"));
 
-function startWithoutUdp(count: number, from?: { address: string }[], to?: { address: string }[]) {
-  const cluster = new SerfCluster(1);
+function startWithoutUdp(count: number, from?: { address: string }[], to?: { address: string }[], seed = 1) {
+  const cluster = new SerfCluster(seed);
   cluster.network.setLink(from, to, blocked);
   const nodes = Array.from({ length: count }, (_, index) => cluster.start(`n${index + 1}`));
   for (const node of nodes.slice(1)) cluster.join(node, nodes[0]!);
@@ -70,23 +70,26 @@ test("a loss of 30 % of all packets opens no stream", () => {
   expect(cluster.network.runUntil(() => nodes.some((node) => streamsOf(node) > 0), 120_000)).toBe(false);
 });
 
-test("without UDP, a member that is cut off delays no other, is marked as failed, and comes back", () => {
-  const { cluster, network, nodes } = startWithoutUdp(5);
-  const others = nodes.slice(0, 4);
-  network.partition(
-    others.map(({ host }) => host),
-    [nodes[4]!.host],
-  );
-  expectFastDelivery(cluster, others);
-  cluster.expectSoon(() => others.every((node) => statusOf(node, "n5") === "failed"), "n5 fails", 10_000);
-  network.run(120_000);
-  expect(nodes.map(streamsOf)).toEqual([3, 3, 3, 3, 0]);
-  network.heal();
-  cluster.expectSoon(() => nodes.every((node) => streamsOf(node) === 4), "n5 is back", 45_000);
-  network.run(5_000);
-  expectFastDelivery(cluster, nodes);
-  expect(new Set(others.flatMap(failuresOf))).toEqual(new Set(["member-failed n5"]));
-});
+test.each([1, 3, 4, 6, 7])(
+  "without UDP, a member that is cut off delays no other, fails, and comes back (seed %i)",
+  (seed) => {
+    const { cluster, network, nodes } = startWithoutUdp(5, undefined, undefined, seed);
+    const others = nodes.slice(0, 4);
+    network.partition(
+      others.map(({ host }) => host),
+      [nodes[4]!.host],
+    );
+    expectFastDelivery(cluster, others);
+    cluster.expectSoon(() => others.every((node) => statusOf(node, "n5") === "failed"), "n5 fails", 10_000);
+    network.run(120_000);
+    expect(nodes.map(streamsOf)).toEqual([3, 3, 3, 3, 0]);
+    network.heal();
+    cluster.expectSoon(() => nodes.every((node) => streamsOf(node) === 4), "n5 is back", 45_000);
+    network.run(5_000);
+    expectFastDelivery(cluster, nodes);
+    expect(new Set(others.flatMap(failuresOf))).toEqual(new Set(["member-failed n5"]));
+  },
+);
 
 test("without UDP, a process that ends is marked as failed within 2 seconds", () => {
   const { cluster, nodes } = startWithoutUdp(5);

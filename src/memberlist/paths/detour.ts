@@ -51,6 +51,11 @@ export class Detour {
     this.testUdp({});
   }
 
+  /** Whether its stream is open, or being opened. */
+  get hasStream(): boolean {
+    return this.dialled !== undefined;
+  }
+
   /** Closes the stream. Another one is opened unless UDP works by then, or the member has opened one. */
   reconnect(): void {
     if (!this.hasFoundBlock) return;

@@ -105,7 +105,8 @@ export class TcpFallback {
     const closed = () => {
       this.closeIncoming(key);
       const detour = this.detours.get(key);
-      if (detour?.channel === undefined) detour?.reconnect();
+      // The member may have closed its stream in favour of the one that this node is opening.
+      if (detour?.hasStream === false) detour.reconnect();
     };
     return { received: (packet) => this.receive(peer, packet), ended: closed, closed };
   }

@@ -4,6 +4,7 @@ import { Ticker } from "../../base/ticker.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { StreamMessage } from "../../wire/messages.ts";
 import { understandsNack, understandsStreamPing } from "../../wire/versions.ts";
+import type { Channel } from "../calls/channel.ts";
 import type { CrashDetector } from "../crash/crash-detector.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
@@ -27,6 +28,8 @@ interface Probe {
   readonly startedMs: number;
   /** The time for the whole probe: the probe interval, scaled by this node's own health. */
   readonly limitMs: number;
+  /** The stream that has carried the ping in place of UDP. */
+  readonly stream: Channel | undefined;
   readonly evidence: Evidence[];
   nacksExpected: number;
   /** Runs while only the direct ping is under way. */
@@ -107,6 +110,7 @@ export class Prober {
       sequence,
       startedMs: clock.monotonicMs(),
       limitMs,
+      stream: this.deps.packets.streamTo(target, target.name),
       evidence: [],
       nacksExpected: 0,
       pingTimer: timers.after(options.probeTimeoutMs, () => this.handlePingTimeout(probe)),
@@ -198,8 +202,11 @@ export class Prober {
   }
 
   private conclude(probe: Probe, verdict: Exclude<ProbeVerdict, { kind: "open" }>): void {
-    const { awareness, clock, logger, metrics, options, tcpFallback } = this.deps;
-    if (probe.pingTimer === undefined) tcpFallback.noteMissedAck(probe.target, verdict.kind === "alive");
+    const { awareness, clock, logger, metrics, options, packets, tcpFallback } = this.deps;
+    // A probe says nothing about a stream that was opened after its ping.
+    const stream = packets.streamTo(probe.target, probe.target.name) ?? probe.stream;
+    if (probe.pingTimer === undefined && stream === probe.stream)
+      tcpFallback.noteMissedAck(probe.target, verdict.kind === "alive");
     const stillOpen = probe.fallback?.isOpen === true;
     this.release(probe);
     this.current = undefined;

@@ -2,11 +2,13 @@ import type { Timer } from "../../base/host.ts";
 import { Ticker } from "../../base/ticker.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
+import { messageTypes } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberlistOptions } from "../options.ts";
 import { retransmitLimit } from "../scaling.ts";
 import type { Broadcast } from "./broadcast-queue.ts";
+import { getsUserMessages } from "./packet-sender.ts";
 
 /** The most members that get a broadcast directly. Full packets to all of them take 30 ms on a link of 100 Mbit/s. */
 const directMax = 256;
@@ -135,7 +137,17 @@ export class Dissemination {
   private sendBegunPacket(): void {
     const { packets, peers } = this.deps;
     const members = peers.forGossip(directMax);
-    packets.sendToAll(members, this.begun.splice(0, packets.countFitting(this.begun)));
+    const messages = this.begun.splice(0, packets.countFitting(this.begun));
+    packets.sendToAll(
+      members.filter(({ state }) => getsUserMessages(state)),
+      messages,
+    );
+    const updates = messages.filter(([type]) => type !== messageTypes.user);
+    if (updates.length > 0)
+      packets.sendToAll(
+        members.filter(({ state }) => !getsUserMessages(state)),
+        updates,
+      );
     this.directRate.take(members.length);
   }
 
@@ -167,8 +179,12 @@ export class Dissemination {
    * other member.
    */
   private sendToSome(count: number): boolean {
+    const { packets, table } = this.deps;
     const members = this.choose(count);
-    return members.length > 0 && members.every((member) => this.deps.packets.sendBroadcasts(member));
+    // What a failed member does not get may be pending for others.
+    const hasLiving = table.countIn("alive") + table.countIn("suspect") > 1;
+    const send = (member: Member) => packets.sendBroadcasts(member) || (hasLiving && !getsUserMessages(member.state));
+    return members.length > 0 && members.every(send);
   }
 
   /**

@@ -3,13 +3,14 @@ import type { Logger, Metrics, Transport } from "../../base/host.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { compoundPartOverheadBytes } from "../../wire/compound.ts";
 import { compoundPartsMax } from "../../wire/limits.ts";
-import type { VersionVector } from "../../wire/messages.ts";
+import type { NodeState, VersionVector } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
 import { understandsChecksum } from "../../wire/versions.ts";
 import type { Channel } from "../calls/channel.ts";
 import type { Delegates } from "../delegates.ts";
 import type { EnvelopePolicy } from "../envelope-policy.ts";
 import type { Member } from "../members/member.ts";
+import type { MemberTable } from "../members/member-table.ts";
 import type { MemberlistOptions } from "../options.ts";
 import type { BroadcastQueue } from "./broadcast-queue.ts";
 
@@ -22,7 +23,16 @@ interface PacketSenderDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly options: MemberlistOptions;
+  readonly table: MemberTable;
   readonly transport: Transport;
+}
+
+/**
+ * A member that has failed gets updates about members for a time, so that it can refute them. It gets no messages of the
+ * layer above: a node of another cluster may have its address by now, and would act on them.
+ */
+export function getsUserMessages(state: NodeState): boolean {
+  return state !== "dead";
 }
 
 /** Seals messages into packets, and fills the free space with pending broadcasts. */
@@ -71,13 +81,15 @@ export class PacketSender {
 
   /** Sends a packet with this message and as many broadcasts as fit. */
   sendFilled(to: Endpoint, name: string, message: Uint8Array): void {
-    const bytesMax = this.deps.envelopes.messageBytesMax() - message.length - compoundPartOverheadBytes;
-    this.send(to, name, [message, ...this.takeBroadcasts(bytesMax)]);
+    const { envelopes, table } = this.deps;
+    const bytesMax = envelopes.messageBytesMax() - message.length - compoundPartOverheadBytes;
+    const row = table.find(name);
+    this.send(to, name, [message, ...this.takeBroadcasts(bytesMax, row < 0 || getsUserMessages(table.stateOf(row)))]);
   }
 
-  /** Sends a packet of broadcasts. False if none is pending. */
+  /** Sends a packet of broadcasts. False if none is pending for this member. */
   sendBroadcasts(to: Member): boolean {
-    const messages = this.takeBroadcasts(this.deps.envelopes.messageBytesMax());
+    const messages = this.takeBroadcasts(this.deps.envelopes.messageBytesMax(), getsUserMessages(to.state));
     if (messages.length === 0) return false;
     this.send(to, to.name, messages, to.versions);
     return true;
@@ -126,9 +138,11 @@ export class PacketSender {
   /**
    * Half of the space is for the layer above. Otherwise a user event would wait for the updates of a thousand joins.
    */
-  private takeBroadcasts(bytesMax: number): Uint8Array[] {
+  private takeBroadcasts(bytesMax: number, withUserMessages: boolean): Uint8Array[] {
     const { broadcasts } = this.deps;
-    const userMessages = this.takeUserMessages(broadcasts.length === 0 ? bytesMax : bytesMax >> 1);
+    const userMessages = withUserMessages
+      ? this.takeUserMessages(broadcasts.length === 0 ? bytesMax : bytesMax >> 1)
+      : [];
     let bytesLeft = bytesMax;
     for (const message of userMessages) bytesLeft -= message.length + compoundPartOverheadBytes;
     return [...broadcasts.take(compoundPartOverheadBytes, bytesLeft), ...userMessages];

@@ -21,6 +21,7 @@ import { Serf } from "../serf/serf.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { Examiner } from "./examination/examiner.ts";
+import { rememberCluster } from "./joining/former-cluster.ts";
 import type { Discovery } from "./joining/mdns.ts";
 import { logJoined, logJoining } from "./joining/retry-join.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
@@ -118,6 +119,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     }
     this.serf.start();
     this.tags.start();
+    rememberCluster(this.config.dataDir, this.serf.joining, this.host.logger);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
     this.discovery?.start();
     // The watch reads the usage of the whole process. Agents that share a process would all react to the same usage.
@@ -257,6 +259,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       self: this.serf.localMember,
       serfStats: this.serf.stats(),
       join: this.joinStatus,
+      heldEvents: this.serf.heldEvents.count,
       scripts: this.config.eventScripts,
       maintenance: this.tags.maintenance,
       plugins: this.plugins?.summary() ?? {},

@@ -8,6 +8,8 @@ export interface AgentStatsSource {
   readonly self: SerfMember;
   readonly serfStats: Readonly<Record<string, string>>;
   readonly join: JoinStatus;
+  /** The number of user events that wait for the join. */
+  readonly heldEvents: number;
   readonly scripts: readonly EventScript[];
   /** Only while the node is in maintenance. */
   readonly maintenance?: Readonly<Record<string, string>> | undefined;
@@ -20,13 +22,14 @@ export function collectAgentStats({
   self,
   serfStats,
   join,
+  heldEvents,
   scripts,
   maintenance,
   plugins,
 }: AgentStatsSource): AgentStats {
   return {
     agent: { name: self.name },
-    join: joinStats(join),
+    join: { ...joinStats(join), ...(heldEvents > 0 && { held_events: String(heldEvents) }) },
     runtime: runtimeStats(),
     serf: serfStats,
     tags: self.tags,

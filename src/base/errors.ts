@@ -15,7 +15,7 @@ export const errorCodes = {
   LISTEN_FAILED: "The system refused a socket for another reason.",
   JOIN_FAILED: "No member at the given addresses could be joined.",
   NOT_JOINED:
-    "Nothing was sent, because no address of the cluster has answered yet. Await `node.joined`, or run `serf wait -joined`, and try again.",
+    "The node has not met its cluster yet, and cannot keep more user events for it. Await `node.joined`, or run `serf wait -joined`, and try again.",
   NOT_RUNNING: "The node has left the cluster or was shut down. Create a new one.",
   USER_EVENT_TOO_LARGE:
     "The name and payload of a user event exceed the limit. Send a reference to the data instead, or raise userEventBytesMax (9216 at most).",

@@ -1,7 +1,9 @@
+/** The one rule for "has this node joined?": how the state follows from the facts, and what it means for readers. */
+
 /**
  * Whether a node is part of its cluster yet:
  * - "standalone": it has no address to join, and has met no member.
- * - "joining": its first attempt is under way.
+ * - "joining": its first attempt is under way, or it is a seed that waits for members from before its start.
  * - "searching": its seeds or former members did not answer. It keeps trying.
  * - "first": all seeds led to the node itself. It keeps trying, because a name can get more addresses.
  * - "joined": it has exchanged its state with a member. A later partition does not change that.
@@ -19,6 +21,33 @@ export interface JoinStatus {
   readonly attempts: number;
   /** The addresses and reasons of the last such attempt, in one line. Empty once the node has joined. */
   readonly lastFailure: string;
+}
+
+/** How long a node keeps a user event for the members that it has not met. */
+export const heldEventsMs = 10 * 60_000;
+
+export interface JoinFacts {
+  readonly hasMetMember: boolean;
+  /** A first attempt is under way, or a wait for members to make contact. */
+  readonly isTrying: boolean;
+  /** It was in a cluster before its start, and still expects to find it. */
+  readonly missesFormer: boolean;
+  /** Which of its seeds have answered. */
+  readonly seeds: "has none" | "none" | "only itself" | "itself, which is all";
+}
+
+export interface JoinVerdict {
+  readonly state: JoinState;
+  /** The node has joined, or may be the one that starts first. So a program should not wait any longer. */
+  readonly isSettled: boolean;
+}
+
+export function judgeJoin({ hasMetMember, isTrying, missesFormer, seeds }: JoinFacts): JoinVerdict {
+  if (hasMetMember) return { state: "joined", isSettled: true };
+  if (isTrying) return { state: "joining", isSettled: false };
+  if (seeds === "none") return { state: "searching", isSettled: false };
+  if (missesFormer || seeds === "only itself") return { state: "searching", isSettled: true };
+  return { state: seeds === "has none" ? "standalone" : "first", isSettled: true };
 }
 
 /** True if the node knows of a cluster that it has not met. Its member list then says nothing about that cluster. */

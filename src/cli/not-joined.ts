@@ -1,18 +1,22 @@
-import { isLooking, notJoinedText } from "../base/join-state.ts";
+import { formatDuration } from "../base/duration.ts";
+import { heldEventsMs, isLooking, notJoinedText } from "../base/join-state.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { Terminal } from "./command.ts";
 
-/** For a request for all members: warns if the agent still looks for its cluster, and resolves to whether it does. */
+/** For a request for all members: warns if the agent still looks for its cluster. */
 export async function warnIfNotJoined(
   client: SerfClient,
   terminal: Terminal,
   statsFailed: (error: unknown) => undefined = () => undefined,
-): Promise<boolean> {
+): Promise<void> {
   // By default, a failure is ignored: the handlers of an event may have stopped the agent.
   const join = (await client.stats().catch(statsFailed))?.["join"];
-  if (!isLooking(join?.["state"])) return false;
+  if (!isLooking(join?.["state"])) return;
   const text = escapeUnprintable(notJoinedText(join?.["last_failure"]));
   terminal.printError(`Warning: No other member was reached. The agent ${text}.`);
-  return true;
+  const held = Number(join?.["held_events"] ?? 0);
+  const events = held === 1 ? "1 user event" : `${held} user events`;
+  if (held > 0)
+    terminal.printError(`It keeps ${events} for the other members, each for up to ${formatDuration(heldEventsMs)}.`);
 }

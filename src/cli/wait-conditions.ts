@@ -1,4 +1,4 @@
-import { isLooking } from "../base/join-state.ts";
+import { notJoinedText, whyNotJoined } from "../base/join-state.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import { findMembers } from "./commands/members.ts";
@@ -25,15 +25,11 @@ export async function findMissing(client: SerfClient, conditions: WaitConditions
   }
   // After the list, so that a join which has filled the list shows here too.
   const stats = await client.stats();
-  const holder = stats["serf"]?.["name_held_by"];
-  if (holder !== undefined && (joined || wanted > 0)) missing.push(`the cluster lists the agent's name at ${holder}`);
-  return joined ? [...describeSearch(stats), ...missing] : missing;
+  const why = joined ? (whyNotJoined(stats) ?? whyAlone(stats)) : wanted > 0 && whyNotJoined({ serf: stats["serf"] });
+  return why ? [`the agent ${why}`, ...missing] : missing;
 }
 
-function describeSearch({ join, serf }: AgentStats): readonly string[] {
-  const unmet = "the agent has not met its cluster";
-  // HashiCorp's agents and older ones do not report their join.
-  if (join === undefined) return Number(serf?.["members"]) > 1 ? [] : [unmet];
-  if (!isLooking(join["state"])) return [];
-  return [join["last_failure"] ? `${unmet} (${join["last_failure"]})` : unmet];
+/** HashiCorp Serf and serf-ts before 0.3.0 do not report their join. */
+function whyAlone({ join, serf }: AgentStats): string | undefined {
+  return join === undefined && !(Number(serf?.["members"]) > 1) ? notJoinedText() : undefined;
 }

@@ -240,7 +240,10 @@ export class SerfNode extends ClusterNode {
    * Resolves when the event is sent. In a burst, it waits until the cluster can take the event. So a program that
    * awaits each call loses no events. During the first join, it waits for that attempt.
    *
-   * Rejects with NOT_JOINED while no address of `join` has answered, or with USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS,
+   * A node that still looks for its cluster reports the event to its own listeners, resolves, and logs a warning. It
+   * sends the event to the members if it joins within 10 minutes.
+   *
+   * Rejects with NOT_JOINED if too many events wait for the join, or with USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS,
    * INVALID_OPTION or NOT_RUNNING. If the caller does not await it, the error is only a warning in the log, not an
    * unhandled rejection.
    */

@@ -3,6 +3,7 @@
  * change the memberlist, unless their documentation allows it.
  */
 
+import type { Endpoint } from "../base/address.ts";
 import type { QueuedListener } from "./gossip/broadcast-queue.ts";
 import type { Member } from "./members/member.ts";
 
@@ -76,4 +77,6 @@ export interface Delegates {
   readonly merge?: MergeDelegate;
   readonly alive?: AliveDelegate;
   readonly ping?: PingDelegate;
+  /** @internal A ping for this node has arrived, with its name or without any. It may begin a join. */
+  readonly pinged?: (sender: Endpoint & { readonly name: string }, isByName: boolean) => void;
 }

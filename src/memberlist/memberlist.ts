@@ -72,6 +72,8 @@ export class Memberlist implements TransportReceiver {
   readonly paths: PathTests;
   /** @internal */
   readonly tcpFallback: TcpFallback;
+  /** @internal */
+  readonly joiner: Joiner;
 
   private readonly deps: Deps;
   private readonly membership: Membership;
@@ -84,7 +86,6 @@ export class Memberlist implements TransportReceiver {
   private readonly pushPull: PushPull;
   private readonly joinSync: JoinSync;
   private readonly streamServer: StreamServer;
-  private readonly joiner: Joiner;
   private readonly announcer: Announcer;
   private readonly queueCheck: Ticker;
   private state: "new" | "running" | "shutdown" = "new";
@@ -117,7 +118,7 @@ export class Memberlist implements TransportReceiver {
     this.prober = new Prober({ ...deps, crashes: this.crashes, membership, tcpFallback: this.tcpFallback });
     this.pings = new PingResponder(pathDeps);
     this.joinSync = new JoinSync({ ...deps, dissemination: this.dissemination, pushPull: this.pushPull });
-    this.joiner = new Joiner({ ...deps, pushPull: this.pushPull });
+    this.joiner = new Joiner({ ...deps, joinSync: this.joinSync, pushPull: this.pushPull });
     this.streamServer = new StreamServer({ ...deps, pushPull: this.pushPull });
     this.reliableSender = new ReliableSender(deps);
     this.announcer = new Announcer(timers);
@@ -158,11 +159,7 @@ export class Memberlist implements TransportReceiver {
    */
   join(addresses: readonly string[], done: (result: JoinResult) => void, mergeAnswer?: AnswerMerge): void {
     this.expectRunning();
-    const finish = (result: JoinResult): void => {
-      if (result.joined > 0 && this.state === "running") this.joinSync.begin();
-      done(result);
-    };
-    this.joiner.join(addresses, finish, mergeAnswer);
+    this.joiner.join(addresses, done, mergeAnswer);
   }
 
   /**

@@ -13,6 +13,8 @@ export interface BroadcastsOptions extends LargeMessagesDeps {
   /** As in `Memberlist`. */
   sendsDirectly(): boolean;
   readonly retransmitMult: number;
+  /** While true, user events stay in their queue: see `LoneEvents`. */
+  withholdsEvents?(): boolean;
 }
 
 /**
@@ -92,7 +94,7 @@ export class Broadcasts {
     const messages: Uint8Array[] = [];
     let bytesLeft = bytesMax;
     for (const queue of this.inOrder) {
-      if (queue.length === 0) continue;
+      if (queue.length === 0 || (queue === this.events && this.options.withholdsEvents?.())) continue;
       for (const message of queue.take(overheadBytes, bytesLeft)) {
         bytesLeft -= overheadBytes + message.length;
         this.host.metrics.sample("serf.msgs.sent", message.length);

@@ -10,9 +10,16 @@ import type { BroadcastQueue, QueuedListener } from "../memberlist/gossip/broadc
 import { isGone } from "../memberlist/members/transitions.ts";
 import type { SerfDeps } from "./deps.ts";
 import type { Meeting, OwnJoin } from "./events/horizon.ts";
+import type { LoneEvents } from "./events/lone-events.ts";
 import type { Joining } from "./join/joining.ts";
 import { decodeSerfMessage, encodeSerfMessage, type LeaveIntent, type Relay, type SerfMessage } from "./messages.ts";
-import { encodePushPull, openPushPull, type PushPullMessage, readPushPull } from "./push-pull-message.ts";
+import {
+  decodePushPull,
+  encodePushPull,
+  openPushPull,
+  type PushPullMessage,
+  readPushPull,
+} from "./push-pull-message.ts";
 import { type ExchangedState, localState, mergeRemoteState } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
@@ -20,6 +27,7 @@ import type { QueryResponse } from "./queries/query-messages.ts";
 const earlyEventsMax = 512;
 
 export interface GossipDelegateDeps extends SerfDeps, ExchangedState {
+  readonly lone: LoneEvents;
   joining(): Joining;
   /** The encoded tags of this node. */
   nodeMeta(): Uint8Array;
@@ -79,7 +87,15 @@ export class GossipDelegate implements UserDataDelegate {
   localState(join: boolean, received?: Uint8Array): Uint8Array {
     const asked = received && received.length > 0 ? openPushPull(received) : undefined;
     const askedDigest = asked === undefined || isRejected(asked) ? undefined : asked.eventSums;
-    return encodePushPull(localState(this.deps, join, askedDigest));
+    const state = localState(this.deps, join, askedDigest);
+    return encodePushPull(this.mayResendEvents(received) ? { ...state, events: [] } : state);
+  }
+
+  /** True if the other side may list this node. It would then get the events twice: see `LoneEvents`. */
+  private mayResendEvents(received: Uint8Array | undefined): boolean {
+    if (this.deps.lone.isEmpty) return false;
+    const remote = received && decodePushPull(received);
+    return remote === undefined || isRejected(remote) || remote.statusTimes.has(this.deps.options.nodeName);
   }
 
   mergeRemoteState(state: Uint8Array): void {
@@ -97,7 +113,7 @@ export class GossipDelegate implements UserDataDelegate {
     if (isRejected(remote)) return this.note(remote);
     const meeting = this.describe(remote, own);
     yield* mergeRemoteState(remote, this.deps, meeting, (intent) => this.passOn(intent), slice);
-    this.deps.joining().noteExchange();
+    this.deps.joining().noteExchange(meeting.listing !== "none");
     if (this.earlyEvents.length > 0) yield;
     for (const { bytes, arrivedMs } of this.earlyEvents.splice(0)) this.receiveBytes(bytes, arrivedMs);
   }

@@ -55,6 +55,16 @@ export class LamportBuffer<T> {
     else slot.items.push(item);
   }
 
+  /** Returns false if the item was not remembered. */
+  forget(time: number, item: T): boolean {
+    const items = this.find(time)?.items ?? [];
+    const index = items.findIndex((seen) => this.same(seen, item));
+    if (index < 0) return false;
+    items.splice(index, 1);
+    if (items.length === 0) this.slots.delete(time % this.slotCount);
+    return true;
+  }
+
   /** The items of the times from `from` to just before `to`, oldest first. */
   between(from: number, to: number): LamportSlot<T>[] {
     const found: LamportSlot<T>[] = [];

@@ -150,7 +150,7 @@ export const serfOptions = {
   eventsWaitingMax: option(
     integer(0, 1 << 20),
     65_536,
-    "How many user events can wait to be sent. Further events are refused with TOO_MANY_USER_EVENTS.",
+    "How many user events can wait to be sent. Further events are refused with TOO_MANY_USER_EVENTS, or with NOT_JOINED while the node looks for its cluster.",
   ),
   queryBufferLength: option(
     integer(1, 1 << 20),

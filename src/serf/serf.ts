@@ -16,6 +16,7 @@ import { EventPipeline } from "./events/event-pipeline.ts";
 import type { SerfEvent } from "./events/events.ts";
 import { UserEvents } from "./events/user-events.ts";
 import { GossipDelegate } from "./gossip-delegate.ts";
+import { HeldEvents } from "./join/held-events.ts";
 import { HeldSends } from "./join/held-sends.ts";
 import { Joining } from "./join/joining.ts";
 import { LeaveIntents } from "./members/leave-intents.ts";
@@ -31,7 +32,8 @@ import type { QueryParams, SentQuery } from "./queries/open-queries.ts";
 import type { QueryListener } from "./queries/open-query.ts";
 import { Queries } from "./queries/queries.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
-import { Snapshot } from "./snapshots/snapshot.ts";
+import { restoreSnapshot } from "./snapshots/restore.ts";
+import type { Snapshot } from "./snapshots/snapshot.ts";
 import { collectStats, type SerfInside } from "./stats.ts";
 import { Upkeep } from "./upkeep.ts";
 
@@ -57,6 +59,8 @@ export class Serf {
   readonly memberlist: Memberlist;
   readonly membership: SerfMembership;
   readonly joining: Joining;
+  /** @internal */
+  readonly heldEvents: HeldEvents;
 
   private readonly host: Host;
   private readonly pipeline: EventPipeline;
@@ -89,17 +93,20 @@ export class Serf {
     this.acks = new Acks(this.options, (name) => this.membership.member(name) !== undefined, host);
     this.broadcasts = this.createBroadcasts(memberlistOptions.retransmitMult);
     const deps = this.createDeps();
-    this.events = new UserEvents(deps, host);
+    this.events = new UserEvents({ ...deps, renumbered: (time) => this.snapshot?.recordEventTime(time) }, host);
     this.queries = this.createQueries(deps);
     const gossip = this.createGossip(deps);
     this.memberlist = new Memberlist(memberlistOptions, host, this.createDelegates(gossip), directory);
-    this.snapshot = this.restoreSnapshot();
+    this.snapshot = restoreSnapshot(this.options, this.exchangedState, host);
     this.leaveIntents = new LeaveIntents(deps, host);
     const { events, leaveIntents, queries, snapshot } = this;
     const announce = () => this.announceJoin();
-    this.joining = new Joining({ ...deps, snapshot, announce, merge: (state, own) => gossip.merge(state, own) }, host);
+    this.heldEvents = new HeldEvents({ ...deps, events }, host);
+    const met = (wasListed: boolean) => this.heldEvents.noteMeeting(wasListed);
+    this.joining = new Joining({ ...deps, snapshot, announce, met, merge: gossip.merge.bind(gossip) }, host);
+    this.joining.watch(() => this.heldEvents.review());
     const isStaying = () => this.currentState === "alive";
-    this.sends = new HeldSends({ ...deps, events, queries, leaveIntents, isStaying }, host);
+    this.sends = new HeldSends({ ...deps, queries, leaveIntents, isStaying }, host);
     this.upkeep = new Upkeep(deps, host);
   }
 
@@ -133,6 +140,7 @@ export class Serf {
     }
     this.currentState = "leaving";
     this.events.refuseWaiting(new SerfError("NOT_RUNNING", "the node leaves"));
+    this.heldEvents.stop();
     this.joining.stop();
     this.snapshot?.leave();
     this.leaveIntents.leave(() => {
@@ -154,12 +162,13 @@ export class Serf {
   /**
    * Sends a user event to every member, this one included. With `coalesce`, receivers may report only the newest of
    * several events of this name. `done` is called once: without an error when the event is on its way, which is now
-   * unless it has to wait in a burst or for the first join. It gets NOT_JOINED while no seed has answered. Throws
-   * USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS or NOT_RUNNING.
+   * unless it has to wait in a burst or for the first attempt to join. A node that still looks for its cluster keeps the
+   * event for it, or reports NOT_JOINED if it keeps too many. Throws USER_EVENT_TOO_LARGE, TOO_MANY_USER_EVENTS or
+   * NOT_RUNNING.
    */
   userEvent(name: string, payload: Uint8Array, coalesce: boolean, done: SerfDone = () => undefined): void {
     this.expectRunning();
-    this.sends.userEvent(name, payload, coalesce, done);
+    this.heldEvents.send(name, payload, coalesce, done);
   }
 
   /**
@@ -211,6 +220,7 @@ export class Serf {
     this.upkeep.stop();
     this.snapshot?.stop();
     this.queries.stop();
+    this.heldEvents.stop();
     this.joining.stop();
     this.leaveIntents.stop();
     this.events.stop();
@@ -310,6 +320,7 @@ export class Serf {
     const deps = {
       retransmitMult,
       nodeCount: () => this.membership.size,
+      withholdsEvents: () => !this.joining.hasJoined,
       sendsDirectly: () => this.memberlist.sendsDirectly,
       packetBytesMax: () => this.memberlist.broadcastBytesMax,
       receivers: () => this.membership.othersPresent(),
@@ -340,7 +351,10 @@ export class Serf {
   private createGossip(deps: NodeDeps): GossipDelegate {
     const nodeMeta = () => encodeTags(this.tags, this.options.protocolVersion);
     const receiveResponse = (response: QueryResponse) => this.queries.receiveResponse(response);
-    return new GossipDelegate({ ...deps, ...this.exchangedState, nodeMeta, receiveResponse }, this.host);
+    return new GossipDelegate(
+      { ...deps, ...this.exchangedState, lone: this.events.lone, nodeMeta, receiveResponse },
+      this.host,
+    );
   }
 
   /** The parts of Serf that memberlist calls. */
@@ -352,21 +366,9 @@ export class Serf {
       members: membership,
       conflict: new NameConflicts(options.nodeName, host, resolve),
       ping: acks,
+      pinged: (sender, isByName) => this.joining.handlePing(sender, isByName),
       ...(options.validateNodeNames && nodeNameDelegates),
     };
-  }
-
-  /** Reads the snapshot, and sets the clocks to those of the former process. */
-  private restoreSnapshot(): Snapshot | undefined {
-    const { snapshotPath: path, rejoinAfterLeave } = this.options;
-    if (path === "") return undefined;
-    const { membership, events, queries } = this.exchangedState;
-    const clocks = { membership: membership.clock, queries: queries.clock };
-    const snapshot = Snapshot.open({ path, rejoinAfterLeave }, clocks, this.host);
-    membership.clock.witness(snapshot.former.clock);
-    events.resumeAfter(snapshot.former.eventClock);
-    queries.resumeAfter(snapshot.former.queryClock);
-    return snapshot;
   }
 
   private report(event: SerfEvent): void {

@@ -39,7 +39,7 @@ test("serf wait waits for an agent that starts later, and for its members", asyn
 test("serf wait lists all that is missing", async () => {
   const a = await start("a", { retryJoin: [`127.0.0.1:${await sandbox.port()}`] });
   const { code, stdout } = await wait(a, "-timeout=0", "-joined", "-name=b", "-format=json");
-  const missing = [expect.stringContaining("has not met its cluster"), "0 of 1 members with name b are alive"];
+  const missing = [expect.stringContaining("has not joined its cluster yet"), "0 of 1 members with name b are alive"];
   expect([code, JSON.parse(stdout)]).toEqual([1, { ready: false, missing }]);
 });
 

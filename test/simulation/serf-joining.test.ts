@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { KeyReport } from "../../src/base/key-report.ts";
+import type { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
 import type { SeedPlan } from "../../src/serf/join/retry-loop.ts";
 import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
@@ -38,6 +39,26 @@ function restart(cluster: SerfCluster, { name, host, serf }: SimulatedNode): Sim
 function closedPort(cluster: SerfCluster, address: string): string {
   cluster.network.crash(cluster.network.createHost({ address }));
   return address;
+}
+
+/** As HashiCorp Serf does. */
+function omitAges({ serf }: SimulatedNode): void {
+  const { events } = serf.inspect();
+  const recent = events.recent.bind(events);
+  events.recent = (digest) =>
+    recent(digest).map(({ time, items }) => ({ time, items: items.map((item) => ({ ...item, ageMs: undefined })) }));
+}
+
+/** As HashiCorp Serf 0.6 does: it announces no later protocol, and closes a stream that begins with a ping. */
+function speakProtocol2({ serf: { memberlist } }: SimulatedNode): void {
+  const { table } = memberlist.inspect();
+  const self = memberlist.localMember;
+  (table as MemberTable).setDescriptor(table.find(self.name), {
+    ...self,
+    versions: { ...self.versions, protocolMax: 2 },
+  });
+  const accept = memberlist.acceptStream.bind(memberlist);
+  memberlist.acceptStream = (stream) => Object.assign(accept(stream), { answerPing: () => stream.end() });
 }
 
 const userEvents = (node: SimulatedNode) => told(node).filter((line) => line.startsWith("user "));
@@ -104,7 +125,8 @@ test("a seed with a wrong key is searching, and logs the reason once", () => {
   expect([stateOf(a!), stateOf(b!)]).toEqual(["first", "searching"]);
   expect(b!.host.logger.lines.filter(({ message }) => /led only .*10\.0\.0\.1.* key/.test(message))).toHaveLength(1);
   const report = cluster.settle<KeyReport>((done) => b!.serf.requestKeys("install", `${"A".repeat(22)}==`, done));
-  expect(report.problem).toMatch(/^only this node was changed/);
+  expect([report.problem, b!.serf.memberlist.keyring?.keys().length]).toEqual([undefined, 2]);
+  expect(b!.host.logger.lines.some(({ message }) => message.includes("keys reached only this node"))).toBe(true);
   expect(ping(cluster, a!)).toEqual(["n1", "complete"]);
 });
 
@@ -119,21 +141,29 @@ test("an event and a query during the first join reach every member", () => {
   expect(userEvents(b)).toEqual(["user hello"]);
 });
 
-test("while no seed answers, an event is refused and a query is never complete", () => {
+test("while no seed answers, a forced leave succeeds and a query is never complete", () => {
   const cluster = new SerfCluster(1);
   const node = cluster.start("node");
   keep(node, [nobody]);
-  expect(send(cluster, node, "held")).toBe("NOT_JOINED");
+  expect(cluster.settle((done) => node.serf.forceLeave("other", false, done))).toBeUndefined();
   expect(ping(cluster, node)).toEqual(["node", "timeout"]);
-  expect(send(cluster, node, "later")).toBe("NOT_JOINED");
-  expect(userEvents(node)).toEqual([]);
 });
 
-test("a single join that fails refuses the events that waited for it, and no later ones", () => {
+test("a node that has rejoined by its snapshot does not give up on its seeds", () => {
   const cluster = new SerfCluster(1);
-  const node = cluster.start("node");
-  node.serf.join([closedPort(cluster, "10.0.1.1")], false, nothing);
-  expect([send(cluster, node, "held"), send(cluster, node, "later")]).toEqual(["NOT_JOINED", "sent"]);
+  const [, b] = cluster.startJoined(2, { snapshotPath: "/snapshot" });
+  cluster.network.run(1_000);
+  const again = restart(cluster, b!);
+  let hasGivenUp = false;
+  const gaveUp = () => {
+    hasGivenUp = true;
+  };
+  const listener = { began: nothing, answered: nothing, failed: nothing, gaveUp };
+  keep(again, [closedPort(cluster, "10.0.1.1")], { intervalMs: 4_000, retriesMax: 3, listener });
+  cluster.network.run(60_000);
+  const seed = cluster.start("seed", {}, "10.0.1.1");
+  cluster.network.run(3_000);
+  expect([hasGivenUp, countOf(seed, "alive")]).toEqual([false, 3]);
 });
 
 test("a node whose former members are down is searching, can send, and finds one soon after its return", () => {
@@ -196,6 +226,73 @@ test.each([2, 60_000])("a node without seeds that restarts %i ms after an event 
   expect(userEvents(again)).toEqual(["user later"]);
 });
 
+test("a restarted node whose first join fails reports an event that was sent to it meanwhile", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b] = cluster.startJoined(2);
+  const again = restart(cluster, b!);
+  keep(again, [closedPort(cluster, "10.0.1.1")]);
+  cluster.network.run(20);
+  send(cluster, a!, "deploy");
+  cluster.network.run(20);
+  cluster.join(again, a!, false);
+  expect(userEvents(again)).toEqual(["user deploy"]);
+});
+
+test("among members that send no ages, a restarted node reports new gossip, and no repeat", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b] = cluster.startJoined(2, {
+    memberlist: { dissemination: "timer", probeIntervalMs: 600_000, pushPullIntervalMs: 600_000 },
+  });
+  omitAges(a!);
+  cluster.network.run(5_000);
+  send(cluster, a!, "old");
+  cluster.expectSoon(() => userEvents(b!).length === 1, "the event arrives");
+  const again = restart(cluster, b!);
+  cluster.network.run(2_000);
+  send(cluster, a!, "new");
+  cluster.network.run(1_000);
+  expect(stateOf(again)).toBe("standalone");
+  cluster.join(a!, again, false);
+  cluster.network.run(120_000);
+  expect(userEvents(again)).toEqual(["user new"]);
+});
+
+test.each([3, 700])("a member that joins another cluster reports none of its %i old events", (count) => {
+  const cluster = new SerfCluster(1);
+  const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => cluster.start(name));
+  cluster.join(b!, a!, false);
+  cluster.join(d!, c!, false);
+  for (let index = 0; index < count; index++) send(cluster, c!, "old");
+  cluster.network.run(120_000);
+  cluster.join(a!, c!, false);
+  send(cluster, c!, "new");
+  cluster.network.run(300_000);
+  expect(userEvents(a!)).toEqual(["user new"]);
+});
+
+test("a reconnect reaches a member that answers no ping over a stream", () => {
+  const cluster = new SerfCluster(1);
+  const [old, node] = [cluster.start("old"), cluster.start("node")];
+  speakProtocol2(old);
+  const join = (name: string) =>
+    cluster.settle<JoinResult>((done) => node.serf.join([`${name}/${old.host.address}`], false, done)).joined;
+  expect([join("other"), countOf(old, "alive"), join("old"), countOf(old, "alive")]).toEqual([0, 1, 1, 2]);
+});
+
+test("events and queries do not go to the address of a failed member", () => {
+  const cluster = new SerfCluster(1);
+  const [a, b, c] = cluster.startJoined(3);
+  cluster.network.crash(c!.host);
+  cluster.expectSoon(() => [a!, b!].every((node) => statusOf(node, c!.name) === "failed"), "it fails");
+  const [first, heir] = [cluster.start("test-1"), cluster.start("test-2", {}, c!.host.address)];
+  cluster.join(heir, first, false);
+  send(cluster, a!, "deploy");
+  a!.serf.query("load", empty, {}, {});
+  cluster.network.run(10_000);
+  const messagesOf = (node: SimulatedNode) => told(node).filter((line) => !line.startsWith("member-"));
+  expect([b!, first, heir].map(messagesOf)).toEqual([["user deploy", "query load"], [], []]);
+});
+
 test("two restarted seeds that meet before the cluster finds them report no old event", () => {
   const cluster = new SerfCluster(1);
   const [a, b, c] = cluster.startJoined(3);
@@ -247,14 +344,14 @@ test.each([0, 100, 700, 12_000])(
   },
 );
 
-test("an event waits while the node discovers its members, and a node that finds none works alone", () => {
+test("an event is kept while the node discovers its members, and a node that finds none works alone", () => {
   const cluster = new SerfCluster(1);
   const [seed, node, lone] = [cluster.start("seed"), cluster.start("node"), cluster.start("lone")];
   for (const { serf } of [node, lone]) serf.joining.awaitDiscovery();
   expect(stateOf(node)).toBe("joining");
   node.serf.userEvent("early", empty, false);
   cluster.network.run(200);
-  expect(userEvents(node)).toEqual([]);
+  expect(userEvents(node)).toEqual(["user early"]);
   node.serf.join([seed.host.address], false, nothing);
   expect(send(cluster, lone, "alone")).toBe("sent");
   cluster.network.run(2_000);

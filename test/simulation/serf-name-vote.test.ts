@@ -63,6 +63,30 @@ describe("two nodes of one name", () => {
   });
 });
 
+describe("a clone that meets a lone node of its name", () => {
+  function meet(seed: number, laterMs: number, joiners: readonly ("original" | "clone")[]): string[] {
+    const cluster = new SerfCluster(seed);
+    const original = cluster.start("web");
+    const addresses = ["10.0.0.1", "10.0.0.2"];
+    const keep = ({ serf }: SimulatedNode) => serf.joining.keep({ addresses, replay: false, intervalMs: 30_000 });
+    if (joiners.includes("original")) keep(original);
+    cluster.network.run(laterMs);
+    const clone = cluster.start("web");
+    if (joiners.includes("clone")) keep(clone);
+    cluster.network.run(180_000);
+    return [original.serf.state, clone.serf.state];
+  }
+
+  test.each([1, 2, 3, 4])("shuts down, and the original stays (seed %i)", (seed) => {
+    for (const laterMs of [500, 60_000]) expect(meet(seed, laterMs, ["clone"])).toEqual(["alive", "shutdown"]);
+    expect(meet(seed, 60_000, ["original", "clone"])).toEqual(["alive", "shutdown"]);
+  });
+
+  test("does not end an original that has begun the join", () => {
+    expect(meet(1, 60_000, ["original"])).toEqual(["alive", "alive"]);
+  });
+});
+
 describe("the answer to a vote", () => {
   test("is the member as the reference writes it, or nil", () => {
     const cluster = new SerfCluster(1);

@@ -124,16 +124,20 @@ test("a member behind another address than it advertises is joined every ten min
   const cluster = new SerfCluster(6);
   const seed = cluster.start("seed");
   const host = cluster.network.createHost({ address: "10.0.0.2", name: "node" });
-  const joinedAtMs: number[] = [];
   const openStream: Transport["openStream"] = (to, timeoutMs, handler) => {
     if (to.address !== "10.9.9.9") return host.transport.openStream(to, timeoutMs, handler);
-    joinedAtMs.push(host.clock.monotonicMs());
     return host.transport.openStream({ ...to, address: "10.0.0.1" }, timeoutMs, handler);
   };
   const { clock, logger, metrics, random, resolver, storage, timers } = host;
   const transport = Object.create(host.transport, { openStream: { value: openStream } }) as Transport;
   const around = { clock, logger, metrics, random, resolver, storage, timers, transport };
   const serf = new Serf({ nodeName: "node", ...forgetful }, around, () => undefined);
+  const joinedAtMs: number[] = [];
+  const join = serf.memberlist.joiner.join.bind(serf.memberlist.joiner);
+  serf.memberlist.joiner.join = (addresses, ...more) => {
+    if (addresses[0]?.startsWith("10.9.9.9")) joinedAtMs.push(host.clock.monotonicMs());
+    join(addresses, ...more);
+  };
   serf.start();
   serf.joining.keep({ addresses: ["10.9.9.9"], replay: false, intervalMs: 30_000 });
   cluster.network.run(9 * minuteMs);
@@ -163,19 +167,19 @@ describe("names are looked up", () => {
     }
     cluster.network.run(1_000);
     cluster.network.setName("seed.example", [seed]);
+    if (seed !== "10.0.0.1") cluster.network.crash(nodes[0]!.host);
     cluster.network.run(hourMs / 2);
     return count;
   }
 
-  test("every ten minutes while the seed is a member", () => {
-    expect(lookUps(3, "10.0.0.1")).toBeLessThanOrEqual(9);
+  test("once for knocks, and every ten minutes while the seed is a member", () => {
+    expect(lookUps(3, "10.0.0.1")).toBeLessThanOrEqual(3 + 9);
   });
 
-  test("by some three nodes every 45 s while it is not, in a cluster of any size", () => {
-    const expected = (3 * (hourMs / 2)) / 45_000;
-    const count = lookUps(8, "10.9.9.9");
-    expect(count).toBeGreaterThan(0.8 * expected);
-    expect(count).toBeLessThan(1.2 * expected);
+  test("by some five nodes a second while it is not, in a cluster of any size", () => {
+    const perSecond = lookUps(12, "10.9.9.9") / (hourMs / 2_000);
+    expect(perSecond).toBeGreaterThan(4);
+    expect(perSecond).toBeLessThan(6);
   });
 });
 

@@ -58,6 +58,53 @@ describe("a node with a snapshot", () => {
     expect(first.size).toBe(2);
   });
 
+  test.each([8, 20])("is back within 3 s although %i former members are silent", (silent) => {
+    for (let seed = 1; seed <= 5; seed++) {
+      const cluster = new SerfCluster(seed);
+      const [node, living, ...others] = cluster.startJoined(silent + 2, { snapshotPath });
+      cluster.network.run(1_000);
+      crash(cluster, node!);
+      cluster.expectSoon(() => statusOf(living!, node!.name) === "failed", "it fails");
+      for (const { host } of others) host.losePower();
+      cluster.network.partition(
+        others.map(({ host }) => host),
+        [node!.host],
+      );
+      const again = restart(cluster, node!);
+      cluster.expectSoon(() => again.serf.joining.isSettled && again.serf.joining.hasJoined, "it is back", 3_000);
+    }
+  });
+
+  test.each([2, 3])("finds %i members that have exchanged their addresses", (count) => {
+    const cluster = new SerfCluster(1);
+    const nodes = cluster.startJoined(count, { snapshotPath });
+    cluster.network.run(1_000);
+    const files = nodes.map(({ host }) => host.disk.read(snapshotPath)!.slice());
+    for (const node of nodes) crash(cluster, node);
+    const again = nodes.map(({ name }, index) => {
+      const { host } = nodes[(index + 1) % count]!;
+      host.disk.write(snapshotPath, files[index]!);
+      return cluster.start(name, { snapshotPath }, host.address);
+    });
+    cluster.expectSoon(() => again.every((node) => countOf(node, "alive") === count), "all see all", 3_000);
+  });
+
+  test.each([
+    ["joins them with a key", { keys: [new Uint8Array(16)] }, 2],
+    ["joins them with a label", { label: "prod" }, 2],
+    ["stays apart from them without both", {}, 1],
+  ])("meets new names at the former addresses, and %s", (_, memberlist, alive) => {
+    const cluster = new SerfCluster(1);
+    const nodes = cluster.startJoined(2, { snapshotPath, memberlist });
+    cluster.network.run(1_000);
+    for (const node of nodes) crash(cluster, node);
+    const again = nodes.map((node) => restart(cluster, { ...node, name: `new-${node.name}` }, { memberlist }));
+    cluster.network.run(120_000);
+    expect(again.map((node) => countOf(node, "alive"))).toEqual([alive, alive]);
+    const late = again[0]!.host.logger.lines.filter(({ atMs }) => atMs > cluster.network.nowMs - 60_000);
+    expect(late.some(({ message }) => message.includes("Attempting re-join"))).toBe(alive === 1);
+  });
+
   test("starts alone after a leave, unless it is to rejoin", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { snapshotPath });

@@ -40,7 +40,7 @@ export const reachabilityCommand = defineCommand({
 });
 
 async function test(client: SerfClient, verbose: boolean, terminal: Terminal): Promise<number> {
-  if (await warnIfNotJoined(client, terminal, failed("Error getting members"))) return 1;
+  await warnIfNotJoined(client, terminal, failed("Error getting members"));
   const members = await client.members().catch(failed("Error getting members"));
   const live = new Set(members.filter(({ status }) => status === "alive").map(({ name }) => name));
   terminal.print(`Total members: ${members.length}, live members: ${live.size}`);

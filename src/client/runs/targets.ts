@@ -1,7 +1,7 @@
 /** Finds the targets of a run. */
 
 import { SerfError } from "../../base/errors.ts";
-import { notJoinedText, whyNotJoined } from "../../base/join-state.ts";
+import { whyNotJoined } from "../../base/join-state.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunTargets } from "./types.ts";
@@ -43,21 +43,16 @@ export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: Ru
   };
 }
 
-/**
- * An agent that has not met its cluster lists only itself, and a run on that list would look complete. This includes the
- * state "first": a seed that has restarted is in it until the members find it again.
- */
+/** An agent that has not met its cluster lists only itself, and a run on that list would look complete. */
 async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<void> {
-  const { agent, join, serf } = await link.call("stats", undefined);
-  // With two nodes of one name, the script would run here, and not on the one that the members use.
-  const unlisted = whyNotJoined({ serf });
-  if (unlisted !== undefined)
-    throw new SerfError("AGENT_ERROR", `the agent ${unlisted}. Run "serf wait -joined" first`);
-  const { state = "joined", last_failure: failure = "" } = join ?? {};
-  const name = agent?.["name"];
-  if (state === "joined" || state === "standalone" || (nodes.length === 1 && nodes[0] === name)) return;
-  const advice = `Try again when it has joined, or run on this node alone with -node=${name}`;
-  throw new SerfError("AGENT_ERROR", `the agent ${notJoinedText(failure)}. ${advice}`);
+  const stats = await link.call("stats", undefined);
+  const name = stats["agent"]?.["name"];
+  // A run on this node needs no cluster. But with two nodes of one name, it would not reach the one that the members use.
+  const unlisted = whyNotJoined({ serf: stats["serf"] });
+  const why = nodes.length === 1 && nodes[0] === name ? unlisted : whyNotJoined(stats);
+  if (why === undefined) return;
+  const alone = unlisted === undefined ? `, or run on this node alone with -node=${name}` : "";
+  throw new SerfError("AGENT_ERROR", `the agent ${why}. Run "serf wait -joined" first${alone}`);
 }
 
 /** The agent only adds anchors, so "web-1|web-2" would also select web-10. */

@@ -1,5 +1,6 @@
 import * as v from "valibot";
 import type { QueryAnswer } from "../../async/answers.ts";
+import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
 import { payloadJson, toJson } from "../json.ts";
 import type { Member } from "../page/member.ts";
@@ -15,15 +16,19 @@ export const sendEvent = defineRoute({
   path: "/v1/events/{name}",
   summary: "Send a user event to all members",
   description:
-    "The request body is the payload. With `coalesce=false`, agents do not merge several events of this name into the last one.",
+    "The request body is the payload. With `coalesce=false`, agents do not merge several events of this name into the last one. If the agent has not joined its cluster, it keeps the event for the other members, and the answer has the header `Serf-Warning`.",
   changes: true,
   query: { coalesce: v.optional(flag) },
   body: "payload",
   bodyExample: "v1.2.3",
   answers: [],
   async handle({ body, name, query, signal }, { pool }) {
-    await pool.use(signal, (client) => client.userEvent(name, body, { coalesce: query.coalesce ?? true }));
-    return {};
+    const isHeld = await pool.use(signal, async (client) => {
+      await client.userEvent(name, body, { coalesce: query.coalesce ?? true });
+      // The handlers of the event may have stopped the agent.
+      return isLooking((await client.stats().catch(() => undefined))?.["join"]?.["state"]);
+    });
+    return isHeld ? { headers: { "Serf-Warning": `No other member was reached. The agent ${notJoinedText()}.` } } : {};
   },
 });
 

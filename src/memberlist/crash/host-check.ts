@@ -10,7 +10,11 @@ import { isRefused, StreamConversation } from "../sync/stream-client.ts";
 export type HostCheckResult = "refused" | "answered" | "unclear";
 
 /** Sends a member a ping over a stream. `done` is called once, never synchronously, and not after `abandon`. */
-export function checkHost(deps: Deps, target: Member, done: (result: HostCheckResult) => void): StreamConversation {
+export function checkHost(
+  deps: Deps,
+  target: Pick<Member, "address" | "name" | "port">,
+  done: (result: HostCheckResult) => void,
+): StreamConversation {
   return new StreamConversation(deps, {
     to: { address: target.address, port: target.port },
     compose: () => encodePing(deps, streamSequence, target.name),

@@ -12,10 +12,22 @@ const announceAgainMs = 1_000;
 /** The time between two push/pulls of a node that waits for its name, in a cluster of up to 32 members. */
 const lookEveryMs = 1_000;
 const formerSelvesMax = 8;
+/** A node that joins within this time after its start is younger than the node that answers. */
+const startingMs = 5_000;
 
 export interface OwnNameDeps extends MemberDeps {
   /** Starts a push/pull with a random member. False if there is none. */
   exchangeState(): boolean;
+}
+
+/** Where the entry for this node's name in a push/pull comes from. */
+export interface ListingSource {
+  /** The node of that entry has sent it. */
+  readonly isOwnClaim: boolean;
+  /** The sender lists no other member. */
+  readonly isLone: boolean;
+  /** This node has begun the push/pull. */
+  readonly isAnswer: boolean;
 }
 
 /**
@@ -41,9 +53,11 @@ export class OwnName {
   private lookTimer: Timer | undefined;
   private announceTimer: Timer | undefined;
   private isStopped = false;
+  private readonly startedMs: number;
 
   constructor(deps: OwnNameDeps) {
     this.deps = deps;
+    this.startedMs = deps.clock.monotonicMs();
     this.presence = new PresenceChecks(deps, lookEveryMs / 2);
   }
 
@@ -57,11 +71,8 @@ export class OwnName {
     return this.deps.clock.monotonicMs() < this.waitsUntilMs;
   }
 
-  /**
-   * Takes the entry for this node's name from a push/pull, before the merge. `isOwnClaim`: the node of that entry has
-   * sent it.
-   */
-  receiveListing(listed: Member | undefined, isOwnClaim: boolean): void {
+  /** Takes the entry for this node's name from a push/pull, before the merge. */
+  receiveListing(listed: Member | undefined, { isAnswer, isLone, isOwnClaim }: ListingSource): void {
     const { clock, membership, options } = this.deps;
     this.listedState = listed && isSameEndpoint(listed, membership.self) ? listed.state : undefined;
     if (!options.nameTakeover || membership.hasLeft || this.isStopped) return;
@@ -72,7 +83,10 @@ export class OwnName {
       this.endWait();
       return;
     }
-    const isNewcomer = clock.monotonicMs() - this.arrivedMs <= options.nameWaitMs && (isAlone || !isOwnClaim);
+    // No member can vote between two lone nodes. The one that was there first keeps the name.
+    const mayYield = !isLone || (isAnswer && clock.monotonicMs() - this.startedMs <= startingMs);
+    const isNewcomer =
+      mayYield && clock.monotonicMs() - this.arrivedMs <= options.nameWaitMs && (isAlone || !isOwnClaim);
     if (isNewcomer || this.predecessor !== undefined || this.isFormerSelf(listed)) this.waitFor(listed);
     // The merge finds a conflict only with an entry that is alive.
     if (listed.state === "suspect") this.examine(listed, () => undefined);

@@ -4,6 +4,7 @@ import { encodeMessage } from "../../wire/codecs.ts";
 import type { IndirectPing, Ping } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
 import type { PathTests } from "../paths/path-tests.ts";
+import { reportPing } from "../sync/knocks.ts";
 import { encodePing } from "./pings.ts";
 
 /** The limit for pings that this node relays at the same time: strangers could fill its memory with small requests. */
@@ -35,6 +36,7 @@ export class PingResponder {
     // An ack over a stream would make the asker believe that UDP works.
     if (isUdp && packets.streamTo(asker, ping.sourceNode) !== undefined) packets.sendDatagram(asker, [ack]);
     else packets.sendFilled(asker, ping.sourceNode, ack);
+    reportPing(this.deps, ping);
   }
 
   /**

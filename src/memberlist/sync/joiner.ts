@@ -2,11 +2,15 @@ import type { Endpoint } from "../../base/address.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Deps } from "../deps.ts";
 import { lookUpJoinAddress } from "./join-lookup.ts";
+import type { JoinSync } from "./join-sync.ts";
+import { Knocks } from "./knocks.ts";
 import type { PushPull } from "./push-pull.ts";
 import type { AnswerMerge } from "./state-merger.ts";
 
 /** The next address is tried after this time, even if this one has not answered: its machine may be off. */
 const patienceMs = 500;
+/** A search tries twice as many addresses each time its patience ends, up to this number. */
+const widthMax = 8;
 
 /** An address that a join did not reach. */
 export interface JoinFailure {
@@ -25,23 +29,44 @@ export interface JoinResult {
   readonly failures: readonly JoinFailure[];
 }
 
+/** Makes a join end with the first node that answers. An index is a place in the list of addresses. */
+export interface Search {
+  /** Whether a node with this name will do in place of the one that an address names. */
+  accepts(name: string): boolean;
+  trying(index: number): void;
+  reached(index: number): void;
+}
+
 export interface JoinerDeps extends Deps {
+  readonly joinSync: JoinSync;
   readonly pushPull: PushPull;
 }
 
 /** Joins a cluster by a push/pull with each address of a list, one after the other. */
 export class Joiner {
+  readonly knocks: Knocks;
   private readonly deps: JoinerDeps;
   private readonly attempts = new Set<JoinAttempt>();
 
   constructor(deps: JoinerDeps) {
     this.deps = deps;
+    this.knocks = new Knocks(deps);
+  }
+
+  /** Whether a join has led back to this node, also if it has not ended yet. */
+  get hasReachedSelf(): boolean {
+    return this.deps.pushPull.hasJoinedSelf;
   }
 
   /** `done` is called once; synchronously only for an empty list. */
-  join(addresses: readonly string[], done: (result: JoinResult) => void, mergeAnswer?: AnswerMerge): void {
-    const attempt = new JoinAttempt({ ...this.deps, mergeAnswer }, addresses, (result) => {
-      this.attempts.delete(attempt);
+  join(
+    addresses: readonly string[],
+    done: (result: JoinResult) => void,
+    mergeAnswer?: AnswerMerge,
+    search?: Search,
+  ): void {
+    const attempt = new JoinAttempt({ ...this.deps, mergeAnswer, search }, addresses, (result) => {
+      if (this.attempts.delete(attempt) && result.joined > 0) this.deps.joinSync.begin();
       done(result);
     });
     this.attempts.add(attempt);
@@ -50,7 +75,10 @@ export class Joiner {
 
   /** Ends all joins. Addresses that were not reached yet count as failures. */
   stop(): void {
-    for (const attempt of [...this.attempts]) attempt.stop();
+    const attempts = [...this.attempts];
+    this.attempts.clear();
+    this.knocks.stop();
+    for (const attempt of attempts) attempt.stop();
   }
 }
 
@@ -64,6 +92,7 @@ interface Step {
 
 interface AttemptDeps extends JoinerDeps {
   readonly mergeAnswer: AnswerMerge | undefined;
+  readonly search: Search | undefined;
 }
 
 class JoinAttempt {
@@ -74,6 +103,8 @@ class JoinAttempt {
   private readonly failures: (Step & JoinFailure)[] = [];
   private joined = 0;
   private reachedSelf = false;
+  /** The number of addresses that were begun when patience last ended. */
+  private width = 1;
   private timer: Timer | undefined;
 
   constructor(deps: AttemptDeps, addresses: readonly string[], done: (result: JoinResult) => void) {
@@ -90,7 +121,7 @@ class JoinAttempt {
       return;
     }
     this.running.add(step);
-    if (this.waiting.length > 0) this.timer = this.deps.timers.after(patienceMs, () => this.proceed());
+    if (this.waiting.length > 0) this.timer = this.deps.timers.after(patienceMs, () => this.losePatience());
     if (step.target === undefined) this.resolve(step);
     else this.contact(step, step.target.endpoint, step.target.nodeName);
   }
@@ -102,6 +133,11 @@ class JoinAttempt {
     this.proceed();
   }
 
+  private losePatience(): void {
+    if (this.deps.search !== undefined) this.width = Math.min(widthMax, 2 * this.width);
+    for (let count = 0; count < this.width && this.waiting.length > 0; count++) this.proceed();
+  }
+
   private conclude(): void {
     const { joined } = this;
     const failures = this.failures
@@ -111,7 +147,9 @@ class JoinAttempt {
   }
 
   private resolve(step: Step): void {
+    this.deps.search?.trying(step.index);
     lookUpJoinAddress(step.address, this.deps, (result) => {
+      if (!this.running.has(step)) return;
       if ("problem" in result) return this.fail(step, "WARN", `Failed to resolve ${step.address}: ${result.problem}`);
       const { endpoints, nodeName } = result;
       this.waiting.unshift(...endpoints.map((endpoint) => ({ ...step, target: { endpoint, nodeName } })));
@@ -120,20 +158,28 @@ class JoinAttempt {
   }
 
   private contact(step: Step, endpoint: Endpoint, nodeName: string): void {
-    const { mergeAnswer, options, pushPull } = this.deps;
+    const { mergeAnswer, options, pushPull, search } = this.deps;
     const fail = (problem: string) => this.fail(step, "DEBUG", `Failed to join ${endpoint.address}: ${problem}`);
     const count = (problem: string | undefined, reachedSelf: boolean) => {
       if (problem !== undefined) return fail(problem);
+      if (!this.running.has(step)) return;
       if (reachedSelf) this.reachedSelf = true;
       else this.joined += 1;
+      if (search !== undefined && !reachedSelf) this.endSearch(step, search);
       this.finish(step);
     };
-    const exchange = () => pushPull.exchange(endpoint, nodeName, true, count, mergeAnswer);
-    if (nodeName !== "")
-      pushPull.checkName(endpoint, nodeName, (problem) => (problem === undefined ? exchange() : fail(problem)));
+    const exchange = () => this.running.has(step) && pushPull.exchange(endpoint, nodeName, true, count, mergeAnswer);
+    const checked = (problem: string | undefined) => (problem === undefined ? exchange() : fail(problem));
+    if (nodeName !== "") pushPull.checkName(endpoint, nodeName, checked, search?.accepts);
     else if (options.requireNodeNames)
       fail("memberlist: node names are required by configuration but one was not provided");
     else exchange();
+  }
+
+  private endSearch(step: Step, search: Search): void {
+    search.reached(step.index);
+    this.waiting.length = 0;
+    for (const other of this.running) if (other !== step) this.running.delete(other);
   }
 
   private fail(step: Step, level: "DEBUG" | "WARN", reason: string): void {

@@ -1,8 +1,9 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { bytesEqual, emptyBytes } from "../../base/bytes.ts";
 import { Ticker } from "../../base/ticker.ts";
-import { nodeStates, type StateExchange, type StreamMessage } from "../../wire/messages.ts";
+import { type NodeStateRecord, nodeStates, type StateExchange, type StreamMessage } from "../../wire/messages.ts";
 import { encodeStateExchange } from "../../wire/state-exchange.ts";
+import { understandsStreamPing, unknownVersions } from "../../wire/versions.ts";
 import { checkListedAddresses } from "../members/shared-address.ts";
 import { isGone } from "../members/transitions.ts";
 import { encodePing, streamSequence } from "../probe/pings.ts";
@@ -52,19 +53,45 @@ export class PushPull {
     this.merger.stop();
   }
 
+  get hasJoinedSelf(): boolean {
+    return this.ownJoins > 0;
+  }
+
   /**
-   * Finds out whether the node at `to` has this name. A push/pull does not name its receiver, and the other side merges
-   * it in any case. A ping does, and only that node answers it. `done` is called as in `exchange`.
+   * Finds out whether the node at `to` has this name, or one that `accepts` allows. A push/pull does not name its
+   * receiver, and the other side merges it in any case. A ping does, and only that node answers it. A node that closes
+   * the stream has another name, or a protocol below 3. It is asked for its list with an empty push/pull, from which it
+   * learns nothing. `done` is called as in `exchange`.
    */
-  checkName(to: Endpoint, name: string, done: (problem: string | undefined) => void): void {
+  checkName(
+    to: Endpoint,
+    name: string,
+    done: (problem: string | undefined) => void,
+    accepts?: (name: string) => boolean,
+  ): void {
+    const isWanted = (node: NodeStateRecord): boolean =>
+      !isGone(node.state) &&
+      isSameEndpoint({ address: node.address, port: this.deps.knownPort(node.port) }, to) &&
+      (accepts?.(node.name) || (node.name === name && !understandsStreamPing(node.versions ?? unknownVersions)));
+    this.ask(to, encodePing(this.deps, streamSequence, name), (outcome) => {
+      const problem = nameProblem(outcome, name);
+      if (!isHungUp(outcome)) return done(problem);
+      this.ask(to, encodeStateExchange({ join: false, nodes: [], userState: emptyBytes }), (answer) => {
+        const nodes = answer.kind === "reply" && answer.message.kind === "push-pull" ? answer.message.nodes : [];
+        done(nodes.some(isWanted) ? undefined : problem);
+      });
+    });
+  }
+
+  private ask(to: Endpoint, message: Uint8Array, done: (outcome: StreamOutcome) => void): void {
     const conversation = new StreamConversation(this.deps, {
       to,
-      compose: () => encodePing(this.deps, streamSequence, name),
+      compose: () => message,
       answered: true,
       limitMs: this.deps.options.streamTimeoutMs,
       done: (outcome) => {
         this.running.delete(conversation);
-        done(nameProblem(outcome, name));
+        done(outcome);
       },
     });
     this.running.add(conversation);
@@ -121,9 +148,10 @@ export class PushPull {
     const isOwn = exchange.join && this.beginsWithSelf(exchange);
     if (isOwn) this.ownJoins += 1;
     else checkListedAddresses(this.deps, exchange.nodes);
-    // The layer above must not take its own data for that of a cluster.
+    // This node must not take its own state for that of a cluster.
     const isEcho = isOwn && [...this.sentInJoins.values()].some((sent) => bytesEqual(sent, exchange.userState));
-    this.merger.merge({ ...exchange, userState: isEcho ? emptyBytes : exchange.userState, done });
+    if (isEcho) done(undefined);
+    else this.merger.merge({ ...exchange, done });
   }
 
   /**
@@ -162,11 +190,17 @@ export class PushPull {
       else if (reply.nodes.length === 1 && this.beginsWithSelf(reply)) done(sameNameAndAddress);
       else {
         checkListedAddresses(this.deps, reply.nodes);
-        this.merger.merge({ ...reply, join, mergeAnswer, done });
+        this.merger.merge({ ...reply, join, isAnswer: true, mergeAnswer, done });
       }
     } else if (reply.kind === "error") done(`remote error: ${reply.error}`);
     else done(`received invalid message (${reply.kind}), expected push-pull`);
   }
+}
+
+/** The peer accepted the stream, and closed it without an answer. */
+function isHungUp(outcome: StreamOutcome): boolean {
+  if (outcome.kind !== "failed") return false;
+  return outcome.reason === refusedSilently || (outcome.opened && outcome.failure?.kind === "reset");
 }
 
 function nameProblem(outcome: StreamOutcome, name: string): string | undefined {

@@ -27,6 +27,8 @@ interface RemoteState {
   readonly nodes: readonly NodeStateRecord[];
   readonly userState: Uint8Array;
   readonly join: boolean;
+  /** This node has begun the push/pull. */
+  readonly isAnswer?: boolean;
   readonly mergeAnswer?: AnswerMerge | undefined;
   readonly done: (problem: string | undefined) => void;
 }
@@ -80,7 +82,12 @@ export class StateMerger {
     // Before the merge makes this node refute. Only a push/pull says at which address a suspect or failed member is.
     const { membership, options } = this.deps;
     const own = state.nodes.find(({ name }) => name === options.nodeName);
-    this.deps.names.receiveListing(own && this.asMember(own), own === state.nodes[0]);
+    const source = {
+      isOwnClaim: own === state.nodes[0],
+      isLone: state.nodes.length === 1,
+      isAnswer: state.isAnswer === true,
+    };
+    this.deps.names.receiveListing(own && this.asMember(own), source);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";
     this.proceed(state);
   }

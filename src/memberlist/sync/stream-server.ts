@@ -10,6 +10,7 @@ import { HeldStreams } from "../crash/held-streams.ts";
 import { heldPayload } from "../crash/watched-peer.ts";
 import type { Deps } from "../deps.ts";
 import { decideAnswerLabel } from "./answer-label.ts";
+import { reportPing } from "./knocks.ts";
 import type { PushPull } from "./push-pull.ts";
 import type { StreamConversation } from "./stream-client.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -199,6 +200,7 @@ class IncomingStream implements StreamHandler {
     } else {
       this.answer(ping, encodeMessage({ kind: "ack", sequence, payload: emptyBytes }));
     }
+    reportPing(this.server.deps, ping);
   }
 
   /** The answer is composed before the merge, so that it has only what this node knew itself. */

@@ -26,11 +26,11 @@ export class EventDigest {
     this.runCount = Math.ceil(times / timesPerRun) + 2;
   }
 
-  /** Events of one time may be added in any order. */
-  add(time: number, { name, payload }: Pick<RecentEvent, "name" | "payload">): void {
+  /** Events of one time may be added in any order. With `sign` -1, it takes an event out again. */
+  add(time: number, { name, payload }: Pick<RecentEvent, "name" | "payload">, sign: 1 | -1 = 1): void {
     const hash = fnv1a(payload, fnv1a(utf8Encode(name), 0x811c9dc5 ^ (time % timesPerRun)) ^ payload.length);
     const run = Math.floor(time / timesPerRun);
-    const sum = (this.sumOf(run) + hash) >>> 0;
+    const sum = (this.sumOf(run) + sign * hash) >>> 0;
     this.sums.set(run % this.runCount, { run, sum });
   }
 

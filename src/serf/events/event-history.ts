@@ -57,6 +57,10 @@ export class EventHistory {
     return event;
   }
 
+  forget(lamportTime: number, event: KnownEvent): void {
+    if (this.buffer.forget(lamportTime, event)) this.known.add(lamportTime, event, -1);
+  }
+
   /** Events from before that time are not asked for. */
   missFrom(time: number): void {
     this.missingFrom = Math.max(this.missingFrom ?? 0, time);

@@ -87,7 +87,8 @@ export class EventPacer {
   }
 }
 
-function failureOf(send: () => void): SerfError | undefined {
+/** Returns the SerfError that `send` throws. */
+export function failureOf(send: () => void): SerfError | undefined {
   try {
     send();
     return undefined;

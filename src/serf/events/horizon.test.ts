@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, openHorizon } from "./horizon.ts";
+import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, noteRepeat, openHorizon } from "./horizon.ts";
 
 const gossiped = (lamportTime: number, arrivedMs: number) => ({ by: "gossip", lamportTime, arrivedMs }) as const;
 const listed = (lamportTime: number, sentAtMs?: number) => ({ by: "push-pull", lamportTime, sentAtMs }) as const;
@@ -29,6 +29,11 @@ describe("an event", () => {
   ])("%s", (_, event, expected) => {
     expect(isOld(event, horizon)).toBe(expected);
   });
+
+  test("that gossip brings is a repeat until a second has passed without one", () => {
+    const later = [1_900, 2_800].reduce(noteRepeat, horizon);
+    expect([3_799, 3_800].map((arrivedMs) => isOld(gossiped(19, arrivedMs), later))).toEqual([true, false]);
+  });
 });
 
 describe("a push/pull", () => {
@@ -51,11 +56,12 @@ describe("a push/pull", () => {
     ["of a rejoin skips all before the start", { isFirst: true, own: newcomer, listing: "gone" }, sinceStart, false],
     ["that a member begins with a new node skips all before its start", { isFirst: true }, sinceStart, false],
     [
-      "after an unnoticed restart also trusts gossip",
-      { isFirst: true, own: newcomer, listing: "living" },
+      "without ages after an unnoticed restart also trusts gossip",
+      { isFirst: true, own: newcomer, listing: "living", hasAges: false },
       { ...sinceStart, gossip: { fromMs: 1_100, untilMs: 10_010 } },
       false,
     ],
+    ["with ages after such a restart needs no gossip", { isFirst: true, listing: "living" }, sinceStart, false],
     ["between members skips nothing more", { listing: "living" }, joined, false],
     ["that strangers begin skips nothing more: they may be a lost half", {}, joined, false],
     ["of a member's join to its cluster skips nothing more", { own: member, listing: "gone" }, joined, false],

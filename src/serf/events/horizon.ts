@@ -15,7 +15,7 @@ export interface Horizon {
   readonly sinceMs: number;
   /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
   readonly sinceTime: number;
-  /** The members did not notice this node's restart. What they gossiped to it in this period is new. */
+  /** The members send no ages, and did not notice this node's restart. What they gossip to it in this period is new. */
   readonly gossip?: { readonly fromMs: number; readonly untilMs: number };
   /** This node has joined another cluster, whose history reaches further back than its answer. */
   readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
@@ -41,6 +41,13 @@ export function isOld(event: Sighting, { restoredTime, sinceMs, sinceTime, gossi
   if (event.sentAtMs === undefined) return lamportTime < sinceTime;
   const isOfStrangers = strangers !== undefined && lamportTime < strangers.beforeTime;
   return event.sentAtMs < (isOfStrangers ? strangers.beforeMs : sinceMs);
+}
+
+/** Returns the horizon after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
+export function noteRepeat(horizon: Horizon, arrivedMs: number): Horizon {
+  const { gossip } = horizon;
+  if (gossip === undefined || arrivedMs >= gossip.fromMs) return horizon;
+  return { ...horizon, gossip: { ...gossip, fromMs: Math.max(gossip.fromMs, arrivedMs + repeatMs) } };
 }
 
 /** A join that this node has begun. */
@@ -82,14 +89,20 @@ export function moveHorizon(
   const { isFirst, listing, nowMs, own, replay, startedMs } = meeting;
   if (replay) return { ...openHorizon, restoredTime: horizon.restoredTime, sinceTime: horizon.sinceTime };
   const sinceTime = Math.max(horizon.sinceTime, eventTime);
+  const lacksAges = events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
   if (isFirst) {
     const sinceMs = own !== undefined && listing === "none" ? own.beganMs : startedMs;
     const gossip = { fromMs: startedMs + repeatMs, untilMs: nowMs + inFlightMs };
-    return { restoredTime: horizon.restoredTime, sinceMs, sinceTime, ...(listing === "living" && { gossip }) };
+    return {
+      restoredTime: horizon.restoredTime,
+      sinceMs,
+      sinceTime,
+      ...(listing === "living" && lacksAges && { gossip }),
+    };
   }
   // A member loses no event of its own cluster by a join.
   if (own === undefined || (listing !== "none" && !own.isNewcomer)) return horizon;
-  if (events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined))) return { ...horizon, sinceTime };
+  if (lacksAges) return { ...horizon, sinceTime };
   const [oldest] = events;
   return oldest ? { ...horizon, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : horizon;
 }

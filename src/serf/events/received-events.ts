@@ -11,7 +11,7 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import { EventHistory } from "./event-history.ts";
 import { EventOrder } from "./event-order.ts";
 import type { SerfEvent, UserEvent } from "./events.ts";
-import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, openHorizon } from "./horizon.ts";
+import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, noteRepeat, openHorizon } from "./horizon.ts";
 
 /** How an event of another member arrived. */
 export type EventSource = "gossip" | "push-pull";
@@ -34,7 +34,7 @@ export interface ReceivedEventsDeps {
 export class ReceivedEvents {
   private readonly deps: ReceivedEventsDeps;
   private readonly history: EventHistory;
-  private readonly order: EventOrder<SerfEvent>;
+  private readonly order: EventOrder<SerfEvent | undefined>;
   private readonly antiEntropy: AntiEntropy;
   private readonly counter: NamedCounter;
   private readonly host: Host;
@@ -46,7 +46,7 @@ export class ReceivedEvents {
     const { eventBufferLength, eventOrderWaitMs } = deps.options;
     this.history = new EventHistory(eventBufferLength, host);
     const ordering = { waitMs: eventOrderWaitMs, window: eventBufferLength };
-    this.order = new EventOrder(ordering, host, (event) => deps.report(event));
+    this.order = new EventOrder(ordering, host, (event) => event && deps.report(event));
     this.antiEntropy = new AntiEntropy({ history: this.history, pull: (done) => deps.pull(done) }, host);
     this.counter = new NamedCounter("serf.events", host.metrics);
   }
@@ -61,9 +61,29 @@ export class ReceivedEvents {
     if (event !== undefined) this.order.take(event.lamportTime, event, true);
   }
 
+  /** Reports an event of this node that is sent later, under another Lamport time. */
+  reportOwn({ lamportTime, coalesce, name, payload }: UserEventMessage): void {
+    this.counter.increment(name);
+    this.deps.report({ kind: "user", lamportTime, name, payload: payload.slice(), coalesce });
+  }
+
+  /** Remembers an event that this node sends, and has reported before. */
+  addReported({ lamportTime, name, payload }: UserEventMessage): void {
+    this.history.add(lamportTime, { name, payload, sentAtMs: this.host.clock.monotonicMs() });
+    this.order.take(lamportTime, undefined, true);
+  }
+
+  /** Forgets an event of this node that no other member has got. */
+  withdraw(event: Pick<UserEventMessage, "lamportTime" | "name" | "payload">): void {
+    this.history.forget(event.lamportTime, event);
+  }
+
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
   receive(message: UserEventMessage, arrivedMs = this.host.clock.monotonicMs()): boolean {
-    if (isOld({ by: "gossip", lamportTime: message.lamportTime, arrivedMs }, this.horizon)) return false;
+    if (isOld({ by: "gossip", lamportTime: message.lamportTime, arrivedMs }, this.horizon)) {
+      this.horizon = noteRepeat(this.horizon, arrivedMs);
+      return false;
+    }
     const event = this.receiveFrom("gossip", message, arrivedMs);
     if (event === undefined) return false;
     this.history.reachBackTo(event.lamportTime);

@@ -3,27 +3,45 @@ import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
 import type { SerfDeps } from "../deps.ts";
 import { encodeSerfMessage, type UserEventMessage } from "../messages.ts";
-import { type EventAccepted, EventPacer } from "./event-pacer.ts";
+import { type EventAccepted, EventPacer, failureOf } from "./event-pacer.ts";
 import { HashicorpPeerSync } from "./hashicorp-peer-sync.ts";
+import { LoneEvents } from "./lone-events.ts";
 import { type EventSource, ReceivedEvents } from "./received-events.ts";
 
 /** A member that receives nothing for this time can still get all events, because the others remember them. */
 const silenceSeconds = 6;
 
+type EventContent = Pick<UserEventMessage, "name" | "payload" | "coalesce">;
+
+/** An event of this node that only its own listener has got, with the times of that report. */
+export interface OwnEvent extends EventContent {
+  readonly lamportTime: number;
+  readonly atMs: number;
+}
+
+export interface UserEventsDeps extends SerfDeps {
+  /** An event that was reported before has got its final Lamport time. */
+  renumbered(lamportTime: number): void;
+}
+
 /** Sends the user events of this node, and connects the modules for those of others. */
 export class UserEvents {
   readonly received: ReceivedEvents;
-  private readonly deps: SerfDeps;
+  readonly lone: LoneEvents;
+  private readonly deps: UserEventsDeps;
+  private readonly host: Host;
   private readonly hashicorpPeers: HashicorpPeerSync;
   private readonly pacer: EventPacer;
 
-  constructor(deps: SerfDeps, host: Host) {
+  constructor(deps: UserEventsDeps, host: Host) {
     this.deps = deps;
+    this.host = host;
     const { options, broadcasts, peerKinds, memberlist, report } = deps;
     const canPull = (name: string) => peerKinds.supportsPull(name);
     const pull = (done: () => void) => memberlist().exchangeState(canPull, done);
     const accepted = (event: UserEventMessage, source: EventSource) => this.hashicorpPeers.noteReceived(event, source);
     this.received = new ReceivedEvents({ options, pull, accepted, report }, host);
+    this.lone = new LoneEvents(deps, this.received, host);
     this.hashicorpPeers = new HashicorpPeerSync({ events: this.received, peerKinds, broadcasts, memberlist }, host);
     const { eventsPerSecond, eventBufferLength, eventsWaitingMax } = options;
     const isAlone = () => memberlist().aliveCount <= 1;
@@ -39,15 +57,22 @@ export class UserEvents {
    * Sends an event when its turn has come, at once if none waits, and then calls `done`. Throws USER_EVENT_TOO_LARGE
    * or TOO_MANY_USER_EVENTS.
    */
-  send(name: string, payload: Uint8Array, coalesce: boolean, done: EventAccepted): void {
-    const bytes = this.check(name, payload, coalesce);
+  send(event: EventContent, done: EventAccepted): void {
     // An event that has to wait gets its Lamport time later.
-    this.pacer.admit(() => this.sendNow(this.compose(name, payload, coalesce)), done, bytes);
+    this.pacer.admit(() => this.sendNow(this.compose(event), false), done, this.check(event));
+  }
+
+  /** As `send`, for an event that this node's listener already has. `done` gets the errors. */
+  sendReported(event: EventContent, done: EventAccepted): void {
+    const error = failureOf(() =>
+      this.pacer.admit(() => this.sendNow(this.compose(event), true), done, this.check(event)),
+    );
+    if (error !== undefined) done(error);
   }
 
   /** Returns the encoded length of an event. Throws USER_EVENT_TOO_LARGE. */
-  check(name: string, payload: Uint8Array, coalesce: boolean): number {
-    return this.encode(this.compose(name, payload, coalesce)).length;
+  check(event: EventContent): number {
+    return this.encode(this.compose(event)).length;
   }
 
   /** Reports the reason to all callers whose events wait. */
@@ -62,15 +87,19 @@ export class UserEvents {
   }
 
   /** The other members get the event before this node's own listener, because their way is longer. */
-  private sendNow(event: UserEventMessage): void {
-    const { broadcasts } = this.deps;
-    const message = this.encode(event);
-    broadcasts.send(broadcasts.events, message);
-    this.received.addOwn(event);
+  private sendNow(event: UserEventMessage, isReported: boolean): void {
+    const { broadcasts, joining, renumbered } = this.deps;
+    broadcasts.send(broadcasts.events, this.encode(event));
+    if (!joining().hasJoined)
+      this.lone.add({ ...event, payload: event.payload.slice(), atMs: this.host.clock.monotonicMs() });
+    if (isReported) {
+      this.received.addReported(event);
+      renumbered(event.lamportTime);
+    } else this.received.addOwn(event);
     this.hashicorpPeers.noteSent();
   }
 
-  private compose(name: string, payload: Uint8Array, coalesce: boolean): UserEventMessage {
+  private compose({ name, payload, coalesce }: EventContent): UserEventMessage {
     return { kind: "user-event", lamportTime: this.received.clock.time, name, payload, coalesce };
   }
 

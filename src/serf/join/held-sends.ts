@@ -4,7 +4,6 @@ import { notJoinedText } from "../../base/join-state.ts";
 import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import type { SerfDeps } from "../deps.ts";
-import type { UserEvents } from "../events/user-events.ts";
 import type { LeaveIntents } from "../members/leave-intents.ts";
 import { openQueriesMax, type QueryParams, type SentQuery } from "../queries/open-queries.ts";
 import type { QueryListener } from "../queries/open-query.ts";
@@ -12,7 +11,6 @@ import type { Queries } from "../queries/queries.ts";
 import type { Joining } from "./joining.ts";
 
 export interface HeldSendsDeps extends SerfDeps {
-  readonly events: UserEvents;
   readonly queries: Queries;
   readonly leaveIntents: LeaveIntents;
   joining(): Joining;
@@ -23,7 +21,7 @@ export interface HeldSendsDeps extends SerfDeps {
 type Done = (error?: SerfError) => void;
 
 /**
- * Sends the application's messages for all members. During the first join they wait for it, and the caller learns if
+ * Sends the application's queries and intents. During the first join they wait for it, and the log has a warning if
  * the node is still alone. The methods are those of `Serf`.
  */
 export class HeldSends {
@@ -35,18 +33,6 @@ export class HeldSends {
     this.warnings = RateLimitedLog.perMinute(host);
   }
 
-  userEvent(name: string, payload: Uint8Array, coalesce: boolean, done: Done): void {
-    const { events, joining, options } = this.deps;
-    if (!joining().hasJoined) events.check(name, payload, coalesce);
-    this.checkRoom("TOO_MANY_USER_EVENTS", options.eventsWaitingMax);
-    this.hold(done, () => {
-      const { refusal } = joining();
-      if (refusal !== undefined) return done(refusal);
-      this.warnIfAlone("a user event");
-      events.send(name, payload, coalesce, done);
-    });
-  }
-
   /** The time limit of a query that has waited begins when it is sent. */
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery {
     const { joining, queries } = this.deps;
@@ -54,8 +40,10 @@ export class HeldSends {
       this.warnIfAlone("a query");
       return queries.ask(name, payload, params, listener);
     };
-    if (joining().heldCount === undefined) return send();
-    this.checkRoom("TOO_MANY_QUERIES", openQueriesMax);
+    const { heldCount } = joining();
+    if (heldCount === undefined) return send();
+    if (heldCount >= openQueriesMax)
+      throw new SerfError("TOO_MANY_QUERIES", `${openQueriesMax} messages wait for the join already`);
     let isHeld = true;
     const stop = (error?: SerfError): void => {
       if (!isHeld) return;
@@ -74,20 +62,15 @@ export class HeldSends {
   requestKeys(operation: KeyOperation, key: string, done: (report: KeyReport) => void): void {
     const { joining, queries } = this.deps;
     joining().whenTried(() => {
-      const { isLooking, status } = joining();
-      const alone = `only this node was changed: it ${notJoinedText(status.lastFailure)}`;
-      const problem = isLooking && operation !== "list" ? alone : undefined;
-      queries.keys.request(operation, key, (report) => done({ ...report, problem: report.problem ?? problem }));
+      this.warnIfAlone("a request for keys");
+      queries.keys.request(operation, key, done);
     });
   }
 
   forceLeave(name: string, prune: boolean, done: Done): void {
-    const { joining, leaveIntents } = this.deps;
     this.hold(done, () => {
-      const { refusal } = joining();
-      if (refusal !== undefined) return done(refusal);
       this.warnIfAlone("a forced leave");
-      leaveIntents.announce(name, prune, done);
+      this.deps.leaveIntents.announce(name, prune, done);
     });
   }
 
@@ -104,12 +87,6 @@ export class HeldSends {
       }
     };
     joining.whenTried(joining.heldCount === undefined ? send : sendLater);
-  }
-
-  private checkRoom(code: "TOO_MANY_USER_EVENTS" | "TOO_MANY_QUERIES", max: number): void {
-    const { heldCount } = this.deps.joining();
-    if (heldCount !== undefined && heldCount >= max)
-      throw new SerfError(code, `${max} messages wait for the join already`);
   }
 
   private warnIfAlone(what: string): void {

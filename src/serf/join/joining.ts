@@ -1,11 +1,13 @@
-import { SerfError } from "../../base/errors.ts";
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
+import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import { isLooking, type JoinState, type JoinStatus, notJoinedText } from "../../base/join-state.ts";
-import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import { isLooking, type JoinFacts, type JoinState, type JoinStatus, judgeJoin } from "../../base/join-state.ts";
+import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { OwnJoin } from "../events/horizon.ts";
 import type { Snapshot } from "../snapshots/snapshot.ts";
 import { describeFailures } from "./join-failures.ts";
+import { joinsKnocker } from "./knock-rule.ts";
 import { Rejoiner } from "./rejoiner.ts";
 import { RetryLoop, type SeedPlan } from "./retry-loop.ts";
 import { SendGate } from "./send-gate.ts";
@@ -16,6 +18,10 @@ const holdMs = 5_000;
 const holdJoinedMs = 1_000;
 /** Members on the local network answer within this time, even if the first question is lost. */
 const discoveryMs = 1_500;
+/** The members have knocked at a restarted seed within this time after its start: see `SeedKnocks`. */
+const knocksDueMs = 3_000;
+/** The shortest time between two joins of nodes that knock. */
+const knockerPauseMs = 500;
 
 export interface JoiningDeps extends SerfDeps {
   readonly snapshot: Snapshot | undefined;
@@ -23,6 +29,8 @@ export interface JoiningDeps extends SerfDeps {
   merge(state: Uint8Array, join: OwnJoin): Iterator<unknown>;
   /** Sends a join intent. */
   announce(): void;
+  /** Called once, for the first push/pull with a member. `wasListed`: that one knew this node's name. */
+  met(wasListed: boolean): void;
 }
 
 type JoinDone = (result: JoinResult) => void;
@@ -43,22 +51,26 @@ export class Joining {
   private sinceMs: number;
   /** The attempts under way that are not retries and began before the node had joined. */
   private firstAttempts = 0;
-  /** One of these attempts has addresses from the user, not from the snapshot. */
-  private isRequested = false;
+  private hasTriedAddresses = false;
   /** The last attempt that reached only this node itself. */
   private ownAnswer: JoinResult | undefined;
   private attempts = 0;
   private lastFailure = "";
-  private discovery: Timer | undefined;
+  private readonly waits: Timer[] = [];
+  private expectsKnocks = false;
+  private readonly startedMs: number;
+  private nextKnockerMs = Number.NEGATIVE_INFINITY;
   private isStopped = false;
 
   constructor(deps: JoiningDeps, host: Host) {
     this.deps = deps;
     this.host = host;
     this.sinceMs = host.clock.wallMs();
+    this.startedMs = host.clock.monotonicMs();
     this.gate = new SendGate(host, () => this.review());
     // No join intent follows, as after a reconnect: the other members never heard that this node left.
-    const rejoin = (address: string, done: JoinDone) => this.exchange([address], deps.options.replayOnRejoin, done);
+    const rejoin = (addresses: readonly string[], search: Search, done: JoinDone) =>
+      this.exchange(addresses, deps.options.replayOnRejoin, done, search);
     this.rejoiner = deps.snapshot && new Rejoiner({ ...deps, snapshot: deps.snapshot, join: rejoin }, host);
     const { rejoiner } = this;
     const hasJoined = () => this.hasJoined;
@@ -81,14 +93,7 @@ export class Joining {
 
   /** True if the node has joined, or has tried and may be the only member that runs. */
   get isSettled(): boolean {
-    return this.isStopped || (this.gate.isOpen && this.current !== "joining" && this.refusal === undefined);
-  }
-
-  /** NOT_JOINED if the node has addresses to join, and none has answered. */
-  get refusal(): SerfError | undefined {
-    if (this.hasJoined || this.ownAnswer !== undefined) return undefined;
-    if (!this.isRequested && this.loop.addresses.length === 0) return undefined;
-    return new SerfError("NOT_JOINED", `the node ${notJoinedText(this.lastFailure)}`);
+    return this.isStopped || (this.gate.isOpen && judgeJoin(this.facts).isSettled);
   }
 
   /** Whether a push/pull that another node begins now replays old events. */
@@ -115,17 +120,26 @@ export class Joining {
   /** Tries the members of the snapshot. */
   start(): void {
     if (this.rejoiner === undefined) return;
+    if (this.deps.snapshot?.hadLeftMembers) this.expectKnocks();
     this.beginFirst();
-    this.rejoiner.start(() => {
-      if (!this.hasJoined) this.loop.start();
-      this.endFirst();
-    });
+    this.rejoiner.start(() => this.endFirst());
+    if (this.rejoiner.missesAlive) this.loop.start();
   }
 
   /** The node has asked the network for addresses to join. The wait for answers counts as a first attempt. */
   awaitDiscovery(): void {
-    this.beginFirst();
-    this.discovery = this.host.timers.after(discoveryMs, () => this.endFirst());
+    this.awaitMembers(discoveryMs);
+  }
+
+  /** The node was in a cluster before its start. If it gets no address to join, it waits for knocks for a moment. */
+  expectKnocks(): void {
+    const end = () => {
+      this.expectsKnocks = false;
+      this.review();
+    };
+    this.expectsKnocks = true;
+    this.waits.push(this.host.timers.after(knocksDueMs, end));
+    this.review();
   }
 
   /** Tries the addresses until one answers, and keeps them as seeds in place of the former ones. */
@@ -151,31 +165,51 @@ export class Joining {
 
   /** Tries a member of the snapshot that is still missing. */
   handleReconnect(): void {
-    this.rejoiner?.handleRetry();
+    if (!this.isStopped) this.rejoiner?.handleRetry();
     if (!this.hasJoined) this.review();
   }
 
+  /** Joins the sender of a ping, if that may be a member from before this node's start. */
+  handlePing(sender: Endpoint & { readonly name: string }, isByName: boolean): void {
+    const nowMs = this.host.clock.monotonicMs();
+    if (this.isStopped || nowMs < this.nextKnockerMs) return;
+    const memberlist = this.deps.memberlist();
+    const known = this.deps.membership.member(sender.name);
+    const mayBeSeed = memberlist.joiner.hasReachedSelf || !this.hasTriedAddresses;
+    const knock = { isByName, isFromMember: known?.status === "alive" && isSameEndpoint(known, sender) };
+    if (!joinsKnocker({ state: this.current, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
+    this.nextKnockerMs = nowMs + knockerPauseMs;
+    const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
+    // As if that member had begun the push/pull.
+    memberlist.join([address], ({ joined }) => {
+      if (joined === 0 || this.isStopped) return;
+      this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);
+      this.deps.announce();
+    });
+  }
+
   /** This node has merged the state of another one, whichever of them began the exchange. */
-  noteExchange(): void {
+  noteExchange(wasListed = false): void {
     if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
     this.lastFailure = "";
     if (!this.gate.isOpen) this.gate.closeFor(holdJoinedMs);
+    this.deps.met(wasListed);
     this.enter("joined");
+    if (!this.isStopped) this.loop.reviewKnocks();
   }
 
   /** The node leaves or shuts down. */
   stop(): void {
     this.isStopped = true;
-    this.discovery?.cancel();
+    for (const timer of this.waits) timer.cancel();
     this.loop.stop();
-    this.rejoiner?.stop();
     this.gate.open();
     this.review();
   }
 
   private attempt(addresses: readonly string[], replay: boolean, isRetry: boolean, done: JoinDone): void {
     const isFirst = !isRetry && !this.hasJoined;
-    this.isRequested ||= isFirst;
+    this.hasTriedAddresses = true;
     if (isFirst) this.beginFirst();
     this.exchange(addresses, replay, (result) => {
       // If a leave has begun meanwhile, a newer join intent would cancel it at the other members.
@@ -190,7 +224,7 @@ export class Joining {
     });
   }
 
-  private exchange(addresses: readonly string[], replay: boolean, done: JoinDone): void {
+  private exchange(addresses: readonly string[], replay: boolean, done: JoinDone, search?: Search): void {
     const join = { replay, beganMs: this.host.clock.monotonicMs(), isNewcomer: !this.hasJoined };
     const finish = (result: JoinResult): void => {
       this.running.delete(join);
@@ -202,7 +236,7 @@ export class Joining {
       done(result);
     };
     this.running.add(join);
-    this.deps.memberlist().join(addresses, finish, (state) => this.deps.merge(state, join));
+    this.deps.memberlist().joiner.join(addresses, finish, (state) => this.deps.merge(state, join), search);
   }
 
   /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */
@@ -210,9 +244,18 @@ export class Joining {
     const isNews = this.ownAnswer === undefined || describeFailures(this.ownAnswer) !== describeFailures(result);
     this.ownAnswer = result;
     if (!isNews || this.isStopped) return;
+    // The only seed cannot know whether it starts a cluster or returns to one.
+    const leftMs = this.startedMs + knocksDueMs - this.host.clock.monotonicMs();
+    if (result.failures.length === 0 && leftMs > 0) this.awaitMembers(leftMs);
     const others = result.failures.length > 0 ? ` (${describeFailures(result)})` : "";
     const advice = "Other members can join it. It keeps trying these addresses until there is another member";
     this.host.logger.log("WARN", `serf: [${addresses.join(" ")}] led only to this node itself${others}. ${advice}`);
+  }
+
+  /** The wait counts as a first attempt. */
+  private awaitMembers(waitMs: number): void {
+    this.beginFirst();
+    this.waits.push(this.host.timers.after(waitMs, () => this.endFirst()));
   }
 
   private beginFirst(): void {
@@ -222,28 +265,33 @@ export class Joining {
   }
 
   private endFirst(): void {
+    assert(this.firstAttempts > 0, "a first attempt ends once");
     this.firstAttempts -= 1;
     if (this.firstAttempts > 0) return;
-    // The held messages still see the state of their attempt.
-    if (this.ownAnswer !== undefined) this.review();
+    this.review();
     this.gate.open();
-    this.isRequested &&= this.firstAttempts > 0;
     this.review();
   }
 
   private review(): void {
-    this.enter(this.decideState());
+    this.enter(judgeJoin(this.facts).state);
   }
 
-  private decideState(): JoinState {
-    if (this.hasJoined) return "joined";
-    if (this.firstAttempts > 0) return "joining";
-    if (this.rejoiner?.missesAlive) return "searching";
-    if (this.loop.addresses.length === 0) return "standalone";
-    return this.ownAnswer?.failures.length === 0 ? "first" : "searching";
+  private get facts(): JoinFacts {
+    const { firstAttempts, hasJoined, loop, ownAnswer, rejoiner } = this;
+    const answered =
+      ownAnswer === undefined ? "none" : ownAnswer.failures.length > 0 ? "only itself" : "itself, which is all";
+    const seeds = loop.addresses.length === 0 ? "has none" : answered;
+    return {
+      hasMetMember: hasJoined,
+      isTrying: firstAttempts > 0 || (this.expectsKnocks && !this.hasTriedAddresses),
+      missesFormer: rejoiner?.missesAlive === true,
+      seeds,
+    };
   }
 
   private enter(state: JoinState): void {
+    assert(!this.hasJoined || state === "joined", "a node that has joined stays joined");
     if (state !== this.current) this.sinceMs = this.host.clock.wallMs();
     this.current = state;
     for (const listener of [...this.listeners]) listener();

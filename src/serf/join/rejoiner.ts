@@ -1,12 +1,16 @@
+import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
-import type { JoinResult } from "../../memberlist/sync/joiner.ts";
+import type { Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { PreviousMember, Snapshot } from "../snapshots/snapshot.ts";
 
+/** The number of members that a node which is still alone tries in each retry. */
+const triesAloneMax = 8;
+
 export interface RejoinerDeps extends SerfDeps {
   readonly snapshot: Snapshot;
-  join(address: string, done: (result: JoinResult) => void): void;
+  join(addresses: readonly string[], search: Search, done: () => void): void;
 }
 
 /**
@@ -16,13 +20,10 @@ export interface RejoinerDeps extends SerfDeps {
 export class Rejoiner {
   private readonly deps: RejoinerDeps;
   private readonly host: Host;
-  /** Members for the first round that were not tried yet. */
-  private readonly waiting: PreviousMember[];
+  private readonly formerNames: ReadonlySet<string>;
   private readonly wereAlive: ReadonlySet<PreviousMember>;
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
-  private attempts = 0;
-  private isStopped = false;
 
   constructor(deps: RejoinerDeps, host: Host) {
     this.deps = deps;
@@ -30,8 +31,8 @@ export class Rejoiner {
     const isOther = ({ name }: PreviousMember) => name !== deps.options.nodeName;
     const alive = deps.snapshot.formerAlive.filter(isOther);
     this.wereAlive = new Set(alive);
-    this.waiting = [...this.shuffled(alive), ...this.shuffled(deps.snapshot.formerFailed.filter(isOther))];
-    this.missing = [...this.waiting];
+    this.missing = [...this.shuffled(alive), ...this.shuffled(deps.snapshot.formerFailed.filter(isOther))];
+    this.formerNames = new Set(this.missing.map(({ name }) => name));
   }
 
   /** Whether it still tries a member that was alive when this node stopped. */
@@ -39,59 +40,62 @@ export class Rejoiner {
     return this.missing.some((member) => this.wereAlive.has(member));
   }
 
-  /** Calls `tried` once, when a former member has answered or none did, and not after `stop`. */
+  /** Calls `tried` once, when a former member has answered or none did. */
   start(tried: () => void): void {
+    const { joining, memberlist, snapshot } = this.deps;
     this.startedAtMs = this.host.clock.monotonicMs();
-    if (this.waiting.length > 0) this.tryNext(tried);
-    else tried();
+    const [first] = this.missing;
+    if (first === undefined) {
+      tried();
+      return;
+    }
+    // If this node has another address now, a former member may have got its old one.
+    const self = memberlist().localMember;
+    const left = snapshot.formerAlive.find(
+      ({ name, address }) => name === self.name && address !== formatEndpoint(self),
+    );
+    this.join(left ? [...this.missing, { name: first.name, address: left.address }] : this.missing, () => {
+      if (!joining().hasJoined) this.log("WARN", "Failed to re-join any previously known node");
+      tried();
+    });
   }
 
-  stop(): void {
-    this.isStopped = true;
-  }
-
-  /** Tries one of the members that are still missing, after the first round. */
+  /** Tries some of the members that are still missing. */
   handleRetry(): void {
-    if (this.attempts > 0 || this.isStopped) return;
-    const isTooLate = this.host.clock.monotonicMs() - this.startedAtMs > this.deps.options.reconnectTimeoutMs;
-    this.missing = this.missing.filter(({ name }) => this.isStillMissing(name, isTooLate));
     if (this.missing.length === 0) return;
-    const target = this.missing[this.host.random.below(this.missing.length)]!;
-    this.join(target, () => undefined);
+    const { joining, membership, options } = this.deps;
+    const isTooLate = this.host.clock.monotonicMs() - this.startedAtMs > options.reconnectTimeoutMs;
+    const taken = new Set(membership.withStatus("alive").map(formatEndpoint));
+    this.missing = this.missing.filter((member) => this.isStillMissing(member, isTooLate || taken.has(member.address)));
+    const targets = this.shuffled(this.missing).slice(0, joining().hasJoined ? 1 : triesAloneMax);
+    if (targets.length > 0) this.join(targets, () => undefined);
   }
 
-  private isStillMissing(name: string, isTooLate: boolean): boolean {
+  private isStillMissing({ name }: PreviousMember, isHopeless: boolean): boolean {
     const { membership, snapshot } = this.deps;
     // `Upkeep` reconnects to known members that have failed.
     if (membership.member(name) !== undefined) return false;
-    if (!isTooLate && !membership.hasHeardOfLeave(name)) return true;
+    if (!isHopeless && !membership.hasHeardOfLeave(name)) return true;
     snapshot.forget(name);
     return false;
   }
 
-  private tryNext(tried: () => void): void {
-    if (this.isStopped) return;
-    const target = this.waiting.shift();
-    if (target === undefined) {
-      this.log("WARN", "Failed to re-join any previously known node");
-      tried();
-      return;
-    }
-    this.join(target, (isJoined) => {
-      if (!isJoined) this.tryNext(tried);
-      else if (!this.isStopped) tried();
-    });
+  private join(targets: readonly PreviousMember[], done: () => void): void {
+    const describe = (index: number) => `previously known node: ${targets[index]!.name}: ${targets[index]!.address}`;
+    const search: Search = {
+      accepts: (name) => this.belongsToCluster(name),
+      trying: (index) => this.log("INFO", `Attempting re-join to ${describe(index)}`),
+      reached: (index) => this.log("INFO", `Re-joined to ${describe(index)}`),
+    };
+    const addresses = targets.map(({ name, address }) => (name === "" ? address : `${name}/${address}`));
+    this.deps.join(addresses, search, done);
   }
 
-  private join(target: PreviousMember, done: (isJoined: boolean) => void): void {
-    const { name, address } = target;
-    this.log("INFO", `Attempting re-join to previously known node: ${name}: ${address}`);
-    this.attempts++;
-    this.deps.join(name === "" ? address : `${name}/${address}`, ({ joined }) => {
-      this.attempts--;
-      if (joined > 0) this.log("INFO", `Re-joined to previously known node: ${name}: ${address}`);
-      done(joined > 0);
-    });
+  /** With a key or a label, only the own cluster answers. Without, the address may have gone to another one. */
+  private belongsToCluster(name: string): boolean {
+    const { keyring, options } = this.deps.memberlist();
+    const isClosed = (keyring !== undefined && options.verifyOutgoing) || options.label !== "";
+    return name !== options.nodeName && (isClosed || this.formerNames.has(name));
   }
 
   /** In random order, so that not all nodes of a restarted cluster contact the same member first. */

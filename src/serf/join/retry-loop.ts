@@ -4,6 +4,7 @@ import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import { describeFailures } from "./join-failures.ts";
 import type { Rejoiner } from "./rejoiner.ts";
+import { SeedKnocks } from "./seed-knocks.ts";
 import { Seeds } from "./seeds.ts";
 
 /** Machines that start together are a few seconds apart. So the wait stays short for some retries before it doubles. */
@@ -19,7 +20,7 @@ export interface SeedPlan {
   readonly replay: boolean;
   /** The longest time between two attempts. */
   readonly intervalMs: number;
-  /** The node gives up if no address has answered after this number of intervals. By default, or with 0, never. */
+  /** The node gives up if it has met no member after this number of intervals. By default, or with 0, never. */
   readonly retriesMax?: number;
   /** Without one, the node logs each failure. */
   readonly listener?: RetryListener;
@@ -33,7 +34,7 @@ export interface RetryListener {
   gaveUp(result: JoinResult): void;
 }
 
-export interface RetryLoopDeps extends Pick<SerfDeps, "memberlist"> {
+export interface RetryLoopDeps extends Pick<SerfDeps, "memberlist" | "membership"> {
   readonly rejoiner: Rejoiner | undefined;
   hasJoined(): boolean;
   join(addresses: readonly string[], replay: boolean, isRetry: boolean, done: (result: JoinResult) => void): void;
@@ -47,6 +48,7 @@ export class RetryLoop {
   private readonly deps: RetryLoopDeps;
   private readonly host: Host;
   private readonly seeds: Seeds;
+  private readonly knocks: SeedKnocks;
   private plan: SeedPlan = { addresses: [], replay: false, intervalMs: watchMs };
   /** The addresses of a single join that led only to this node. */
   private adopted: readonly string[] = [];
@@ -62,6 +64,7 @@ export class RetryLoop {
     this.deps = deps;
     this.host = host;
     this.seeds = new Seeds(deps, host);
+    this.knocks = new SeedKnocks(deps, host);
   }
 
   get addresses(): readonly string[] {
@@ -73,6 +76,7 @@ export class RetryLoop {
     const before = this.plan;
     this.plan = plan;
     this.seeds.expire();
+    this.reviewKnocks();
     const hasNew = plan.addresses.some((address) => !before.addresses.includes(address));
     if (!hasNew && (this.isAnswered || keyOf(plan) === keyOf(before))) return;
     this.timer?.cancel();
@@ -92,6 +96,11 @@ export class RetryLoop {
     if (!this.isRunning) this.wait(this.nextWaitMs());
   }
 
+  /** The node has met a member, or has new seeds. */
+  reviewKnocks(): void {
+    this.knocks.follow(this.deps.hasJoined() ? this.plan.addresses : []);
+  }
+
   /** Tries now, and quickly again. */
   hurry(): void {
     this.timer?.cancel();
@@ -104,6 +113,7 @@ export class RetryLoop {
     this.timer?.cancel();
     this.turn += 1;
     this.seeds.stop();
+    this.knocks.follow([]);
   }
 
   private handleTurn(isRetry: boolean): void {
@@ -137,7 +147,10 @@ export class RetryLoop {
     // The quick retries do not shorten the time that the limit stands for.
     const leftMs = retriesMax > 0 ? retriesMax * intervalMs - this.waitedMs : Number.POSITIVE_INFINITY;
     if (leftMs <= 0 && this.retries >= retriesMax) {
-      listener?.gaveUp(result);
+      // A node that has met members in another way only keeps looking for its seeds.
+      this.isAnswered = this.deps.hasJoined();
+      if (this.isAnswered) this.wait(this.nextWaitMs());
+      else listener?.gaveUp(result);
       return;
     }
     const waitMs = Math.min(this.nextWaitMs(), Math.max(0, leftMs));

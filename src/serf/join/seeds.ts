@@ -9,6 +9,8 @@ const findingsHoldMs = 10 * 60_000;
 const actorsMax = 3;
 const triesMax = 3;
 
+type SeedsDeps = Pick<SerfDeps, "memberlist" | "membership">;
+
 /**
  * Looks for members at the seed addresses after the node has joined. So two halves of a cluster that forgot each other
  * join again, and a node that was alone for long finds its cluster, also if seeds have moved.
@@ -17,7 +19,7 @@ const triesMax = 3;
  * of a cluster has some of them.
  */
 export class Seeds {
-  private readonly deps: Pick<SerfDeps, "memberlist">;
+  private readonly deps: SeedsDeps;
   private readonly host: Host;
   /** The results of the last lookup: "[name/]address:port" by "address:port". */
   private found: ReadonlyMap<string, string> = new Map();
@@ -26,7 +28,7 @@ export class Seeds {
   private foundSinceMs = Number.NEGATIVE_INFINITY;
   private isStopped = false;
 
-  constructor(deps: Pick<SerfDeps, "memberlist">, host: Host) {
+  constructor(deps: SeedsDeps, host: Host) {
     this.deps = deps;
     this.host = host;
   }
@@ -104,10 +106,15 @@ export class Seeds {
     // As in a reconnect, missed events are reported, and no join intent is sent.
     this.deps.memberlist().join([address], ({ joined, reachedSelf }) => {
       if (reachedSelf) this.answers.set(place, "self");
-      else if (joined > 0) this.answers.set(place, "member");
+      else if (joined > 0 && !this.isAdvertised(place)) this.answers.set(place, "member");
       if (this.others().size > known) this.host.logger.log("INFO", `serf: Joined the members behind ${address}`);
       this.joinNext(rest, done);
     });
+  }
+
+  /** The member list then shows whether the seed is still there. */
+  private isAdvertised(place: string): boolean {
+    return this.deps.membership.members().some((member) => formatEndpoint(member) === place);
   }
 
   /** The addresses of the other alive members. */

@@ -30,6 +30,7 @@ function createVote(known?: SerfMember) {
       endpoint: () => ({ address: "10.0.0.1", port: 7946 }),
       member: () => known,
       askConflict: (_payload, listener) => void world.asked.push(listener),
+      isLatecomer: () => true,
       shutdown: () => {
         world.shutdowns += 1;
       },

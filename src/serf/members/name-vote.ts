@@ -17,13 +17,15 @@ export interface VotingNode {
   member(name: string): SerfMember | undefined;
   /** Asks all members which node they know under the name in the payload. */
   askConflict(payload: Uint8Array, listener: QueryListener): void;
+  /** Whether a push/pull has shown that another node had the name before this one came. */
+  isLatecomer(): boolean;
   shutdown(): void;
 }
 
 /**
  * Decides which of two nodes keeps a name. Each asks the members for the address that they know under it. A node whose
  * address the majority does not know shuts down. An answer without an address counts against the node, as in HashiCorp
- * Serf.
+ * Serf. Without any answer, only a latecomer shuts down.
  */
 export class NameVote {
   private readonly node: VotingNode;
@@ -80,6 +82,10 @@ export class NameVote {
   private decide({ responses, matching }: { readonly responses: number; readonly matching: number }): void {
     const majority = Math.floor(responses / 2) + 1;
     const tally = `[${matching} / ${responses}]`;
+    if (responses === 0 && !this.node.isLatecomer()) {
+      this.logger.log("WARN", `serf: no member voted in name conflict resolution, keeping the name ${tally}`);
+      return;
+    }
     if (matching >= majority) {
       this.logger.log("INFO", `serf: majority in name conflict resolution ${tally}`);
       return;

@@ -87,6 +87,7 @@ export class Queries {
       member: (name: string) => deps.membership.member(name),
       askConflict: (payload: Uint8Array, listener: QueryListener) =>
         void this.ask(`${internalQueryPrefix}conflict`, payload, {}, listener),
+      isLatecomer: () => deps.memberlist().names.own.holder !== undefined,
       shutdown: () => deps.shutdown(),
     };
     return new NameVote(node, host.logger);

@@ -35,6 +35,8 @@ export interface ReadSnapshot {
   readonly isTorn: boolean;
   /** The last line, if it has no end. */
   readonly cutLine?: string;
+  /** A leave has removed other members from the state. */
+  readonly hadLeftMembers?: true;
   /** One line for the log each. */
   readonly warnings: readonly string[];
 }
@@ -86,16 +88,23 @@ export function readSnapshot(bytes: Uint8Array, keepsOnLeave: boolean): ReadSnap
   const isCut = last !== "leave" && last.trim() !== "" && !last.includes("\0");
   const state = emptySnapshot();
   const warnings = new Warnings();
+  let hadLeftMembers = false;
   if (text.includes("\0")) warnings.add("The snapshot has zero bytes, as a power failure leaves them");
   for (const line of lines) {
     const whole = afterZeros(line);
     if (whole === undefined || whole.trim() === "") continue;
     if (hasStrayBytes(whole)) warnings.add(`Snapshot line is not UTF-8: ${whole}`);
-    else if (whole.trimEnd() === "leave") readLeave(state, keepsOnLeave);
+    else if (whole.trimEnd() === "leave") hadLeftMembers = readLeave(state, keepsOnLeave);
     else warnings.add(readLine(state, whole));
   }
   const isClean = last === "" && utf8Length(text) === bytes.length && !/\0|\r\n|\r$/.test(text);
-  return { state, isTorn: !isClean, ...(isCut ? { cutLine: last } : {}), warnings: warnings.list() };
+  return {
+    state,
+    isTorn: !isClean,
+    ...(isCut ? { cutLine: last } : {}),
+    ...(hadLeftMembers && { hadLeftMembers }),
+    warnings: warnings.list(),
+  };
 }
 
 const warningsMax = 10;
@@ -128,13 +137,16 @@ function afterZeros(line: string): string | undefined {
   return rest.startsWith("alive: ") ? rest : undefined;
 }
 
-function readLeave(state: SnapshotState, keepsOnLeave: boolean): undefined {
-  if (keepsOnLeave) return;
+/** Returns true if it has removed members besides the node itself. */
+function readLeave(state: SnapshotState, keepsOnLeave: boolean): boolean {
+  if (keepsOnLeave) return false;
+  const hadMembers = state.alive.size > 1;
   state.alive.clear();
   state.failed.clear();
   state.clock = 0;
   state.eventClock = 0;
   state.queryClock = 0;
+  return hadMembers;
 }
 
 const linePattern = /^(alive|not-alive|# failed|clock|event-clock|query-clock|coordinate): (.*)$/s;

@@ -49,6 +49,8 @@ export class Snapshot {
   readonly former: Readonly<Pick<SnapshotState, "clock" | "eventClock" | "queryClock">>;
   readonly formerAlive: readonly PreviousMember[];
   readonly formerFailed: readonly PreviousMember[];
+  /** The former process has left a cluster, and this one does not rejoin it. */
+  readonly hadLeftMembers: boolean;
 
   private readonly state: SnapshotState;
   private readonly clocks: SnapshotClocks;
@@ -56,7 +58,9 @@ export class Snapshot {
   private readonly ticker: Ticker;
   private hasLeft = false;
 
-  private constructor(opened: OpenedFile, { state, isTorn }: ReadSnapshot, clocks: SnapshotClocks, host: Host) {
+  private constructor(opened: OpenedFile, read: ReadSnapshot, clocks: SnapshotClocks, host: Host) {
+    const { state, isTorn, hadLeftMembers = false } = read;
+    this.hadLeftMembers = hadLeftMembers;
     this.state = state;
     this.clocks = clocks;
     const { clock, eventClock, queryClock } = state;
@@ -163,8 +167,9 @@ export class Snapshot {
     this.writer.append(snapshotLine.failed(name, address));
   }
 
-  private recordEventTime(lamportTime: number): void {
-    if (lamportTime <= this.state.eventClock) return;
+  /** The node has reported the event of this time. */
+  recordEventTime(lamportTime: number): void {
+    if (this.hasLeft || lamportTime <= this.state.eventClock) return;
     this.state.eventClock = lamportTime;
     this.writer.append(snapshotLine.eventClock(lamportTime));
   }

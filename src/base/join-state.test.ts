@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { isLooking, type JoinFacts, judgeJoin, whyNotJoined } from "./join-state.ts";
+
+test.each<[string, Partial<JoinFacts>, string, boolean, boolean]>([
+  ["without seeds", {}, "standalone", true, false],
+  ["in its first attempt", { isTrying: true, seeds: "itself, which is all" }, "joining", false, true],
+  ["whose seeds do not answer", { seeds: "none" }, "searching", false, true],
+  ["whose seeds and former members do not answer", { seeds: "none", missesFormer: true }, "searching", false, true],
+  ["whose former members do not answer", { missesFormer: true }, "searching", true, true],
+  ["that is the first of several seeds", { seeds: "only itself" }, "searching", true, true],
+  ["that is the only seed", { seeds: "itself, which is all" }, "first", true, false],
+  [
+    "that is the only seed and had members",
+    { seeds: "itself, which is all", missesFormer: true },
+    "searching",
+    true,
+    true,
+  ],
+  ["that has met a member", { hasMetMember: true, isTrying: true, seeds: "none" }, "joined", true, false],
+])("a node %s has one state for all readers", (_, facts, state, isSettled, looks) => {
+  const alone = { hasMetMember: false, isTrying: false, missesFormer: false, seeds: "has none" } as const;
+  expect(judgeJoin({ ...alone, ...facts })).toEqual({ state, isSettled });
+  expect([isLooking(state), whyNotJoined({ join: { state } }) !== undefined]).toEqual([looks, looks]);
+});
+
+test("an agent whose name another node has is not joined, and one that reports no state is", () => {
+  expect(whyNotJoined({ join: { state: "joined" }, serf: { name_held_by: "10.0.0.2:7946" } })).toContain("10.0.0.2");
+  expect(whyNotJoined({ serf: {} })).toBeUndefined();
+});

@@ -1,0 +1,43 @@
+import type { Endpoint } from "../../base/address.ts";
+import type { Ping } from "../../wire/messages.ts";
+import { checkHost } from "../crash/host-check.ts";
+import type { Deps } from "../deps.ts";
+import type { Member } from "../members/member.ts";
+import { encodePing } from "../probe/pings.ts";
+import type { StreamConversation } from "./stream-client.ts";
+
+/** No probe has this number, so the ack is ignored. */
+const unusedSequence = 0;
+
+/** Sends knocks: pings that only give the receiver this node's address, in case it has restarted and knows none. */
+export class Knocks {
+  private readonly deps: Deps;
+  private readonly running = new Set<StreamConversation>();
+
+  constructor(deps: Deps) {
+    this.deps = deps;
+  }
+
+  /** One packet, which only a node with the member's name accepts. */
+  atMember(member: Member): void {
+    this.deps.packets.send(member, member.name, [encodePing(this.deps, unusedSequence, member.name)]);
+  }
+
+  /** A ping without a name, over a stream: that also passes load balancers, and firewalls that block UDP. */
+  atAddress(to: Endpoint): void {
+    const stream = checkHost(this.deps, { ...to, name: "" }, () => this.running.delete(stream));
+    this.running.add(stream);
+  }
+
+  stop(): void {
+    for (const stream of this.running) stream.abandon();
+    this.running.clear();
+  }
+}
+
+/** Reports a ping that is for this node to the layer above, if its sender can be joined. */
+export function reportPing({ allowed, delegates, options }: Deps, ping: Ping): void {
+  const { node, sourceAddress: address, sourceNode: name, sourcePort: port } = ping;
+  if (delegates.pinged === undefined || address === "" || port === 0 || name === options.nodeName) return;
+  if (allowed.allows(address)) delegates.pinged({ name, address, port }, node !== "");
+}

@@ -1,0 +1,58 @@
+import type { Host } from "../../base/host.ts";
+import { heldEventsMs } from "../../base/join-state.ts";
+import type { SerfDeps } from "../deps.ts";
+import type { ReceivedEvents } from "./received-events.ts";
+import type { OwnEvent } from "./user-events.ts";
+
+/**
+ * The user events that a node has sent as a cluster of one, before it met a member. If the first members that it meets
+ * list it, it has restarted without knowing that. Its Lamport clock was behind theirs then, so it takes the events back
+ * to send them again.
+ */
+export class LoneEvents {
+  private readonly deps: Pick<SerfDeps, "broadcasts" | "options">;
+  private readonly received: ReceivedEvents;
+  private readonly host: Host;
+  /** Oldest first, within the limits of held events. */
+  private readonly events = new Set<OwnEvent>();
+  private forgotten = 0;
+
+  constructor(deps: Pick<SerfDeps, "broadcasts" | "options">, received: ReceivedEvents, host: Host) {
+    this.deps = deps;
+    this.received = received;
+    this.host = host;
+  }
+
+  get isEmpty(): boolean {
+    return this.events.size === 0;
+  }
+
+  add(event: OwnEvent): void {
+    this.events.add(event);
+    this.forgetOld();
+  }
+
+  /** The node has met its first members. Returns the events to send again. */
+  end(wasListed: boolean): readonly OwnEvent[] {
+    this.forgetOld();
+    const events = [...this.events];
+    this.events.clear();
+    if (!wasListed) return [];
+    if (this.forgotten > 0) {
+      const what = `${this.forgotten} user events from before its return are too old or too many to be sent again`;
+      this.host.logger.log("WARN", `serf: this node is back in its cluster. ${what}. Members may not get them`);
+    }
+    if (events.length > 0) this.deps.broadcasts.events.clear();
+    for (const event of events) this.received.withdraw(event);
+    return events;
+  }
+
+  private forgetOld(): void {
+    const sinceMs = this.host.clock.monotonicMs() - heldEventsMs;
+    for (const event of this.events) {
+      if (event.atMs > sinceMs && this.events.size <= this.deps.options.eventsWaitingMax) return;
+      this.events.delete(event);
+      this.forgotten += 1;
+    }
+  }
+}

@@ -1,0 +1,137 @@
+import { copyBytes } from "../../base/bytes.ts";
+import { formatDuration } from "../../base/duration.ts";
+import { assert, SerfError } from "../../base/errors.ts";
+import type { Host, Timer } from "../../base/host.ts";
+import { heldEventsMs, notJoinedText } from "../../base/join-state.ts";
+import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import type { SerfDeps } from "../deps.ts";
+import type { EventAccepted } from "../events/event-pacer.ts";
+import type { OwnEvent, UserEvents } from "../events/user-events.ts";
+import type { Joining } from "./joining.ts";
+
+export interface HeldEventsDeps extends SerfDeps {
+  readonly events: UserEvents;
+  joining(): Joining;
+}
+
+/**
+ * Keeps the user events of a node that looks for its cluster. Its own listener gets them at once. The members get them
+ * after the join, with new Lamport times: they would take the times of a node that has not met them for old.
+ */
+export class HeldEvents {
+  private readonly deps: HeldEventsDeps;
+  private readonly host: Host;
+  private readonly warnings: RateLimitedLog;
+  /** Oldest first. */
+  private held = new Set<OwnEvent>();
+  /** The callers that wait for the first attempt, so that a shutdown after their call does not lose the event. */
+  private readonly callers = new Map<OwnEvent, EventAccepted>();
+  /** For the reports here. The clock stays, because times without an event would make the members wait. */
+  private nextTime = 0;
+  private expiry: Timer | undefined;
+
+  constructor(deps: HeldEventsDeps, host: Host) {
+    this.deps = deps;
+    this.host = host;
+    this.warnings = RateLimitedLog.perMinute(host);
+  }
+
+  get count(): number {
+    return this.held.size;
+  }
+
+  /** As `Serf.userEvent`. */
+  send(name: string, payload: Uint8Array, coalesce: boolean, done: EventAccepted): void {
+    const { events, joining, options } = this.deps;
+    if (!this.mustHold) {
+      this.review();
+      events.send({ name, payload, coalesce }, done);
+      return;
+    }
+    events.check({ name, payload, coalesce });
+    if (this.held.size >= options.eventsWaitingMax) {
+      const why = `the node ${notJoinedText(joining().status.lastFailure)}, and ${this.held.size} user events wait for that`;
+      done(new SerfError("NOT_JOINED", why));
+      return;
+    }
+    const lamportTime = Math.max(this.nextTime, events.received.clock.time);
+    this.nextTime = lamportTime + 1;
+    const event = { name, payload: copyBytes(payload), coalesce, lamportTime, atMs: this.host.clock.monotonicMs() };
+    this.held.add(event);
+    this.callers.set(event, done);
+    this.awaitExpiry();
+    events.received.reportOwn({ ...event, kind: "user-event" });
+    this.review();
+  }
+
+  /** The node has met its first members. If they knew it, it has restarted, and they missed what it sent alone. */
+  noteMeeting(wasListed: boolean): void {
+    this.held = new Set([...this.deps.events.lone.end(wasListed), ...this.held]);
+  }
+
+  /** Sends the events or answers their callers, if the state of the join allows it. */
+  review(): void {
+    const joining = this.deps.joining();
+    if (joining.heldCount !== undefined || this.held.size === 0) return;
+    if (!this.mustHold) this.sendHeld();
+    else if (this.callers.size > 0) {
+      const plan = `The other members get it after the join, if that comes within ${formatDuration(heldEventsMs)}`;
+      const line = `serf: a user event reached only this node: it ${notJoinedText(joining.status.lastFailure)}. ${plan}`;
+      this.warnings.log("WARN", "held", line);
+      for (const event of this.callers.keys()) this.takeCaller(event)?.();
+    }
+  }
+
+  /** The node leaves or shuts down. */
+  stop(): void {
+    this.expiry?.cancel();
+    const reason = new SerfError("NOT_RUNNING", "the node stopped before it had joined");
+    this.drop([...this.held], reason);
+  }
+
+  /** Gossip can bring members to a restarted node before a push/pull brings their clock. */
+  private get mustHold(): boolean {
+    const { hasJoined, heldCount, isLooking } = this.deps.joining();
+    return isLooking || heldCount !== undefined || (!hasJoined && this.deps.memberlist().aliveCount > 1);
+  }
+
+  private sendHeld(): void {
+    for (const event of this.held) {
+      this.held.delete(event);
+      const done = this.takeCaller(event) ?? ((error) => error && this.logDropped([event], error));
+      this.deps.events.sendReported(event, done);
+    }
+    assert(this.callers.size === 0, "only callers of held events wait");
+  }
+
+  private awaitExpiry(): void {
+    const [oldest] = this.held;
+    if (oldest === undefined || this.expiry !== undefined) return;
+    const { clock, timers } = this.host;
+    // At most one line of the log in a second.
+    this.expiry = timers.after(Math.max(1_000, oldest.atMs + heldEventsMs - clock.monotonicMs()), () => {
+      this.expiry = undefined;
+      const expired = [...this.held].filter(({ atMs }) => clock.monotonicMs() - atMs >= heldEventsMs);
+      this.drop(expired, new SerfError("NOT_JOINED", `the node did not join within ${formatDuration(heldEventsMs)}`));
+      this.awaitExpiry();
+    });
+  }
+
+  private drop(events: readonly OwnEvent[], reason: SerfError): void {
+    for (const event of events) this.held.delete(event);
+    this.logDropped(events, reason);
+    for (const event of events) this.takeCaller(event)?.(reason);
+  }
+
+  private logDropped([first, ...more]: readonly OwnEvent[], reason: SerfError): void {
+    if (first === undefined) return;
+    const what = `the user event ${JSON.stringify(first.name)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
+    this.host.logger.log("WARN", `serf: dropped ${what}, which no other member got: ${reason.message}`);
+  }
+
+  private takeCaller(event: OwnEvent): EventAccepted | undefined {
+    const done = this.callers.get(event);
+    this.callers.delete(event);
+    return done;
+  }
+}

@@ -1,0 +1,80 @@
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
+import type { Host } from "../../base/host.ts";
+import { Ticker } from "../../base/ticker.ts";
+import { shuffle } from "../../memberlist/members/random-choice.ts";
+import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
+import type { SerfDeps } from "../deps.ts";
+
+const turnMs = 1_000;
+/** The average number of members that knock in a turn. The chance that none does within 2.5 turns is 1 in 270,000. */
+const knockersMax = 5;
+/** The limit on the endpoints of one address that get a knock over a stream in a turn. */
+const streamsMax = 3;
+
+/**
+ * Brings restarted seeds back. The only seed of a cluster knows no member after its start. So a few members knock at the
+ * seeds each second, and a seed that is alone joins them: see `joinsKnocker`. That includes seeds that are listed as
+ * alive, because a restart can be faster than the detection of a failure.
+ */
+export class SeedKnocks {
+  private readonly deps: Pick<SerfDeps, "memberlist">;
+  private readonly host: Host;
+  private readonly ticker: Ticker;
+  /** The results of the last lookups, by address. */
+  private found = new Map<string, readonly Endpoint[]>();
+
+  constructor(deps: Pick<SerfDeps, "memberlist">, host: Host) {
+    this.deps = deps;
+    this.host = host;
+    const { random, timers } = host;
+    this.ticker = new Ticker({ timers, random, intervalMs: () => turnMs, handleTick: () => this.handleTurn() });
+  }
+
+  /** Replaces the addresses. Without any, it stops. */
+  follow(addresses: readonly string[]): void {
+    this.found = new Map(addresses.map((address) => [address, []]));
+    if (addresses.length > 0) this.ticker.start();
+    else this.ticker.stop();
+  }
+
+  private handleTurn(): void {
+    const memberlist = this.deps.memberlist();
+    const { random } = this.host;
+    if (random.below(memberlist.aliveCount) >= knockersMax) return;
+    const alive = memberlist.members().filter(({ state }) => state === "alive");
+    const byPlace = new Map(alive.map((member) => [formatEndpoint(member), member]));
+    const find = (endpoint: Endpoint) => byPlace.get(formatEndpoint(endpoint));
+    const addresses = [...this.found.keys()];
+    // Of several seeds that are alive, a restarted one finds the others by itself. So one of them is enough.
+    const chosen = addresses[random.below(addresses.length)];
+    for (const address of addresses)
+      this.withEndpoints(address, find, (endpoints) => {
+        const others = endpoints.filter((endpoint) => !isSameEndpoint(endpoint, memberlist.localMember));
+        shuffle(others, random);
+        const missing = others.filter((endpoint) => find(endpoint) === undefined);
+        for (const endpoint of missing.slice(0, streamsMax)) memberlist.joiner.knocks.atAddress(endpoint);
+        const member = address === chosen ? others.map(find).find((one) => one !== undefined) : undefined;
+        if (member !== undefined) memberlist.joiner.knocks.atMember(member);
+      });
+  }
+
+  /** Looks the address up again unless it has only members. An endpoint that it has lost may be another cluster's. */
+  private withEndpoints(
+    address: string,
+    find: (endpoint: Endpoint) => unknown,
+    use: (found: readonly Endpoint[]) => void,
+  ): void {
+    const { found } = this;
+    const known = found.get(address) ?? [];
+    if (known.length > 0 && known.every(find)) {
+      use(known);
+      return;
+    }
+    const { resolver, transport } = this.host;
+    lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver }, (result) => {
+      if (found !== this.found || "problem" in result) return;
+      found.set(address, result.endpoints);
+      use(result.endpoints);
+    });
+  }
+}

@@ -8,6 +8,7 @@ import { sleep } from "../support/wait-for.ts";
 import { FaultCluster } from "./cluster.ts";
 import { EventFlow } from "./event-flow.ts";
 import type { Fault } from "./faults.ts";
+import { judge, lostBetweenOurs } from "./judge.ts";
 import type { EventCount } from "./ledger.ts";
 
 export interface TrialOptions {
@@ -20,6 +21,9 @@ export interface TrialOptions {
   /** What is on its way then still has so long: a push/pull brings what gossip lost. */
   readonly settleMs: number;
 }
+
+/** A short trial must not fail for an event that the next regular push/pulls bring. They are 30 seconds apart. */
+const repairMs = 65_000;
 
 export interface Telling {
   /** At members, and of senders, to whom nothing happened, by the kind of the sender. */
@@ -67,6 +71,7 @@ export async function runTrial(sandbox: Sandbox, fault: Fault, options: TrialOpt
     return undefined;
   });
   await sleep(settleMs);
+  for (let ms = settleMs; ms < repairMs && lostBetweenOurs(cluster) > 0; ms += 1_000) await sleep(1_000);
   problems.push(...judge(cluster));
   return {
     fault: fault.name,
@@ -80,13 +85,6 @@ export async function runTrial(sandbox: Sandbox, fault: Fault, options: TrialOpt
     debian: tellingOf(cluster, "debian"),
     falseFailures: falseFailuresOf(cluster),
   };
-}
-
-function judge({ machines, ledger }: FaultCluster): readonly string[] {
-  const ended = machines
-    .filter(({ unexpectedExit }) => unexpectedExit !== undefined)
-    .map((machine) => `${machine.name} has ended by itself\n${machine.describe()}`);
-  return ledger.twice.ours > 0 ? [...ended, `ours told ${ledger.twice.ours} events twice`] : ended;
 }
 
 function tellingOf({ ledger, hit }: FaultCluster, kind: Kind): Telling {

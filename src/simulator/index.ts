@@ -7,11 +7,13 @@ export type {
   CheckedWorld,
   Checker,
   CheckerFactory,
+  MadeCall,
   MemberChange,
   Report,
   Seen,
   SentEvent,
 } from "./checkers/checker.ts";
+export type { Deliveries } from "./checkers/deliveries.ts";
 export { allCheckers } from "./checkers/index.ts";
 export { Forecast, type ForecastOptions, type ForecastPhase, type ForecastReport, type Load } from "./forecast.ts";
 export type { Latency } from "./latency.ts";

@@ -28,6 +28,21 @@ export function drawLatencyMs(latency: Latency, random: Random): number {
   }
 }
 
+/** Returns a time that hardly one packet in 1,000 exceeds. */
+export function slowestMs(latency: Latency): number {
+  if (typeof latency === "number") return latency;
+  switch (latency.kind) {
+    case "uniform":
+      return latency.maxMs;
+    case "normal":
+      return latency.meanMs + 3 * latency.deviationMs;
+    case "lognormal":
+      return latency.medianMs * Math.exp(3 * latency.sigma);
+    case "table":
+      return latency.ms.reduce((a, b) => Math.max(a, b));
+  }
+}
+
 /** Returns the reason if a latency is invalid. */
 export function latencyProblem(latency: Latency): string | undefined {
   if (typeof latency === "number") return isTime(latency) ? undefined : `is ${latency} ms`;

@@ -1,5 +1,5 @@
 import type { Random } from "../base/host.ts";
-import { drawLatencyMs } from "./latency.ts";
+import { drawLatencyMs, slowestMs } from "./latency.ts";
 import { checkConditions, fairConditions, type LinkConditions } from "./link-conditions.ts";
 
 /** The length of the IP and UDP headers of a packet. */
@@ -12,6 +12,8 @@ const resendsMax = 6;
 const resendAfterMs = 200;
 /** The most bytes that a stream carries before it breaks. */
 const breakBytesMax = 65_536;
+/** On slower links, an answer can miss the time limit of its query. */
+const soundLatencyMsMax = 250;
 
 /** Addresses. Undefined means all. */
 type Group = ReadonlySet<string> | undefined;
@@ -137,6 +139,11 @@ export class Links {
     const { latency: _, ...fair } = fairConditions;
     const wrong = Object.entries(fair).some(([name, value]) => base[name as keyof LinkConditions] !== value);
     return !wrong && this.cuts.length === 0 && this.rules.length === 0;
+  }
+
+  /** True if the links are fair and quick, and no firewall rejects traffic. */
+  get isSound(): boolean {
+    return this.isFair && this.rejections.length === 0 && slowestMs(this.base.latency) <= soundLatencyMsMax;
   }
 
   isCut(from: string, to: string): boolean {

@@ -39,6 +39,11 @@ export class Network<Socket> {
     this.machines.get(endpoint.address)?.delete(endpoint.port);
   }
 
+  /** No machine has the address any more, unless another process listens there. */
+  removeIfEmpty(address: string): void {
+    if (this.machines.get(address)?.size === 0) this.machines.delete(address);
+  }
+
   /** The machine stops answering until a process starts on it. */
   cutPower(address: string): void {
     this.withoutPower.add(address);

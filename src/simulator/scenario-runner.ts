@@ -1,10 +1,11 @@
 import type { Endpoint } from "../base/address.ts";
-import { base64Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import type { CheckerFactory } from "./checkers/checker.ts";
+import type { Deliveries } from "./checkers/deliveries.ts";
 import { allCheckers } from "./checkers/index.ts";
 import { afflictHost } from "./host-faults.ts";
+import { rotateKey } from "./key-rotation.ts";
 import { fairConditions } from "./link-conditions.ts";
 import type { TrafficCounts } from "./links.ts";
 import {
@@ -23,6 +24,10 @@ import { Simulation, snapshotPath, type Violation } from "./simulation.ts";
 
 /** The random number stream for values that the runner generates, such as keys and payloads. */
 const scenarioStream = 0xc000_0000;
+/** The steps that do not end a calm. */
+const harmlessSteps: readonly CheckedStep["kind"][] = ["wait", "calm", "expect", "event", "query", "call"];
+
+type Restart = Omit<Extract<CheckedStep, { kind: "restart" }>, "kind" | "nodes">;
 
 /** How to run a scenario. */
 export interface RunOptions {
@@ -48,6 +53,8 @@ export interface RunReport {
   readonly traffic: Readonly<TrafficCounts>;
   /** The time from the last fault until all checkers were satisfied. Undefined if the scenario has no "calm" step. */
   readonly settledAfterMs: number | undefined;
+  /** By checker: how many deliveries it required, and how many it excused. */
+  readonly deliveries: Readonly<Record<string, Deliveries>>;
 }
 
 /**
@@ -81,13 +88,13 @@ export class ScenarioRun {
   constructor(given: Scenario, options: RunOptions = {}) {
     const scenario = checkScenario(given);
     const { seed = scenario.seed, checkers = allCheckers } = options;
-    const { profile, snapshots, hosts, replay = true } = scenario;
+    const { profile, snapshots, hosts, keepSeeds, replay = true } = scenario;
     this.scenario = scenario;
     this.seed = seed;
     this.random = new SeededRandom(seed, scenarioStream);
     this.keys = scenario.encrypted ? [this.random.fill(new Uint8Array(32))] : [];
     const serf = serfOptionsOf(scenario);
-    this.simulation = new Simulation({ seed, profile, snapshots, replay, hosts, serf, checkers });
+    this.simulation = new Simulation({ seed, profile, snapshots, replay, keepSeeds, hosts, serf, checkers });
     this.simulation.network.setConditions(scenario.network);
     this.course = this.play();
   }
@@ -111,6 +118,9 @@ export class ScenarioRun {
       steps: this.stepCounts,
       traffic: { ...network.traffic },
       settledAfterMs: this.settledAfterMs,
+      deliveries: Object.fromEntries(
+        simulation.checkers.flatMap((one) => (one.deliveries ? [[one.name, one.deliveries()]] : [])),
+      ),
     };
   }
 
@@ -118,6 +128,7 @@ export class ScenarioRun {
     const { simulation } = this;
     for (const step of this.scenario.steps) {
       this.stepCounts[step.kind] = (this.stepCounts[step.kind] ?? 0) + 1;
+      if (!harmlessSteps.includes(step.kind)) simulation.calmSinceMs = Number.POSITIVE_INFINITY;
       if (step.kind === "wait") yield* simulation.until(() => false, step.ms, sliceMs);
       else if (step.kind === "calm") yield* this.calm(step.withinMs);
       else if (step.kind === "expect") yield* this.expect(step);
@@ -162,6 +173,7 @@ export class ScenarioRun {
         return;
       case "event":
       case "query":
+      case "call":
       case "rotateKey":
       case "forceLeave":
         this.command(step);
@@ -172,7 +184,7 @@ export class ScenarioRun {
   }
 
   /** Runs an operator's command on the given node. Default: the oldest running node. */
-  private command(step: Extract<CheckedStep, { kind: "event" | "query" | "rotateKey" | "forceLeave" }>): void {
+  private command(step: Extract<CheckedStep, { kind: "event" | "query" | "call" | "rotateKey" | "forceLeave" }>): void {
     const { simulation } = this;
     const node = step.node === undefined ? simulation.running[0] : simulation.node(step.node);
     if (node === undefined || !node.isUp) return;
@@ -183,6 +195,10 @@ export class ScenarioRun {
         return;
       case "query":
         simulation.ask(node);
+        return;
+      case "call":
+        for (const callee of this.find(step.to))
+          simulation.call(node, callee, this.random.fill(new Uint8Array(step.payloadBytes)));
         return;
       case "rotateKey":
         this.rotateKey(node);
@@ -203,10 +219,16 @@ export class ScenarioRun {
         simulation.crash(node, !step.power);
         return;
       case "restart":
-        this.restart(node, step.storage, step.address, step.seeds);
+        this.restart(node, step);
         return;
       case "join":
         if (node.isUp) simulation.join(node);
+        return;
+      case "move":
+        simulation.move(node);
+        return;
+      case "omitAges":
+        node.omitsAges = true;
         return;
       case "shutdown":
         simulation.shutdown(node);
@@ -230,7 +252,7 @@ export class ScenarioRun {
     for (const name of names) {
       const former = simulation.node(name);
       if (former !== undefined) {
-        if (!former.isUp) this.restart(former, "kept", "same");
+        if (!former.isUp) this.restart(former, { storage: "kept", address: "same" });
         continue;
       }
       const node = this.start(name, undefined, tags);
@@ -256,7 +278,7 @@ export class ScenarioRun {
   }
 
   /** Restarts a node. If its snapshot contains other members, it rejoins by itself. Otherwise it has to join. */
-  private restart(node: SimulatedNode, storage: "kept" | "lost", address: "same" | "new", hasSeeds = true): void {
+  private restart(node: SimulatedNode, { storage, address, seeds }: Restart): void {
     const { simulation } = this;
     if (node.isUp) simulation.crash(node);
     if (node.condition === "leaving") return;
@@ -266,8 +288,9 @@ export class ScenarioRun {
     const place = isNew ? simulation.newPlace() : node.host;
     if (isNew) simulation.network.moveDisk(node.host, place);
     const next = this.start(node.name, place, node.tags);
-    if (next === undefined || !hasSeeds) return;
-    if (!namesOthers(next.formerSnapshot, node.name) || isNew) simulation.join(next);
+    if (next === undefined) return;
+    if (seeds === "own") simulation.join(next, () => next);
+    else if (seeds ?? (isNew || !namesOthers(next.formerSnapshot, node.name))) simulation.join(next);
   }
 
   private partition(groups: readonly (readonly SimulatedNode[])[], oneWay: boolean): void {
@@ -301,25 +324,13 @@ export class ScenarioRun {
     network.setConditions({ ...fairConditions, ...this.scenario.network });
   }
 
-  /** Rotates the key like an operator. Each operation starts after the previous one has succeeded on all nodes. */
   private rotateKey(node: SimulatedNode): void {
     const [key] = this.keys;
     if (key === undefined) return;
     const next = this.random.fill(new Uint8Array(32));
-    const change = (operation: "install" | "use" | "remove", of: Uint8Array, then: () => void) => {
-      if (!node.isUp) return;
-      node.serf.requestKeys(operation, base64Encode(of), ({ problem, nodeCount }) => {
-        if (problem === undefined && nodeCount === this.simulation.running.length) then();
-      });
-    };
-    node.command(() =>
-      change("install", next, () =>
-        change("use", next, () => {
-          this.keys = [next, key];
-          change("remove", key, () => undefined);
-        }),
-      ),
-    );
+    rotateKey(this.simulation, node, { from: key, to: next }, () => {
+      this.keys = [next, key];
+    });
   }
 
   private *calm(given: number | undefined): Generator<void, void, void> {
@@ -337,6 +348,7 @@ export class ScenarioRun {
     simulation.joinForgotten();
     if (yield* simulation.until(() => simulation.unsettled() === undefined, withinMs, 1_000)) {
       this.settledAfterMs = simulation.nowMs - beganMs;
+      if (simulation.isSound) simulation.calmSinceMs = Math.min(simulation.calmSinceMs, simulation.nowMs);
       return;
     }
     const left = simulation.unsettled();

@@ -92,9 +92,16 @@ const step = v.variant("kind", [
     nodes,
     storage: v.optional(v.picklist(["kept", "lost"]), "kept"),
     address: v.optional(v.picklist(["same", "new"]), "same"),
-    /** False for a node without seeds: it joins only through its snapshot, or waits for the others. */
-    seeds: v.optional(v.boolean()),
+    /**
+     * False for a node without seeds: it joins only through its snapshot, or waits for the others. With "own", its only
+     * seed is its own address. By default, it gets a seed only if it needs one.
+     */
+    seeds: v.optional(v.union([v.boolean(), v.literal("own")])),
   }),
+  /** Gives running nodes new addresses. */
+  v.strictObject({ kind: v.literal("move"), nodes }),
+  /** From now on, the push/pulls of these processes do not carry the ages of events, like those of HashiCorp Serf. */
+  v.strictObject({ kind: v.literal("omitAges"), nodes }),
   /** Joins the oldest other node, also if the node is a member already. */
   v.strictObject({ kind: v.literal("join"), nodes }),
   /** Stops nodes in an orderly way, but without a leave. */
@@ -119,6 +126,13 @@ const step = v.variant("kind", [
     payloadBytes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(9_216)), 16),
   }),
   v.strictObject({ kind: v.literal("query"), node: v.optional(name) }),
+  /** Calls each of the members over a channel. They send the payload back. */
+  v.strictObject({
+    kind: v.literal("call"),
+    node: v.optional(name),
+    to: nodes,
+    payloadBytes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(60_000)), 16),
+  }),
   /** Installs a new key on all nodes, uses it, and removes the old one. */
   v.strictObject({ kind: v.literal("rotateKey"), node: v.optional(name) }),
   v.strictObject({ kind: v.literal("setTags"), nodes, tags }),
@@ -151,6 +165,7 @@ const scenario = v.strictObject({
   profile: v.optional(v.picklist(["lan", "wan", "local"]), "lan"),
   snapshots: v.optional(v.boolean(), false),
   replay: v.optional(v.boolean()),
+  keepSeeds: v.optional(v.boolean(), false),
   hosts: v.optional(count(100_000)),
   encrypted: v.optional(v.boolean(), false),
   network: v.optional(conditions, {}),
@@ -178,6 +193,8 @@ export type Scenario = {
   snapshots?: boolean | undefined;
   /** False if the nodes join without asking for past user events, as agents do by default. */
   replay?: boolean | undefined;
+  /** True if the nodes keep the address that they have joined, like agents with `-retry-join`. */
+  keepSeeds?: boolean | undefined;
   /**
    * The number of hosts. Nodes are assigned to them in turn, each with its own port. By default, each node has its own
    * host. Links connect hosts. A partition therefore affects all nodes on the hosts of its groups, and a power failure

@@ -47,6 +47,7 @@ function simplerSettings(scenario: Scenario): Partial<Scenario>[] {
   const simpler: Partial<Scenario>[] = [];
   if (scenario.encrypted) simpler.push({ encrypted: false });
   if (scenario.hosts !== undefined) simpler.push({ hosts: undefined });
+  if (scenario.keepSeeds) simpler.push({ keepSeeds: false });
   if (scenario.snapshots) simpler.push({ snapshots: false });
   if (JSON.stringify(scenario.network ?? {}) !== "{}") simpler.push({ network: {} });
   return simpler;

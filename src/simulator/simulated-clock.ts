@@ -16,6 +16,7 @@ export class SimulatedClock implements Clock {
   private shownMs = 0;
   private wallOffsetMs = startWallMs;
   private fastest = 1;
+  private driftedBeforeMs = 0;
 
   constructor(schedule: Schedule) {
     this.schedule = schedule;
@@ -31,6 +32,15 @@ export class SimulatedClock implements Clock {
     return this.fastest;
   }
 
+  get isDrifting(): boolean {
+    return this.rate !== 1;
+  }
+
+  /** The time that the clock has gained and lost so far, both counted as positive. */
+  get driftedMs(): number {
+    return this.driftedBeforeMs + (this.schedule.nowMs - this.sinceMs) * Math.abs(this.rate - 1);
+  }
+
   wallMs(): number {
     return this.wallOffsetMs + this.monotonicMs();
   }
@@ -41,6 +51,7 @@ export class SimulatedClock implements Clock {
    */
   drift(rate: number): void {
     assert(rate > 0, `a clock runs at the rate ${rate}`);
+    this.driftedBeforeMs = this.driftedMs;
     this.shownMs = this.monotonicMs();
     this.sinceMs = this.schedule.nowMs;
     this.rate = rate;

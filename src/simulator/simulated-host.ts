@@ -24,8 +24,8 @@ export interface SimulatedHostOptions {
 export class SimulatedHost implements Host {
   /** The name in reports. */
   readonly name: string;
-  readonly address: string;
-  readonly port: number;
+  address: string;
+  port: number;
   readonly clock: SimulatedClock;
   readonly timers: Timers;
   readonly random: Random;
@@ -105,6 +105,13 @@ export class SimulatedHost implements Host {
     this.transport.closeSilently();
     this.network.cutPower(this.address);
     this.disk.losePower();
+  }
+
+  /** Gives the machine another address while the process runs. */
+  move(to: Endpoint): void {
+    this.address = to.address;
+    this.port = to.port;
+    this.transport.move(to);
   }
 
   /** Stops the process, like a signal or swapping does. Its kernel continues. */

@@ -205,6 +205,11 @@ export class SimulatedNetwork {
     return this.links.isFair;
   }
 
+  /** True if the links are fair and quick, and no firewall rejects traffic. */
+  get isSound(): boolean {
+    return this.links.isSound;
+  }
+
   /** Removes all partitions, cuts and rejections. */
   heal(): void {
     this.links.heal();

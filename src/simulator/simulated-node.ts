@@ -46,8 +46,14 @@ export class SimulatedNode {
   joinedEventTime = 0;
   /** Whether its joins ask for past user events. */
   replays = true;
-  /** True while it tries to join an address from the scenario. */
+  /** True while it has an address to join from the scenario. */
   hasSeeds = false;
+  /** That address. */
+  seed: string | undefined;
+  /** True once a push/pull has reached it. */
+  hasExchanged = false;
+  /** True if its push/pulls do not carry the ages of events, like those of HashiCorp Serf. */
+  omitsAges = false;
   /** The snapshot file that a previous process left. Undefined if there was none. */
   readonly formerSnapshot: Uint8Array | undefined;
   /** False if a fault can explain an incomplete snapshot. */
@@ -71,6 +77,7 @@ export class SimulatedNode {
     this.serf = new Serf({ ...options, nodeName: name }, host, (event) => watcher.told(this, event), directory);
     this.serfInside = this.serf.inspect();
     this.memberlistInside = this.serf.memberlist.inspect();
+    this.tapPushPulls();
     this.serf.onShutdown(() => {
       if (this.condition !== "up") return;
       this.end("gone");
@@ -96,6 +103,24 @@ export class SimulatedNode {
   /** Changes the condition. Unless the node is leaving, it also records the end. */
   end(condition: Exclude<NodeCondition, "up">): void {
     this.condition = condition;
-    if (condition !== "leaving") this.endedMs ??= this.host.clock.monotonicMs();
+    if (condition === "leaving") return;
+    this.endedMs ??= this.host.clock.monotonicMs();
+    // Checkers add up the drift of all clocks, and this one measures nothing any more.
+    this.host.clock.drift(1);
+  }
+
+  private tapPushPulls(): void {
+    const { events } = this.serfInside;
+    const merge = events.merge.bind(events);
+    const recent = events.recent.bind(events);
+    events.merge = (...given) => {
+      this.hasExchanged = true;
+      return merge(...given);
+    };
+    events.recent = (digest) => {
+      const slots = recent(digest);
+      if (!this.omitsAges) return slots;
+      return slots.map(({ time, items }) => ({ time, items: items.map((item) => ({ ...item, ageMs: undefined })) }));
+    };
   }
 }

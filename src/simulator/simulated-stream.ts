@@ -39,6 +39,7 @@ export class SimulatedStream implements Stream {
   private endSent = false;
   private endReceived = false;
   private closed = false;
+  private isSilent = false;
 
   constructor(
     network: Network<unknown>,
@@ -52,6 +53,10 @@ export class SimulatedStream implements Stream {
     this.remote = ends.remote;
     this.siblings = siblings;
     siblings.add(this);
+  }
+
+  get isSilenced(): boolean {
+    return this.isSilent;
   }
 
   get isClosed(): boolean {
@@ -117,6 +122,12 @@ export class SimulatedStream implements Stream {
     this.fail(failure);
   }
 
+  /** Nothing arrives at either end from now on, and neither is notified. */
+  silence(): void {
+    this.isSilent = true;
+    if (this.peer !== undefined) this.peer.isSilent = true;
+  }
+
   /** Closes the stream without a notification. */
   closeSilently(): void {
     this.closed = true;
@@ -159,7 +170,7 @@ export class SimulatedStream implements Stream {
 
   private depart(): void {
     this.departurePlanned = false;
-    if (this.closed) return;
+    if (this.closed || this.isSilent) return;
     const { schedule, links } = this.network;
     const { peer } = this;
     const isClogged = peer?.process.isPaused && peer.process.unreadBytes >= unreadBytesMax;
@@ -229,7 +240,7 @@ export class SimulatedStream implements Stream {
   private notifyPeer(notify: (peer: SimulatedStream) => void): void {
     const { links } = this.network;
     const { peer } = this;
-    if (peer === undefined || links.isCut(this.local.address, this.remote.address)) return;
+    if (peer === undefined || this.isSilent || links.isCut(this.local.address, this.remote.address)) return;
     this.afterInOrder(links.latencyMs(this.local.address, this.remote.address), () => notify(peer));
   }
 

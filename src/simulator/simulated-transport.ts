@@ -15,7 +15,7 @@ const connectAgainMs = 1_000;
  * times out.
  */
 export class SimulatedTransport implements Transport {
-  readonly bound: Endpoint;
+  bound: Endpoint;
   readonly process: SimulatedProcess;
   private readonly network: Network<SimulatedTransport>;
   private readonly clock: SimulatedClock;
@@ -97,6 +97,16 @@ export class SimulatedTransport implements Transport {
     this.close();
   }
 
+  /** The machine gets another address. Its streams fall silent, and the sockets listen at the new one. */
+  move(to: Endpoint): void {
+    if (this.closed) return;
+    for (const stream of this.streams) stream.silence();
+    this.network.unbind(this.bound);
+    this.network.removeIfEmpty(this.bound.address);
+    this.bound = to;
+    this.network.bind(to, this);
+  }
+
   /** Delivers a packet that has arrived. */
   deliver(from: Endpoint, packet: Uint8Array): void {
     if (!this.process.begins("packet")) {
@@ -108,7 +118,7 @@ export class SimulatedTransport implements Transport {
   }
 
   private dial(stream: SimulatedStream): void {
-    if (stream.isClosed) return;
+    if (stream.isClosed || stream.isSilenced) return;
     const { schedule, links } = this.network;
     const { local, remote } = stream;
     const isCut = links.isCut(local.address, remote.address) || links.isCut(remote.address, local.address);
@@ -117,7 +127,7 @@ export class SimulatedTransport implements Transport {
       return;
     }
     schedule.after(links.segmentDelayMs(local.address, remote.address, 0, schedule.nowMs), () => {
-      if (stream.isClosed) return;
+      if (stream.isClosed || stream.isSilenced) return;
       const isRejected = links.isRejected(local.address, remote.address);
       if (!isRejected && this.network.socketAt(remote)?.accept(stream)) return;
       const refuse = () => stream.fail({ kind: "refused", detail: "connection refused" });

@@ -1,4 +1,4 @@
-import { type Endpoint, isSameEndpoint, memberPortDefault } from "../base/address.ts";
+import { type Endpoint, memberPortDefault } from "../base/address.ts";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
 import { finish } from "../base/work-slice.ts";
@@ -8,6 +8,8 @@ import type { SerfEvent } from "../serf/events/events.ts";
 import type { Tags } from "../serf/members/member.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange } from "./checkers/checker.ts";
+import { EchoCalls } from "./echo-calls.ts";
+import { findForgotten, giveSeed } from "./joins.ts";
 import { MemberWatch } from "./member-watch.ts";
 import { SimulatedNetwork, type SimulatedNetworkOptions } from "./simulated-network.ts";
 import { type NodeWatcher, SimulatedNode } from "./simulated-node.ts";
@@ -16,8 +18,8 @@ import { TraceHash } from "./trace-hash.ts";
 
 /** The path of the snapshot on the disk of each node. */
 export const snapshotPath = "snapshot";
-/** The longest time after which a node repeats a failed join. */
-const joinAgainMs = 10_000;
+/** A real node looks at the addresses of its machine every 2 seconds. */
+const noticeMoveMs = 1_000;
 const turnCauses: readonly TurnCause[] = ["packet", "stream", "timer"];
 /** More violations hardly help to find the cause. */
 const violationsMax = 10;
@@ -38,6 +40,8 @@ export interface SimulationOptions extends SimulatedNetworkOptions {
   readonly snapshots?: boolean;
   /** False if nodes join without asking for past user events. Default: true. */
   readonly replay?: boolean;
+  /** True if nodes keep the address that they have joined, like agents with `-retry-join`. Default: false. */
+  readonly keepSeeds?: boolean;
   /**
    * The number of hosts. Nodes are assigned to them in turn, each with its own port. By default, each node has its own
    * host.
@@ -54,6 +58,9 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   readonly violations: Violation[] = [];
   readonly lives: SimulatedNode[] = [];
   readonly checkers: readonly Checker[];
+  /** See `CheckedWorld`. The caller sets it, because it knows the faults. */
+  calmSinceMs = Number.POSITIVE_INFINITY;
+  private readonly calls = new EchoCalls((action) => this.notifyCheckers(action));
   private readonly options: SimulationOptions;
   private readonly directory = new Directory();
   private readonly current = new Map<string, SimulatedNode>();
@@ -80,6 +87,11 @@ export class Simulation implements CheckedWorld, NodeWatcher {
 
   get isNetworkFair(): boolean {
     return this.network.isFair;
+  }
+
+  get isSound(): boolean {
+    const isHit = ({ host }: SimulatedNode) => host.isPaused || host.process.isStalled || host.clock.isDrifting;
+    return this.network.isSound && !this.running.some(isHit);
   }
 
   rejectedFrom(address: string): ReadonlySet<string> {
@@ -131,6 +143,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     node.replays = (this.options.replay ?? true) || node.serf.options.replayOnRejoin;
     const former = this.current.get(name);
     this.lives.push(node);
+    this.calls.serve(node);
     if (this.checkers.some(({ memberChanged }) => memberChanged !== undefined)) this.watch(node);
     this.notifyCheckers((checker) => checker.nodeStarted?.(node, former));
     this.current.set(name, node);
@@ -140,41 +153,22 @@ export class Simulation implements CheckedWorld, NodeWatcher {
 
   /** Joins the cluster. Repeats the attempt until it succeeds or the node stops. */
   join(node: SimulatedNode, target: () => SimulatedNode | undefined = () => this.contactFor(node)): void {
-    const keep = (addresses: readonly string[]) => {
-      node.hasSeeds = addresses.length > 0;
-      const listener = { began: () => undefined, answered: () => keep([]), failed: attempt, gaveUp: () => undefined };
-      node.serf.joining.keep({ addresses, replay: node.replays, intervalMs: joinAgainMs, listener });
-    };
-    const attempt = () => {
-      if (!node.isUp) return;
-      const contact = target();
-      keep(contact === undefined ? [] : [contact.endpoint]);
-      if (contact === undefined) this.network.after(joinAgainMs, () => node.isUp && node.command(attempt));
-    };
-    node.command(attempt);
+    giveSeed(this.network, node, target, this.options.keepSeeds ?? false);
   }
 
-  /**
-   * Joins nodes that have lost all contact: no running node knows them, and they know none. This happens if all members
-   * they knew have stopped, or if another node took their name. The protocol cannot reconnect such nodes, so an
-   * operator has to do it. New nodes that never had contact are not included.
-   */
+  /** Joins nodes that have lost all contact. The protocol cannot reconnect them, so an operator has to do it. */
   joinForgotten(): void {
-    const { running } = this;
-    // Nodes do not contact a member that has left, even if it is running again.
-    const knows = (one: SimulatedNode, other: SimulatedNode) =>
-      one.serf
-        .members()
-        .some((member) => member.name === other.name && isSameEndpoint(member, other.host) && member.status !== "left");
-    for (const node of running) {
-      const knewOthers = node.serf.members().length > 1;
-      const wasReplaced = this.lives.some(
-        ({ name, endedMs }) => name === node.name && endedMs !== undefined && endedMs > node.startedMs,
-      );
-      const others = running.filter((other) => other.name !== node.name);
-      const isForgotten = !others.some((other) => knows(node, other) || knows(other, node));
-      if ((knewOthers || wasReplaced) && isForgotten) this.join(node);
-    }
+    for (const node of findForgotten(this)) this.join(node);
+  }
+
+  /** Gives a running node a new address. It notices that a second later. */
+  move(node: SimulatedNode): void {
+    if (!node.isUp) return;
+    const { host } = node;
+    const place = this.newPlace();
+    this.network.moveDisk(host, place);
+    host.move(place);
+    this.network.after(noticeMoveMs, () => node.command(() => node.isUp && node.serf.move(place)));
   }
 
   /**
@@ -237,6 +231,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     const { payload } = query;
     asker.command(() => {
       if (!asker.isUp) return;
+      this.notifyCheckers((checker) => checker.queryAsked?.(query));
       asker.serf.query(
         payload,
         utf8Encode(payload),
@@ -249,6 +244,11 @@ export class Simulation implements CheckedWorld, NodeWatcher {
         },
       );
     });
+  }
+
+  /** Sends `payload` over a channel to a member, which sends it back. */
+  call(caller: SimulatedNode, callee: SimulatedNode, payload: Uint8Array): void {
+    caller.command(() => caller.isUp && this.calls.make({ caller, callee }, payload));
   }
 
   /** Replaces the tags of a node. */

@@ -85,12 +85,14 @@ class Swarm {
         pending = [];
       }
     }
-    steps.push({ kind: "calm" });
+    steps.push({ kind: "calm" }, ...this.proofOfCalm(), { kind: "calm" });
     if (this.encrypted) steps.push({ kind: "rotateKey" }, { kind: "wait", ms: 20_000 }, { kind: "calm" });
     return {
       about: `a swarm of ${this.names.length}`,
       snapshots: this.chance(0.5),
       replay: this.chance(0.35),
+      // Seeds would hide a fault of the reconnects.
+      keepSeeds: this.chance(0.7),
       encrypted: this.encrypted,
       network: { latency: this.latency() },
       serf: { memberlist: this.memberlist },
@@ -129,14 +131,28 @@ class Swarm {
     return this.nameTaken;
   }
 
-  /** Returns normal operations: events, queries and tag changes. */
+  /** Returns normal operations: events, queries, calls and tag changes. */
   work(): Episode {
     const steps: Step[] = [];
     if (this.chance(0.4)) steps.push({ kind: "event", node: this.pick(this.names), count: 1 + this.random.below(3) });
     if (this.chance(0.2)) steps.push({ kind: "query", node: this.pick(this.names) });
+    if (this.chance(0.2)) steps.push(this.call(this.pick(this.names)));
     if (this.chance(0.1))
       steps.push({ kind: "setTags", nodes: this.some(0.2), tags: { version: `${this.random.below(1000)}` } });
     return { begin: steps, end: [] };
+  }
+
+  /** After the faults, every answer is required. A step without a node goes to one that surely runs. */
+  private proofOfCalm(): Step[] {
+    return [undefined, this.pick(this.names), this.pick(this.names)].flatMap((node): Step[] => [
+      { kind: "query", node },
+      { kind: "event", node },
+      this.call(node),
+    ]);
+  }
+
+  private call(node: string | undefined): Step {
+    return { kind: "call", node, to: this.some(0.3), payloadBytes: this.pick([0, 100, 20_000]) };
   }
 
   private size(): number {
@@ -197,8 +213,30 @@ const faults: Readonly<Record<string, Draw>> = {
     const crash: Step = { kind: "crash", nodes, power: swarm.chance(0.8), tornBytes: swarm.random.below(40) };
     return { begin: [crash], end: swarm.chance(0.8) ? [{ kind: "restart", nodes, storage }] : [] };
   },
-  bounce: (swarm) => ({ begin: [{ kind: "restart", nodes: swarm.some(0.2) }], end: [] }),
-  move: (swarm) => ({ begin: [{ kind: "restart", nodes: [swarm.pick(swarm.names)], address: "new" }], end: [] }),
+  /** With a snapshot, a node may have seeds too. */
+  bounce: (swarm) => {
+    const seeds = swarm.pick([true, undefined]);
+    return { begin: [{ kind: "restart", nodes: swarm.some(0.2), seeds }], end: [] };
+  },
+  restartElsewhere: (swarm) => ({
+    begin: [{ kind: "restart", nodes: [swarm.pick(swarm.names)], address: "new" }],
+    end: [],
+  }),
+  move: (swarm) => ({ begin: [{ kind: "move", nodes: swarm.some(0.2) }], end: [] }),
+  /** Beside members that omit the ages of events, a node restarts, and events arrive before its first push/pull. */
+  omitAges: (swarm) => {
+    const nodes = [swarm.pick(swarm.names)];
+    return {
+      begin: [
+        { kind: "omitAges", nodes: swarm.chance(0.5) ? ["all"] : swarm.some(1) },
+        { kind: "restart", nodes, storage: swarm.pick(["kept", "lost"] as const), seeds: false },
+        { kind: "event", node: swarm.pick(swarm.names) },
+        { kind: "wait", ms: swarm.between(0, 5_000) },
+        { kind: "join", nodes },
+      ],
+      end: [],
+    };
+  },
   /** A short job: a node sends just before it stops, and as soon as it has started again. */
   job: (swarm) => {
     const node = swarm.pick(swarm.names);
@@ -219,6 +257,30 @@ const faults: Readonly<Record<string, Draw>> = {
     const nodes = swarm.some(0.3);
     const restart: Step = { kind: "restart", nodes, storage: "lost", seeds: false };
     return { begin: [restart, { kind: "wait", ms: swarm.between(0, 45_000) }, { kind: "join", nodes }], end: [] };
+  },
+  /** The seed of all others restarts and sends an event. An operator joins it later, in case no member has kept it. */
+  seed: (swarm) => {
+    const nodes = ["n1"];
+    const stop = swarm.pick<Step>([
+      { kind: "leave", nodes },
+      { kind: "crash", nodes, power: swarm.chance(0.5) },
+    ]);
+    return {
+      begin: [
+        stop,
+        { kind: "wait", ms: swarm.pick([0, 3_000, 10_000, 70_000]) },
+        {
+          kind: "restart",
+          nodes,
+          storage: swarm.pick(["kept", "lost"] as const),
+          seeds: swarm.pick([false, "own"] as const),
+        },
+        { kind: "event", node: "n1" },
+        { kind: "wait", ms: swarm.between(4_000, 20_000) },
+        { kind: "join", nodes },
+      ],
+      end: [],
+    };
   },
   /** Members miss an event in a short partition, and an operator joins them again. */
   joinAgain: (swarm) => {

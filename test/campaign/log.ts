@@ -1,9 +1,21 @@
-import { type CampaignRecord, type CampaignRun, sumOf } from "./record.ts";
+import { listMarks } from "./marks.ts";
+import { type CampaignRecord, type CampaignRun, increase, sumOf } from "./record.ts";
 
 /** Steps that are no faults: what a cluster is there for, and what scenarios consist of anyway. */
-const ordinarySteps = new Set(["addNodes", "wait", "calm", "event", "query", "setTags", "repair", "heal", "resume"]);
+const ordinarySteps = new Set([
+  "addNodes",
+  "wait",
+  "calm",
+  "event",
+  "query",
+  "call",
+  "setTags",
+  "repair",
+  "heal",
+  "resume",
+]);
 
-/** The record as a section of a page: one row for each version of the code that ran a part of it, then all faults together, then what failed. */
+/** The record as a section of a page: one row for each version of the code that ran a part of it, then the faults, deliveries and marks of all, then what failed. */
 export function renderLog(record: CampaignRecord): string {
   const { runs, ticks } = record;
   const total = sumOf(runs);
@@ -15,6 +27,8 @@ export function renderLog(record: CampaignRecord): string {
   return [
     table(["version", "seeds", "of them", "failed", "hours of clusters", "hours of nodes", "million events"], rows),
     `Each seed is ${group(ticks)} ticks of 200 ms of faults, and the calm after them. ${faultsOf(runs)}`,
+    deliveriesOf(runs),
+    marksOf(runs),
     ...failures.map(
       ({ seed, checker, problem, version }) => `- Seed ${seed} with ${version}, found by \`${checker}\`: ${problem}.`,
     ),
@@ -46,9 +60,31 @@ function faultsOf(runs: readonly CampaignRun[]): string {
   ].join(" ");
 }
 
+function deliveriesOf(runs: readonly CampaignRun[]): string {
+  const missing = sumUp(runs.map((run) => run.missing));
+  const rows = Object.entries(sumUp(runs.map((run) => run.deliveries)))
+    .sort(([a], [b]) => a.localeCompare(b, "en"))
+    .map(([key, count]) => {
+      const [checker, reason] = key.split(": ");
+      const duty = reason === undefined ? "required" : `excused: ${reason}`;
+      return [`\`${checker}\``, duty, group(count), reason === undefined ? "" : group(missing[key] ?? 0)];
+    });
+  return table(["checker", "deliveries", "number", "excused and missing"], rows);
+}
+
+function marksOf(runs: readonly CampaignRun[]): string {
+  const reached = sumUp(runs.map((run) => run.marks));
+  const all = listMarks();
+  const unreached = all.filter((name) => reached[name] === undefined);
+  const summary = `The seeds reached ${all.length - unreached.length} of the ${all.length} marked branches of the core.`;
+  return unreached.length === 0
+    ? summary
+    : `${summary} No seed reached:\n\n${unreached.map((name) => `- ${name}`).join("\n")}`;
+}
+
 function sumUp(records: readonly Readonly<Record<string, number>>[]): Record<string, number> {
   const sums: Record<string, number> = {};
-  for (const one of records) for (const [key, count] of Object.entries(one)) sums[key] = (sums[key] ?? 0) + count;
+  for (const one of records) for (const [key, count] of Object.entries(one)) increase(sums, key, count);
   return sums;
 }
 

@@ -30,6 +30,11 @@ const run = v.object({
   /** How often each kind of step was taken, and each kind of harm done to traffic. */
   steps: v.record(v.string(), amount),
   traffic: v.record(v.string(), amount),
+  /** Deliveries by "checker" if required, otherwise by "checker: reason". `missing` counts the excused ones that did not arrive. */
+  deliveries: v.optional(v.record(v.string(), amount), {}),
+  missing: v.optional(v.record(v.string(), amount), {}),
+  /** The number of seeds that reached each marked branch. */
+  marks: v.optional(v.record(v.string(), amount), {}),
 });
 
 const record = v.object({
@@ -95,6 +100,9 @@ export class CampaignRecord {
       busyMs: 0,
       steps: {},
       traffic: {},
+      deliveries: {},
+      missing: {},
+      marks: {},
     });
   }
 
@@ -110,9 +118,16 @@ export class CampaignRecord {
     current.nodeMs += simulatedMs * result.nodes;
     current.events += result.events;
     current.busyMs += result.wallMs;
-    for (const [kind, times] of Object.entries(result.steps)) current.steps[kind] = (current.steps[kind] ?? 0) + times;
-    for (const [kind, times] of Object.entries(result.traffic))
-      current.traffic[kind] = (current.traffic[kind] ?? 0) + times;
+    for (const [kind, times] of Object.entries(result.steps)) increase(current.steps, kind, times);
+    for (const [kind, times] of Object.entries(result.traffic)) increase(current.traffic, kind, times);
+    for (const name of result.marks) increase(current.marks, name, 1);
+    for (const [checker, { required, excused }] of Object.entries(result.deliveries)) {
+      increase(current.deliveries, checker, required);
+      for (const [reason, { count, missing }] of Object.entries(excused)) {
+        increase(current.deliveries, `${checker}: ${reason}`, count);
+        increase(current.missing, `${checker}: ${reason}`, missing);
+      }
+    }
     this.ahead.add(seed);
     while (this.ahead.delete(this.kept.nextSeed)) this.kept.nextSeed++;
   }
@@ -124,6 +139,10 @@ export class CampaignRecord {
     writeFileSync(partial, `${JSON.stringify(kept, null, 1)}\n`);
     renameSync(partial, this.path);
   }
+}
+
+export function increase(counts: Record<string, number>, key: string, by: number): void {
+  counts[key] = (counts[key] ?? 0) + by;
 }
 
 /** What several runs come to. */

@@ -1,5 +1,6 @@
 /** One seed of a campaign: the scenario drawn from it, run, and made smaller if it failed. */
 
+import { watchMarks } from "../../src/base/marks.ts";
 import { drawScenario, type RunReport, runScenario, type Scenario, shrinkScenario } from "../../src/simulator/index.ts";
 
 export interface SeedTask {
@@ -12,6 +13,8 @@ export interface SeedTask {
 export interface SeedResult extends RunReport {
   readonly nodes: number;
   readonly wallMs: number;
+  /** The marked branches of the core that the run reached. */
+  readonly marks: readonly string[];
   /** As small as could be found, of a run that failed. */
   readonly smallest: Scenario | undefined;
 }
@@ -19,11 +22,13 @@ export interface SeedResult extends RunReport {
 export function runSeed({ seed, ticks, twice }: SeedTask): SeedResult {
   const beganMs = performance.now();
   const scenario = drawScenario(seed, { ticks });
-  const report = twice ? runTwice(scenario, seed) : runScenario(scenario, { seed });
+  const marks = new Set<string>();
+  const run = () => (twice ? runTwice(scenario, seed) : runScenario(scenario, { seed }));
+  const report = watchMarks((name) => marks.add(name), run);
   const smallest = report.verdict === "passed" ? undefined : { ...shrink(scenario, report), seed };
   const [first] = scenario.steps;
   const nodes = first?.kind === "addNodes" ? (first.count ?? 1) : 0;
-  return { ...report, nodes, smallest, wallMs: performance.now() - beganMs };
+  return { ...report, nodes, smallest, marks: [...marks], wallMs: performance.now() - beganMs };
 }
 
 function runTwice(scenario: Scenario, seed: number): RunReport {

@@ -62,7 +62,7 @@ const promised: Readonly<Record<string, string>> = {
     type SampleSummary, type Scenario, ScenarioRun, type Seen, type SentEvent, type SimulatedDisk, type SimulatedHost,
     SimulatedNetwork, type SimulatedNetworkOptions, type SimulatedNode, Simulation, type SimulationOptions, type Step,
     type StillFails, type SwarmOptions, type TrafficCounts, type Violation, allCheckers, checkScenario, drawScenario,
-    observe, runScenario, shrinkScenario,
+    observe, runScenario, shrinkScenario, type Deliveries, type MadeCall,
   `,
   "./testing": `
     type FakeMember, type FakeNode, type FakeNodeOptions, type TestCluster, type TestClusterOptions, type TestNodes, type TestTime,

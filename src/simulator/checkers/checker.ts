@@ -1,7 +1,9 @@
+import type { ChannelFailure } from "../../memberlist/calls/channel.ts";
 import type { Descriptor } from "../../memberlist/members/directory.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { NodeState } from "../../wire/messages.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
+import type { Deliveries } from "./deliveries.ts";
 
 /** The entry of a member in a node's member list. */
 export interface Seen {
@@ -31,6 +33,12 @@ export interface AskedQuery {
   readonly payload: string;
 }
 
+/** A call over a channel that a scenario made. */
+export interface MadeCall {
+  readonly caller: SimulatedNode;
+  readonly callee: SimulatedNode;
+}
+
 /** The state of a simulation that checkers can read. */
 export interface CheckedWorld {
   readonly nowMs: number;
@@ -40,6 +48,10 @@ export interface CheckedWorld {
   readonly running: readonly SimulatedNode[];
   /** True if no link has a fault. Links can still be slow, or rejected by a firewall. */
   readonly isNetworkFair: boolean;
+  /** True if all links are quick and without a fault, and all processes and their clocks run normally. */
+  readonly isSound: boolean;
+  /** Since when the cluster has been settled, on a sound network and without a new fault. Infinity if it is not. */
+  readonly calmSinceMs: number;
   /** Returns the addresses whose traffic to `address` is rejected by a firewall. */
   rejectedFrom(address: string): ReadonlySet<string>;
 }
@@ -64,10 +76,20 @@ export interface Checker {
   eventSent?(event: SentEvent): void;
   /** Called when the sender has reported success to its application. */
   eventAccepted?(event: SentEvent): void;
+  /** Called when a node is asked to send a query. */
+  queryAsked?(query: AskedQuery): void;
   /** Called when an answer or ack has reached the node that sent the query. `payload` is undefined for an ack. */
   answered?(query: AskedQuery, from: string, payload: string | undefined): void;
   /** Called when the query has ended and accepts no more answers. */
   queryEnded?(query: AskedQuery): void;
+  /** Called when a node begins a call. */
+  callMade?(call: MadeCall): void;
+  /** Called when the request of a call has reached a service. */
+  callServed?(call: MadeCall, by: SimulatedNode): void;
+  /** Called when the caller's channel has closed. `isAnswered`: it has received the right answer. */
+  callEnded?(call: MadeCall, failure: ChannelFailure | undefined, isAnswered: boolean): void;
+  /** Returns how many deliveries the checker requires and excuses so far. */
+  deliveries?(): Deliveries;
   /**
    * Called repeatedly after the last fault. Returns a condition that is not met yet, or undefined. If the time limit is
    * reached, the simulation reports the condition as a violation.

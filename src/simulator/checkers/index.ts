@@ -1,6 +1,7 @@
 import { agreement } from "./agreement.ts";
 import { announcements } from "./announcements.ts";
 import { bounds } from "./bounds.ts";
+import { calls } from "./calls.ts";
 import type { CheckerFactory } from "./checker.ts";
 import { earlyDeaths } from "./early-deaths.ts";
 import { eventOrder } from "./event-order.ts";
@@ -9,6 +10,7 @@ import { lamportClocks } from "./lamport-clocks.ts";
 import { oldEvents } from "./old-events.ts";
 import { ownLife } from "./own-life.ts";
 import { queryAnswers } from "./query-answers.ts";
+import { seeds } from "./seeds.ts";
 import { separation } from "./separation.ts";
 import { snapshots } from "./snapshots.ts";
 import { timers } from "./timers.ts";
@@ -24,12 +26,15 @@ export const allCheckers: readonly CheckerFactory[] = [
   earlyDeaths,
   bounds,
   lamportClocks,
+  // Before those that wait for messages, because a split cluster also explains their findings.
+  agreement,
   userEvents,
   oldEvents,
   eventOrder,
   queryAnswers,
+  calls,
   snapshots,
+  seeds,
   separation,
   timers,
-  agreement,
 ];

@@ -67,7 +67,7 @@ class Snapshots implements Checker {
 }
 
 /** Returns the highest time of each clock from the complete lines. Independent of the parser that the check is for. */
-function readClocks(content: Uint8Array | undefined) {
+export function readClocks(content: Uint8Array | undefined) {
   if (content === undefined) return undefined;
   const clocks = { clock: 0, eventClock: 0, queryClock: 0 };
   const text = utf8Decode(content);

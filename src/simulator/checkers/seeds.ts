@@ -1,0 +1,40 @@
+import type { SimulatedNode } from "../simulated-node.ts";
+import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
+
+/** The promised 3 seconds, and the round trips of a join on a slow link. */
+const backWithinMs = 4_000;
+
+/** Checks that a restarted seed is soon back in its cluster, if there is no other fault meanwhile. */
+class Seeds implements Checker {
+  readonly name = "seeds";
+  private readonly world: CheckedWorld;
+  private readonly report: Report;
+  /** The seeds that are not back yet, with the members that have their address. */
+  private readonly awaited = new Map<SimulatedNode, readonly SimulatedNode[]>();
+
+  constructor(world: CheckedWorld, report: Report) {
+    this.world = world;
+    this.report = report;
+  }
+
+  nodeStarted(node: SimulatedNode): void {
+    const members = this.world.running.filter(({ hasExchanged, seed }) => hasExchanged && seed === node.endpoint);
+    if (members.length > 0) this.awaited.set(node, members);
+  }
+
+  turned(): void {
+    for (const [seed, members] of this.awaited) {
+      const isDisturbed =
+        !this.world.isSound || !seed.isUp || members.some((one) => !one.isUp || one.seed !== seed.endpoint);
+      const isLate = this.world.nowMs - seed.startedMs > backWithinMs;
+      if (seed.hasExchanged || isDisturbed || isLate) this.awaited.delete(seed);
+      if (!seed.hasExchanged && !isDisturbed && isLate)
+        this.report(
+          `is the seed of ${members[0]!.name}, and still alone ${backWithinMs / 1000} s after its start`,
+          seed,
+        );
+    }
+  }
+}
+
+export const seeds: CheckerFactory = { name: "seeds", create: (world, report) => new Seeds(world, report) };

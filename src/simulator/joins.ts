@@ -1,0 +1,59 @@
+/** How the operator of a simulated cluster tells its nodes where to join. */
+
+import { isSameEndpoint } from "../base/address.ts";
+import type { CheckedWorld } from "./checkers/checker.ts";
+import type { SimulatedNetwork } from "./simulated-network.ts";
+import type { SimulatedNode } from "./simulated-node.ts";
+
+/** The longest time after which a node repeats a failed join. */
+const joinAgainMs = 10_000;
+
+/** Gives a node the address of `target` as its seed, and a new one after each failure. `keeps`: also after an answer. */
+export function giveSeed(
+  network: SimulatedNetwork,
+  node: SimulatedNode,
+  target: () => SimulatedNode | undefined,
+  keeps: boolean,
+): void {
+  const keep = (seed: string | undefined) => {
+    node.seed = seed;
+    node.hasSeeds = seed !== undefined;
+    const answered = () => void (keeps || keep(undefined));
+    const listener = { began: () => undefined, answered, failed: attempt, gaveUp: () => undefined };
+    const addresses = seed === undefined ? [] : [seed];
+    node.serf.joining.keep({ addresses, replay: node.replays, intervalMs: joinAgainMs, listener });
+  };
+  const attempt = () => {
+    if (!node.isUp) return;
+    keep(target()?.endpoint);
+    if (node.seed === undefined) network.after(joinAgainMs, () => node.isUp && node.command(attempt));
+  };
+  node.command(() => {
+    // A node does not join a seed again that has answered.
+    if (node.isUp && node.seed !== undefined) keep(undefined);
+    attempt();
+  });
+}
+
+/**
+ * Returns the nodes that have lost all contact: no running node knows them or has them as its seed, and they know none.
+ * This happens if all members they knew have stopped, or if another node took their name. New nodes that never had
+ * contact are not included.
+ */
+export function findForgotten({ lives, running }: CheckedWorld): SimulatedNode[] {
+  return running.filter((node) => {
+    const knewOthers = node.serf.members().length > 1;
+    const wasReplaced = lives.some(
+      ({ name, endedMs }) => name === node.name && endedMs !== undefined && endedMs > node.startedMs,
+    );
+    const others = running.filter((other) => other.name !== node.name);
+    return (knewOthers || wasReplaced) && !others.some((other) => knows(node, other) || knows(other, node));
+  });
+}
+
+/** Nodes do not contact a member that has left, even if it is running again. */
+function knows(one: SimulatedNode, other: SimulatedNode): boolean {
+  const member = one.serf.member(other.name);
+  const isListed = member !== undefined && isSameEndpoint(member, other.host) && member.status !== "left";
+  return isListed || one.seed === other.endpoint;
+}

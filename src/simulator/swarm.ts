@@ -87,15 +87,16 @@ class Swarm {
     }
     steps.push({ kind: "calm" }, ...this.proofOfCalm(), { kind: "calm" });
     if (this.encrypted) steps.push({ kind: "rotateKey" }, { kind: "wait", ms: 20_000 }, { kind: "calm" });
+    const replay = this.chance(0.35);
     return {
       about: `a swarm of ${this.names.length}`,
       snapshots: this.chance(0.5),
-      replay: this.chance(0.35),
+      replay,
       // Seeds would hide a fault of the reconnects.
       keepSeeds: this.chance(0.7),
       encrypted: this.encrypted,
       network: { latency: this.latency() },
-      serf: { memberlist: this.memberlist },
+      serf: { memberlist: this.memberlist, replayOnRejoin: replay },
       steps,
     };
   }

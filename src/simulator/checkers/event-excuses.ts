@@ -51,14 +51,16 @@ export function excuseOf(
   facts: Circumstances,
 ): string | undefined {
   const { time, newestTime } = facts;
+  // A join with replay is not enough: the first push/pull can be one that another node begins.
+  const replays = receiver.serf.options.replayOnRejoin;
   if (!receiver.isUp) return "the receiver stopped";
   if (!facts.hasSurvived) return "all nodes that had the event stopped";
   if (time < newestTime - receiver.serf.options.eventBufferLength + marginTimes) return "older than the event buffer";
-  if (!isToMember && !receiver.replays) return "sent before the receiver joined, without replay";
+  if (!isToMember && !replays) return "sent before the receiver joined, without replay";
   if (!event.isKept && time <= snapshotTimeOf(receiver)) return "not newer than the receiver's snapshot";
   const isBehind = !event.isKept && time <= facts.timeAtFirstExchange;
   if (isBehind && time < newestTime - pushedTimes + marginTimes) return "512 Lamport times before the receiver's join";
-  if (receiver.replays || (isDirect && !isBehind)) return undefined;
+  if (replays || (isDirect && !isBehind)) return undefined;
   if (event.atMs - receiver.startedMs <= roundingMs + facts.driftMs) return "within the clocks' error of a start";
   if (isBehind && facts.areAgesOmitted && !isDirect) return "without an age, and older than the receiver's join";
   return undefined;

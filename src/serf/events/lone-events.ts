@@ -4,20 +4,23 @@ import type { SerfDeps } from "../deps.ts";
 import type { ReceivedEvents } from "./received-events.ts";
 import type { OwnEvent } from "./user-events.ts";
 
+/** Most lone nodes have not restarted, so they spend little memory on this. */
+const eventsMax = 512;
+
 /**
  * The user events that a node has sent as a cluster of one, before it met a member. If the first members that it meets
  * list it, it has restarted without knowing that. Its Lamport clock was behind theirs then, so it takes the events back
  * to send them again.
  */
 export class LoneEvents {
-  private readonly deps: Pick<SerfDeps, "broadcasts" | "options">;
+  private readonly deps: Pick<SerfDeps, "broadcasts">;
   private readonly received: ReceivedEvents;
   private readonly host: Host;
-  /** Oldest first, within the limits of held events. */
+  /** Oldest first. */
   private readonly events = new Set<OwnEvent>();
   private forgotten = 0;
 
-  constructor(deps: Pick<SerfDeps, "broadcasts" | "options">, received: ReceivedEvents, host: Host) {
+  constructor(deps: Pick<SerfDeps, "broadcasts">, received: ReceivedEvents, host: Host) {
     this.deps = deps;
     this.received = received;
     this.host = host;
@@ -50,7 +53,7 @@ export class LoneEvents {
   private forgetOld(): void {
     const sinceMs = this.host.clock.monotonicMs() - heldEventsMs;
     for (const event of this.events) {
-      if (event.atMs > sinceMs && this.events.size <= this.deps.options.eventsWaitingMax) return;
+      if (event.atMs > sinceMs && this.events.size <= eventsMax) return;
       this.events.delete(event);
       this.forgotten += 1;
     }

@@ -234,7 +234,8 @@ export class ScenarioRun {
         simulation.shutdown(node);
         return;
       case "takeOver":
-        takeOverAddress(simulation, node, { memberlist: { keys: this.keys } });
+        // Nodes with one key count as one cluster.
+        takeOverAddress(simulation, node, this.keys.length > 0 ? [this.random.fill(new Uint8Array(32))] : []);
         return;
       case "setTags":
         simulation.setTags(node, step.tags);

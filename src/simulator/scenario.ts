@@ -106,7 +106,7 @@ const step = v.variant("kind", [
   v.strictObject({ kind: v.literal("join"), nodes }),
   /** Stops nodes in an orderly way, but without a leave. */
   v.strictObject({ kind: v.literal("shutdown"), nodes }),
-  /** Gives the addresses of stopped nodes to another cluster, if the members have stopped gossiping to them. */
+  /** Gives the addresses of stopped nodes to another cluster, if no member lists them as alive. */
   v.strictObject({ kind: v.literal("takeOver"), nodes }),
   /** Stops the whole process. With `forMs`, it continues after that time. */
   v.strictObject({ kind: v.literal("pause"), nodes, forMs: v.optional(milliseconds) }),

@@ -1,27 +1,65 @@
-import { formatEndpoint, isSameEndpoint } from "../base/address.ts";
-import type { SerfOptions } from "../serf/options.ts";
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../base/address.ts";
+import { isGone } from "../memberlist/members/transitions.ts";
+import type { MemberlistOptions } from "../memberlist/options.ts";
+import type { SerfEvent } from "../serf/events/events.ts";
 import { Serf } from "../serf/serf.ts";
 import { strangerPrefix } from "./checkers/separation.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 import type { Simulation } from "./simulation.ts";
 
+/** What the other cluster needs to stay apart, and why the protocol alone cannot promise that. */
+interface Protection {
+  readonly excuse?: string;
+  readonly memberlist: Partial<MemberlistOptions>;
+}
+
 /**
  * Starts another cluster of two nodes, one of them at the address of a node that has stopped. It does nothing while a
- * member still sends packets there: gossip does not name its receiver, so only a label or a key keeps it out.
+ * member lists that node as alive. `keys` are those of the new cluster.
  */
-export function takeOverAddress(simulation: Simulation, former: SimulatedNode, options: Partial<SerfOptions>): void {
+export function takeOverAddress(simulation: Simulation, former: SimulatedNode, keys: readonly Uint8Array[]): void {
   const { lives, network } = simulation;
-  const sendsThere = ({ endedMs, serf }: SimulatedNode) =>
-    endedMs === undefined && serf.memberlist.allMembers().some((member) => isSameEndpoint(member, former.host));
-  if (network.isTaken(former.host) || lives.some(sendsThere)) return;
-  for (const place of [former.host, simulation.newPlace()]) {
-    const { address, port } = place;
+  const present = lives.filter(({ endedMs }) => endedMs === undefined);
+  const entries = present.flatMap(({ serf }) =>
+    serf.memberlist.allMembers().filter((one) => isSameEndpoint(one, former.host)),
+  );
+  if (network.isTaken(former.host) || entries.some(({ state }) => !isGone(state))) return;
+  const places = [former.host, simulation.newPlace()];
+  const { excuse, memberlist } = protectionOf(simulation, former, places, entries.length > 0);
+  simulation.notifyCheckers((checker) => checker.addressTaken?.(excuse));
+  for (const { address, port } of places) {
     const nodeName = `${strangerPrefix}${address}-${port}`;
-    const serf = new Serf({ ...options, nodeName }, network.createHost({ address, port, name: nodeName }), (event) => {
-      const met = "members" in event && event.members.find(({ name }) => !name.startsWith(strangerPrefix));
-      if (met) simulation.report("separation", `${nodeName} of another cluster lists ${met.name}`);
+    const host = network.createHost({ address, port, name: nodeName });
+    const serf = new Serf({ nodeName, memberlist: { keys, ...memberlist } }, host, (event) => {
+      const problem = describeLeak(event);
+      if (problem !== undefined) simulation.report("separation", `${nodeName} of another cluster ${problem}`);
     });
     serf.start();
-    if (place !== former.host) serf.join([formatEndpoint(former.host)], false, () => undefined);
+    if (!isSameEndpoint(host, former.host)) serf.join([formatEndpoint(former.host)], false, () => undefined);
   }
+}
+
+function protectionOf(
+  { lives }: Simulation,
+  former: SimulatedNode,
+  places: readonly Endpoint[],
+  isListed: boolean,
+): Protection {
+  const label = { label: "other" };
+  if (lives.some(({ endedMs, seed }) => endedMs === undefined && seed === former.endpoint))
+    return { excuse: "a seed's address needs a label or key", memberlist: label };
+  if (!isListed) return { memberlist: {} };
+  // Updates about members still go there, and do not name their receiver. Allowed networks keep out only these.
+  const excuse = "an address reused within a minute needs a label, key or allowed networks";
+  const isShared = lives.some(
+    (node) => node.name !== former.name && places.some(({ address }) => address === node.host.address),
+  );
+  return { excuse, memberlist: isShared ? label : { allowedNetworks: places.map(({ address }) => `${address}/32`) } };
+}
+
+/** The other cluster sends no events or queries itself. */
+function describeLeak(event: SerfEvent): string | undefined {
+  if (!("members" in event)) return `received ${event.name}`;
+  const met = event.members.find(({ name }) => !name.startsWith(strangerPrefix));
+  return met && `lists ${met.name}`;
 }

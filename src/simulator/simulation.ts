@@ -336,13 +336,14 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     this.ended(node);
   }
 
+  /** Calls `action` for each checker. */
+  notifyCheckers(action: (checker: Checker) => void): void {
+    for (const checker of this.checkers) action(checker);
+  }
+
   private watch(node: SimulatedNode): void {
     const changed = (change: MemberChange) => this.notifyCheckers((checker) => checker.memberChanged?.(change));
     this.watches[node.id] = new MemberWatch(node, changed);
-  }
-
-  private notifyCheckers(action: (checker: Checker) => void): void {
-    for (const checker of this.checkers) action(checker);
   }
 
   private end(node: SimulatedNode, condition: "down" | "left"): void {

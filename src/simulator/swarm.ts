@@ -303,8 +303,10 @@ const faults: Readonly<Record<string, Draw>> = {
     return {
       begin: [
         { kind: "crash", nodes },
-        { kind: "wait", ms: 60_000 },
+        { kind: "wait", ms: swarm.pick([10_000, 60_000]) },
         { kind: "takeOver", nodes },
+        { kind: "event" },
+        { kind: "query" },
       ],
       end: swarm.chance(0.5) ? [{ kind: "restart", nodes }] : [],
     };

@@ -88,6 +88,8 @@ export interface Checker {
   callServed?(call: MadeCall, by: SimulatedNode): void;
   /** Called when the caller's channel has closed. `isAnswered`: it has received the right answer. */
   callEnded?(call: MadeCall, failure: ChannelFailure | undefined, isAnswered: boolean): void;
+  /** Called when another cluster has got an address. `excuse`: why it needs settings that keep it apart. */
+  addressTaken?(excuse: string | undefined): void;
   /** Returns how many deliveries the checker requires and excuses so far. */
   deliveries?(): Deliveries;
   /**

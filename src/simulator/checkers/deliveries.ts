@@ -1,4 +1,4 @@
-/** The deliveries of one kind that a checker looked at, such as one user event at one node. */
+/** The cases that a checker looked at, such as one user event at one node, one answer, or the return of a seed. */
 export interface Deliveries {
   /** The run fails if one of these is missing. */
   required: number;

@@ -1,5 +1,6 @@
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
+import { countDelivery, type Deliveries } from "./deliveries.ts";
 
 /** The promised 3 seconds, and the round trips of a join on a slow link. */
 const backWithinMs = 4_000;
@@ -11,6 +12,7 @@ class Seeds implements Checker {
   private readonly report: Report;
   /** The seeds that are not back yet, with the members that have their address. */
   private readonly awaited = new Map<SimulatedNode, readonly SimulatedNode[]>();
+  private readonly counts: Deliveries = { required: 0, excused: {} };
 
   constructor(world: CheckedWorld, report: Report) {
     this.world = world;
@@ -27,13 +29,19 @@ class Seeds implements Checker {
       const isDisturbed =
         !this.world.isSound || !seed.isUp || members.some((one) => !one.isUp || one.seed !== seed.endpoint);
       const isLate = this.world.nowMs - seed.startedMs > backWithinMs;
-      if (seed.hasExchanged || isDisturbed || isLate) this.awaited.delete(seed);
-      if (!seed.hasExchanged && !isDisturbed && isLate)
+      if (!seed.hasExchanged && !isDisturbed && !isLate) continue;
+      this.awaited.delete(seed);
+      countDelivery(this.counts, isDisturbed ? "restarted during other faults" : undefined, seed.hasExchanged);
+      if (!seed.hasExchanged && !isDisturbed)
         this.report(
           `is the seed of ${members[0]!.name}, and still alone ${backWithinMs / 1000} s after its start`,
           seed,
         );
     }
+  }
+
+  deliveries(): Deliveries {
+    return structuredClone(this.counts);
   }
 }
 

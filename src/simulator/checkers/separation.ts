@@ -1,4 +1,5 @@
 import type { CheckerFactory } from "./checker.ts";
+import { countDelivery, type Deliveries } from "./deliveries.ts";
 
 /** The beginning of the names in a second cluster. Its nodes check their own side. */
 export const strangerPrefix = "other-cluster-";
@@ -6,11 +7,16 @@ export const strangerPrefix = "other-cluster-";
 /** Checks that no node lists a member of a second cluster that has taken over an address. */
 export const separation: CheckerFactory = {
   name: "separation",
-  create: (_, report) => ({
-    name: "separation",
-    told(node, event) {
-      const met = "members" in event && event.members.find(({ name }) => name.startsWith(strangerPrefix));
-      if (met) report(`lists ${met.name}, a member of another cluster`, node);
-    },
-  }),
+  create: (_, report) => {
+    const counts: Deliveries = { required: 0, excused: {} };
+    return {
+      name: "separation",
+      told(node, event) {
+        const met = "members" in event && event.members.find(({ name }) => name.startsWith(strangerPrefix));
+        if (met) report(`lists ${met.name}, a member of another cluster`, node);
+      },
+      addressTaken: (excuse) => countDelivery(counts, excuse, true),
+      deliveries: () => structuredClone(counts),
+    };
+  },
 };

@@ -146,6 +146,12 @@ export class Links {
     return this.isFair && this.rejections.length === 0 && slowestMs(this.base.latency) <= soundLatencyMsMax;
   }
 
+  passesPackets(from: string, to: string): boolean {
+    const { bytesPerSecond, dropsFragments, loss, reordering } = this.conditions(from, to);
+    const isHarmed = loss > 0 || reordering > 0 || bytesPerSecond > 0 || dropsFragments;
+    return !isHarmed && !this.isCut(from, to) && !this.isRejected(from, to);
+  }
+
   isCut(from: string, to: string): boolean {
     return this.cuts.length > 0 && this.cuts.some((cut) => isIn(from, cut.from) && isIn(to, cut.to));
   }

@@ -210,6 +210,11 @@ export class SimulatedNetwork {
     return this.links.isSound;
   }
 
+  /** True if no packet from one host to the other can be lost or held up. */
+  passesPackets(from: Place, to: Place): boolean {
+    return this.links.passesPackets(from.address, to.address);
+  }
+
   /** Removes all partitions, cuts and rejections. */
   heal(): void {
     this.links.heal();

@@ -94,6 +94,10 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     return this.network.isSound && !this.running.some(isHit);
   }
 
+  passesPackets(from: SimulatedNode, to: SimulatedNode): boolean {
+    return this.network.passesPackets(from.host, to.host);
+  }
+
   rejectedFrom(address: string): ReadonlySet<string> {
     return this.network.rejectedFrom({ address });
   }

@@ -217,7 +217,8 @@ const faults: Readonly<Record<string, Draw>> = {
   /** With a snapshot, a node may have seeds too. */
   bounce: (swarm) => {
     const seeds = swarm.pick([true, undefined]);
-    return { begin: [{ kind: "restart", nodes: swarm.some(0.2), seeds }], end: [] };
+    const restart: Step = { kind: "restart", nodes: swarm.some(0.2), seeds };
+    return { begin: [restart, { kind: "wait", ms: swarm.pick([0, 20, 300]) }], end: [] };
   },
   restartElsewhere: (swarm) => ({
     begin: [{ kind: "restart", nodes: [swarm.pick(swarm.names)], address: "new" }],
@@ -230,12 +231,14 @@ const faults: Readonly<Record<string, Draw>> = {
     return {
       begin: [
         { kind: "omitAges", nodes: swarm.chance(0.5) ? ["all"] : swarm.some(1) },
+        { kind: "conditions", conditions: { streamStalls: 1, streamStallMs: 3_000 }, from: nodes },
         { kind: "restart", nodes, storage: swarm.pick(["kept", "lost"] as const), seeds: false },
+        { kind: "wait", ms: swarm.between(500, 2_500) },
         { kind: "event", node: swarm.pick(swarm.names) },
         { kind: "wait", ms: swarm.between(0, 5_000) },
         { kind: "join", nodes },
       ],
-      end: [],
+      end: [{ kind: "repair" }],
     };
   },
   /** A short job: a node sends just before it stops, and as soon as it has started again. */

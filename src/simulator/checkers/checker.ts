@@ -52,6 +52,8 @@ export interface CheckedWorld {
   readonly isSound: boolean;
   /** Since when the cluster has been settled, on a sound network and without a new fault. Infinity if it is not. */
   readonly calmSinceMs: number;
+  /** True if no packet from one node to the other can be lost or held up. */
+  passesPackets(from: SimulatedNode, to: SimulatedNode): boolean;
   /** Returns the addresses whose traffic to `address` is rejected by a firewall. */
   rejectedFrom(address: string): ReadonlySet<string>;
 }

@@ -1,5 +1,6 @@
 /** The only reasons for which a node may lack a user event at the end of a scenario. */
 
+import { heldEventsMs } from "../../base/join-state.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import { readClocks } from "./snapshots.ts";
 
@@ -11,13 +12,15 @@ const marginTimes = 112;
 const pushedTimes = 512;
 /** Each node on the way of an event rounds its age up to a whole millisecond. */
 const roundingMs = 10;
+/** Gossip repeats an event for about this time, also to the successor of the process that got it. */
+const repeatMs = 1_000;
 
 /** A user event that its sender has accepted. */
 export interface AcceptedEvent {
   readonly name: string;
   readonly sender: SimulatedNode;
   readonly atMs: number;
-  /** The sender was looking for its cluster. It has to keep the event, and send it when it joins. */
+  /** The sender had a cluster, but had not met it yet. It has to keep the event, and send it when it joins. */
   readonly isKept: boolean;
 }
 
@@ -27,17 +30,23 @@ export interface Delivery {
   readonly receiver: SimulatedNode;
   /** Both were in one cluster when the event was sent. */
   isToMember: boolean;
-  /** The sender listed the receiver as alive, sends to all members itself, and no packet could be lost. */
+  /** The sender listed the receiver as alive, sends to all members itself, and no packet could be lost or held up. */
   readonly isDirect: boolean;
+}
+
+/** A node's first push/pull, and the highest Lamport time of all events then. */
+export interface FirstExchange {
+  readonly atMs: number;
+  readonly time: number;
 }
 
 /** The facts of the run that an excuse can rest on. */
 export interface Circumstances {
-  /** The Lamport time of the event, and the highest of all events. */
+  /** The Lamport time of the event. Infinity while its sender keeps it. */
   readonly time: number;
   readonly newestTime: number;
-  /** The highest Lamport time of all events when the receiver got its first push/pull. */
-  readonly timeAtFirstExchange: number;
+  readonly senderMet: FirstExchange | undefined;
+  readonly receiverMet: FirstExchange | undefined;
   /** A running node has reported the event, or its sender shut down right after it had sent it directly. */
   readonly hasSurvived: boolean;
   /** The time that clocks have gained or lost since the receiver's start. */
@@ -46,24 +55,32 @@ export interface Circumstances {
 }
 
 /** Returns undefined if the delivery is required. */
-export function excuseOf(
-  { event, receiver, isToMember, isDirect }: Delivery,
-  facts: Circumstances,
-): string | undefined {
-  const { time, newestTime } = facts;
-  // A join with replay is not enough: the first push/pull can be one that another node begins.
-  const replays = receiver.serf.options.replayOnRejoin;
+export function excuseOf(delivery: Delivery, facts: Circumstances): string | undefined {
+  const { event, receiver } = delivery;
+  const { newestTime, receiverMet, senderMet, time } = facts;
   if (!receiver.isUp) return "the receiver stopped";
   if (!facts.hasSurvived) return "all nodes that had the event stopped";
+  if (event.isKept && senderMet !== undefined && senderMet.atMs - event.atMs >= heldEventsMs)
+    return "kept for too long";
   if (time < newestTime - receiver.serf.options.eventBufferLength + marginTimes) return "older than the event buffer";
-  if (!isToMember && !replays) return "sent before the receiver joined, without replay";
   if (!event.isKept && time <= snapshotTimeOf(receiver)) return "not newer than the receiver's snapshot";
-  const isBehind = !event.isKept && time <= facts.timeAtFirstExchange;
-  if (isBehind && time < newestTime - pushedTimes + marginTimes) return "512 Lamport times before the receiver's join";
-  if (replays || (isDirect && !isBehind)) return undefined;
-  if (event.atMs - receiver.startedMs <= roundingMs + facts.driftMs) return "within the clocks' error of a start";
-  if (isBehind && facts.areAgesOmitted && !isDirect) return "without an age, and older than the receiver's join";
-  return undefined;
+  if (time <= (receiverMet?.time ?? 0) && time < newestTime - pushedTimes + marginTimes)
+    return "before the Lamport time of the receiver's join, and 512 times old";
+  // A join with replay is not enough: the first push/pull can be one that another node begins.
+  return receiver.serf.options.replayOnRejoin ? undefined : whyTakenForOld(delivery, facts);
+}
+
+/** Without replay, a node must tell new events from old ones. Returns the reason if it cannot. */
+function whyTakenForOld({ event, receiver, isToMember, isDirect }: Delivery, facts: Circumstances): string | undefined {
+  if (!isToMember) return "sent before the receiver joined, without replay";
+  const { atMs = 0, time = 0 } = facts.receiverMet ?? {};
+  const sinceStartMs = event.atMs - receiver.startedMs;
+  const isAfterJoin = facts.time > time;
+  if (isDirect && isAfterJoin) return undefined;
+  if (sinceStartMs <= roundingMs + facts.driftMs) return "within the clocks' error of the receiver's start";
+  const isEarlyGossip = isDirect && event.atMs < atMs && sinceStartMs > repeatMs + facts.driftMs;
+  if (!facts.areAgesOmitted || isAfterJoin || isEarlyGossip) return undefined;
+  return "without an age, and before the Lamport time of the receiver's join";
 }
 
 const snapshotTimes = new WeakMap<SimulatedNode, number>();

@@ -5,7 +5,7 @@ import { Acquaintances, listsAsAlive } from "./acquaintances.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange, Report, SentEvent } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
-import { type Delivery, excuseOf } from "./event-excuses.ts";
+import { type Delivery, excuseOf, type FirstExchange } from "./event-excuses.ts";
 
 /**
  * Checks that a node reports a user event at most once, and only if it was sent. At the end, every node that was running
@@ -22,7 +22,7 @@ class UserEvents implements Checker {
   /** The Lamport time of each event, as last reported. A kept event gets a new one when it is sent. */
   private readonly times = new Map<string, number>();
   private newestTime = 0;
-  private readonly timesAtFirstExchange = new Map<SimulatedNode, number>();
+  private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
   private readonly all: Delivery[] = [];
   /** Those that had not arrived at the last look. */
   private missing: Delivery[] = [];
@@ -47,8 +47,8 @@ class UserEvents implements Checker {
 
   /** A kept event is for the members of the cluster that its sender has joined. */
   turned(node: SimulatedNode): void {
-    if (!node.hasExchanged || this.timesAtFirstExchange.has(node)) return;
-    this.timesAtFirstExchange.set(node, this.newestTime);
+    if (!node.hasExchanged || this.firstExchanges.has(node)) return;
+    this.firstExchanges.set(node, { atMs: this.world.nowMs, time: this.newestTime });
     for (const delivery of this.missing)
       if (delivery.event.sender === node && delivery.event.isKept)
         delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
@@ -59,14 +59,16 @@ class UserEvents implements Checker {
   }
 
   eventAccepted({ name, sender }: SentEvent): void {
-    const { isNetworkFair, nowMs, running } = this.world;
-    const isKept = !sender.hasExchanged && (sender.hasSeeds || namesOthers(sender.formerSnapshot, sender.name));
-    const event = { name, sender, atMs: nowMs, isKept };
-    const sendsToAll = !isKept && isNetworkFair && sender.serf.memberlist.options.dissemination === "eager";
-    for (const receiver of running) {
-      if (receiver === sender) continue;
-      const isRejected = this.world.rejectedFrom(receiver.host.address).has(sender.host.address);
-      const isDirect = sendsToAll && !isRejected && listsAsAlive(sender, receiver);
+    const { nowMs, running } = this.world;
+    const others = running.filter((node) => node !== sender);
+    const hasCluster = () =>
+      sender.hasSeeds ||
+      namesOthers(sender.formerSnapshot, sender.name) ||
+      others.some((node) => this.acquaintances.areConnected(sender, node));
+    const event = { name, sender, atMs: nowMs, isKept: !sender.hasExchanged && hasCluster() };
+    const sendsToAll = !event.isKept && sender.serf.memberlist.options.dissemination === "eager";
+    for (const receiver of others) {
+      const isDirect = sendsToAll && this.world.passesPackets(sender, receiver) && listsAsAlive(sender, receiver);
       const delivery = { event, receiver, isDirect, isToMember: this.acquaintances.areConnected(sender, receiver) };
       this.all.push(delivery);
       this.missing.push(delivery);
@@ -74,7 +76,7 @@ class UserEvents implements Checker {
   }
 
   nodeEnded(node: SimulatedNode): void {
-    if (node.serf.state !== "shutdown") return;
+    if (node.serf.state !== "shutdown" || !this.world.isNetworkFair) return;
     for (const delivery of this.missing) {
       const { event, isDirect } = delivery;
       if (isDirect && event.sender === node && event.atMs === this.world.nowMs) this.flushed.add(delivery);
@@ -120,9 +122,13 @@ class UserEvents implements Checker {
       const { event, receiver } = delivery;
       const reporters = this.reporters.get(event.name);
       return excuseOf(delivery, {
-        time: this.times.get(event.name) ?? this.newestTime,
+        time:
+          event.isKept && reporters?.size === 1
+            ? Number.POSITIVE_INFINITY
+            : (this.times.get(event.name) ?? this.newestTime),
         newestTime: this.newestTime,
-        timeAtFirstExchange: this.timesAtFirstExchange.get(receiver) ?? 0,
+        senderMet: this.firstExchanges.get(event.sender),
+        receiverMet: this.firstExchanges.get(receiver),
         hasSurvived: event.sender.isUp || this.flushed.has(delivery) || running.some((node) => reporters?.has(node)),
         driftMs: driftsMs.get(receiver) ?? 0,
         areAgesOmitted,

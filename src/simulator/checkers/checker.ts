@@ -52,6 +52,8 @@ export interface CheckedWorld {
   readonly isSound: boolean;
   /** Since when the cluster has been settled, on a sound network and without a new fault. Infinity if it is not. */
   readonly calmSinceMs: number;
+  /** True if no packet from one node to the other can be lost or held up. */
+  passesPackets(from: SimulatedNode, to: SimulatedNode): boolean;
   /** Returns the addresses whose traffic to `address` is rejected by a firewall. */
   rejectedFrom(address: string): ReadonlySet<string>;
 }
@@ -88,6 +90,8 @@ export interface Checker {
   callServed?(call: MadeCall, by: SimulatedNode): void;
   /** Called when the caller's channel has closed. `isAnswered`: it has received the right answer. */
   callEnded?(call: MadeCall, failure: ChannelFailure | undefined, isAnswered: boolean): void;
+  /** Called when another cluster has got an address. `excuse`: why it needs settings that keep it apart. */
+  addressTaken?(excuse: string | undefined): void;
   /** Returns how many deliveries the checker requires and excuses so far. */
   deliveries?(): Deliveries;
   /**

@@ -230,11 +230,13 @@ const faults: Readonly<Record<string, Draw>> = {
     const nodes = [swarm.pick(swarm.names)];
     return {
       begin: [
-        { kind: "omitAges", nodes: swarm.chance(0.5) ? ["all"] : swarm.some(1) },
-        { kind: "conditions", conditions: { streamStalls: 1, streamStallMs: 3_000 }, from: nodes },
+        { kind: "omitAges", nodes: swarm.chance(0.75) ? ["all"] : swarm.some(1) },
+        { kind: "conditions", conditions: { streamStalls: 1, streamStallMs: 6_000 }, from: nodes },
         { kind: "restart", nodes, storage: swarm.pick(["kept", "lost"] as const), seeds: false },
-        { kind: "wait", ms: swarm.between(500, 2_500) },
-        { kind: "event", node: swarm.pick(swarm.names) },
+        ...[0, 1, 2].flatMap((): Step[] => [
+          { kind: "wait", ms: swarm.between(300, 1_000) },
+          { kind: "event", node: swarm.pick(swarm.names) },
+        ]),
         { kind: "wait", ms: swarm.between(0, 5_000) },
         { kind: "join", nodes },
       ],

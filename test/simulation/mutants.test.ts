@@ -5,15 +5,21 @@
 
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { Channels } from "../../src/memberlist/calls/channels.ts";
 import { BroadcastQueue } from "../../src/memberlist/gossip/broadcast-queue.ts";
 import { Dissemination } from "../../src/memberlist/gossip/dissemination.ts";
 import { Inbox } from "../../src/memberlist/gossip/inbox.ts";
+import { PacketSender } from "../../src/memberlist/gossip/packet-sender.ts";
 import { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import { Membership } from "../../src/memberlist/members/membership.ts";
+import { OwnName } from "../../src/memberlist/members/own-name.ts";
 import { Suspicions } from "../../src/memberlist/probe/suspicions.ts";
 import { PushPull } from "../../src/memberlist/sync/push-pull.ts";
 import { EventOrder } from "../../src/serf/events/event-order.ts";
 import { ReceivedEvents } from "../../src/serf/events/received-events.ts";
+import { GossipDelegate } from "../../src/serf/gossip-delegate.ts";
+import { HeldEvents } from "../../src/serf/join/held-events.ts";
+import { SeedKnocks } from "../../src/serf/join/seed-knocks.ts";
 import { LamportBuffer } from "../../src/serf/lamport-buffer.ts";
 import { LamportClock } from "../../src/serf/lamport-clock.ts";
 import { SerfMembership } from "../../src/serf/members/serf-membership.ts";
@@ -22,7 +28,8 @@ import { ReceivedQueries } from "../../src/serf/queries/received-queries.ts";
 import { Snapshot } from "../../src/serf/snapshots/snapshot.ts";
 import { SnapshotWriter } from "../../src/serf/snapshots/snapshot-writer.ts";
 import { Upkeep } from "../../src/serf/upkeep.ts";
-import { runScenario, type Scenario, type Step } from "../../src/simulator/index.ts";
+import { drawScenario, runScenario, type Scenario, type Step } from "../../src/simulator/index.ts";
+import { fixedSeeds } from "../swarm/fixed-seeds.ts";
 
 /** A day on which everything happens to five nodes, and nothing that the protocol does not get over. */
 const eventful: Scenario = {
@@ -52,6 +59,18 @@ const eventful: Scenario = {
   ],
 };
 
+const formed: Step[] = [
+  { kind: "addNodes", count: 3 },
+  { kind: "wait", ms: 5_000 },
+];
+
+const restartedSeed: Step[] = [
+  ...formed,
+  { kind: "leave", nodes: ["n1"] },
+  { kind: "wait", ms: 60_000 },
+  { kind: "restart", nodes: ["n1"], seeds: "own" },
+];
+
 afterEach(() => {
   vi.restoreAllMocks();
 });
@@ -63,6 +82,24 @@ function complaints(scenario: Scenario = eventful): string[] {
     if (violations.length > 0) return violations.map(({ checker }) => checker);
   }
   return [];
+}
+
+/** The checker finds the bug that is planted now, and the scenario passes without it. */
+function expectOnlyWithBug(checker: string, scenario: Scenario): void {
+  expect(complaints(scenario)).toContain(checker);
+  vi.restoreAllMocks();
+  expect(complaints(scenario)).toEqual([]);
+}
+
+/** Returns the checker that complains first in the fixed scenarios of the swarm that have such a step. */
+function firstComplaintOfSwarm(needed: Step["kind"]): string | undefined {
+  for (let seed = 1; seed <= fixedSeeds.lastSeed; seed++) {
+    const scenario = drawScenario(seed, fixedSeeds);
+    if (!scenario.steps.some(({ kind }) => kind === needed)) continue;
+    const [violation] = runScenario(scenario, { seed }).violations;
+    if (violation !== undefined) return violation.checker;
+  }
+  return undefined;
 }
 
 function regression(name: string): Scenario {
@@ -222,9 +259,7 @@ describe("a planted bug is found:", () => {
         { kind: "calm" },
       ],
     };
-    expect(complaints(killed)).toContain("snapshots");
-    vi.restoreAllMocks();
-    expect(complaints(killed)).toEqual([]);
+    expectOnlyWithBug("snapshots", killed);
   });
 
   test("a restart that does not take up its clocks", () => {
@@ -269,6 +304,46 @@ describe("a planted bug is found:", () => {
     expect(complaints(regression("event-just-before-a-shutdown"))).toContain("user-events");
   });
 
+  test("a seed that sends its kept events to no member", () => {
+    mutate(HeldEvents.prototype, "sendHeld", (_, self) => {
+      for (const event of self.held) self.takeCaller(event)?.();
+      self.held.clear();
+    });
+    expectOnlyWithBug("user-events", {
+      keepSeeds: true,
+      steps: [...restartedSeed, { kind: "event", node: "n1" }, { kind: "calm" }],
+    });
+  });
+
+  test("members that do not look for their restarted seed", () => {
+    mutate(SeedKnocks.prototype, "handleTurn", () => undefined);
+    expectOnlyWithBug("seeds", { keepSeeds: true, steps: [...restartedSeed, { kind: "wait", ms: 5_000 }] });
+  });
+
+  test("an event that goes to the address of a failed member", () => {
+    mutate(PacketSender.prototype, "takeBroadcasts", (real, _, [bytesMax]) => real(bytesMax, true));
+    const reused: Step[] = [
+      { kind: "crash", nodes: ["n3"] },
+      { kind: "wait", ms: 10_000 },
+      { kind: "takeOver", nodes: ["n3"] },
+      { kind: "event" },
+      { kind: "wait", ms: 5_000 },
+    ];
+    expectOnlyWithBug("separation", { steps: [...formed, ...reused] });
+  });
+
+  test("a node that does not announce its new address", () => {
+    mutate(OwnName.prototype, "move", () => undefined);
+    expectOnlyWithBug("agreement", { steps: [...formed, { kind: "move", nodes: ["n2"] }, { kind: "calm" }] });
+  });
+
+  test("a member that accepts no call", () => {
+    mutate(Channels.prototype, "roomOf", () => 0);
+    expectOnlyWithBug("calls", {
+      steps: [...formed, { kind: "calm" }, { kind: "call", to: ["n2"] }, { kind: "calm" }],
+    });
+  });
+
   test("a timer that outlives its node", () => {
     mutate(Upkeep.prototype, "stop", () => undefined);
     expect(complaints()).toContain("timers");
@@ -279,5 +354,28 @@ describe("a planted bug is found:", () => {
       throw new Error("what nobody expected");
     });
     expect(complaints()).toContain("exceptions");
+  });
+});
+
+describe("the fixed seeds of the swarm find a planted bug:", () => {
+  test("a restored node that drops every event", () => {
+    mutate(ReceivedEvents.prototype, "resumeAfter", (real, self, [lamportTime]) => {
+      real(lamportTime);
+      if (lamportTime > 0) self.horizon = { ...self.horizon, restoredTime: Number.POSITIVE_INFINITY };
+    });
+    expect(firstComplaintOfSwarm("restart")).toBe("user-events");
+  });
+
+  test("nodes that ignore all queries except name votes", () => {
+    mutate(ReceivedQueries.prototype, "isForUs", (real, _, [query]) => query.name === "_serf_conflict" && real(query));
+    expect(firstComplaintOfSwarm("query")).toBe("query-answers");
+  });
+
+  test("a node that discards the events from before its first push/pull", () => {
+    mutate(GossipDelegate.prototype, "receiveUserMessage", (real, self, [bytes]) => {
+      real(bytes);
+      self.earlyEvents.length = 0;
+    });
+    expect(firstComplaintOfSwarm("omitAges")).toBe("user-events");
   });
 });

@@ -6,9 +6,9 @@
 import { expect, test } from "vitest";
 import { describeFailure, runCampaign } from "../campaign/campaign.ts";
 import { CampaignRecord, sumOf } from "../campaign/record.ts";
+import { fixedSeeds } from "./fixed-seeds.ts";
 
-const ticks = 1_000;
-const lastSeed = 11;
+const { lastSeed, ticks } = fixedSeeds;
 
 test(`the scenarios of seeds 1 to ${lastSeed} violate no promise`, async () => {
   const record = new CampaignRecord(undefined, ticks, 1);

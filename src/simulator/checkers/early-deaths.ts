@@ -1,3 +1,4 @@
+import { isSameEndpoint } from "../../base/address.ts";
 import { isGone } from "../../memberlist/members/transitions.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange, Report } from "./checker.ts";
@@ -42,7 +43,8 @@ class EarlyDeaths implements Checker {
     if (after === undefined || (after.state !== "suspect" && after.state !== "dead") || after.state === before?.state)
       return;
     const target = this.findProcess(after.name);
-    if (target === undefined || target === observer) return;
+    // The former address of a node that has moved is really without a process.
+    if (target === undefined || target === observer || !isSameEndpoint(after.descriptor, target.host)) return;
     if (after.state === "suspect") this.noteSuspicion(observer, target, after.incarnation);
     else if (before !== undefined && !isGone(before.state) && !this.isLateMessage(after.name))
       this.judge(observer, target, after.incarnation);

@@ -25,6 +25,8 @@ class OldEvents implements Checker {
 
   told(node: SimulatedNode, event: SerfEvent): void {
     if (event.kind !== "user" || node.replays) return;
+    // Before its first push/pull, a node reports only its own events. They spread later.
+    if (!node.hasExchanged) return;
     const now = { atMs: this.world.nowMs, driftMs: this.drift.totalMs };
     const last = this.reported.get(event.name) ?? now;
     this.reported.set(event.name, now);

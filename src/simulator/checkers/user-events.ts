@@ -23,6 +23,9 @@ class UserEvents implements Checker {
   private readonly times = new Map<string, number>();
   private newestTime = 0;
   private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
+  private readonly keptNames = new Set<string>();
+  /** By sender: the deliveries of kept events, until it has joined. */
+  private readonly kept = new Map<SimulatedNode, Delivery[]>();
   private readonly all: Delivery[] = [];
   /** Those that had not arrived at the last look. */
   private missing: Delivery[] = [];
@@ -47,31 +50,36 @@ class UserEvents implements Checker {
 
   /** A kept event is for the members of the cluster that its sender has joined. */
   turned(node: SimulatedNode): void {
-    if (!node.hasExchanged || this.firstExchanges.has(node)) return;
-    this.firstExchanges.set(node, { atMs: this.world.nowMs, time: this.newestTime });
-    for (const delivery of this.missing)
-      if (delivery.event.sender === node && delivery.event.isKept)
-        delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
+    if (!node.hasExchanged) return;
+    if (!this.firstExchanges.has(node))
+      this.firstExchanges.set(node, { atMs: this.world.nowMs, time: this.newestTime });
+    for (const delivery of this.kept.get(node) ?? [])
+      delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
+    this.kept.delete(node);
   }
 
-  eventSent({ name }: SentEvent): void {
+  eventSent({ name, sender }: SentEvent): void {
     this.reporters.set(name, new Set());
+    if (sender.hasExchanged) return;
+    const isListed = this.world.running.some(
+      (node) => node !== sender && this.acquaintances.areConnected(sender, node),
+    );
+    if (isListed || sender.hasSeeds || namesOthers(sender.formerSnapshot, sender.name)) this.keptNames.add(name);
   }
 
   eventAccepted({ name, sender }: SentEvent): void {
     const { nowMs, running } = this.world;
     const others = running.filter((node) => node !== sender);
-    const hasCluster = () =>
-      sender.hasSeeds ||
-      namesOthers(sender.formerSnapshot, sender.name) ||
-      others.some((node) => this.acquaintances.areConnected(sender, node));
-    const event = { name, sender, atMs: nowMs, isKept: !sender.hasExchanged && hasCluster() };
+    const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) };
+    const kept = this.kept.get(sender) ?? [];
+    if (event.isKept) this.kept.set(sender, kept);
     const sendsToAll = !event.isKept && sender.serf.memberlist.options.dissemination === "eager";
     for (const receiver of others) {
       const isDirect = sendsToAll && this.world.passesPackets(sender, receiver) && listsAsAlive(sender, receiver);
       const delivery = { event, receiver, isDirect, isToMember: this.acquaintances.areConnected(sender, receiver) };
       this.all.push(delivery);
       this.missing.push(delivery);
+      if (event.isKept) kept.push(delivery);
     }
   }
 

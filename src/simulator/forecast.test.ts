@@ -33,8 +33,8 @@ describe("a forecast", () => {
     expect(observations.detections.every(isKnownToAll)).toBe(true);
     expect(observations.agreement).toBe(1);
     expect(report.falsePositives).toBe(0);
-    // Each node sends a ping and an ack a second.
-    expect(report.quietLoad!.packetsPerSecond).toBeCloseTo(2, 1);
+    // Each node sends a ping and an ack a second. A lost one would add those of relays.
+    expect(forecast({ loss: 0 }).report.quietLoad!.packetsPerSecond).toBeCloseTo(2, 1);
   });
 
   test("is the same for the same seed, and another for another", () => {

@@ -451,7 +451,7 @@ describe("joining at the start", () => {
     return Promise.race([promise.then(() => true), rejectionsReported().then(() => false)]);
   }
 
-  test("is over at once for a node that has nothing to join, and for one that finds only itself", async () => {
+  test("is over at once for a node that has nothing to join, and soon for one that finds only itself", async () => {
     const network = new SimulatedNetwork({ seed: 1 });
     const alone = await createSerf({ nodeName: "alone", host: network.createHost({ address: "10.0.0.9" }) });
     expect(await isSettled(alone.joined)).toBe(true);

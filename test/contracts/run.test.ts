@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
+import { findMissing } from "../../src/cli/wait-conditions.ts";
 import { connectSerf, type RunProgress, type RunReport } from "../../src/client/index.ts";
 import { commandHere } from "../support/command-here.ts";
 import { leasePort } from "../support/ports.ts";
@@ -142,6 +143,16 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(await serf("job")).toMatchObject({ code: 1, stdout: expect.stringContaining("has not joined its cluster") });
     expect(existsSync(path("ran"))).toBe(false);
     expect((await serf("-node=web-1", "job")).code).toBe(0);
+  });
+
+  test("runs on the only seed once serf wait -joined has succeeded", async () => {
+    const { port, release } = await leasePort();
+    onTestFinished(release);
+    const address = `127.0.0.1:${port}`;
+    const { client, serf } = await start("true", [{ bind: address, retryJoin: [address] }]);
+    const conditions = { joined: true, members: 0, name: "", tags: [] };
+    await expect.poll(() => findMissing(client, conditions), { timeout: 10_000 }).toEqual([]);
+    expect((await serf("job")).code).toBe(0);
   });
 
   test("repeats a run for exactly the members with unusual names", async () => {

@@ -1,4 +1,7 @@
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/create-agent.ts";
 import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
@@ -41,6 +44,28 @@ test("serf wait lists all that is missing", async () => {
   const { code, stdout } = await wait(a, "-timeout=0", "-joined", "-name=b", "-format=json");
   const missing = [expect.stringContaining("has not joined its cluster yet"), "0 of 1 members with name b are alive"];
   expect([code, JSON.parse(stdout)]).toEqual([1, { ready: false, missing }]);
+});
+
+test("an agent that has been in a cluster waits for its members after a restart without seeds", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "serf-ts-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
+  const a = await start("a", { dataDir });
+  expect(a.joinStatus.state).toBe("standalone");
+  await start("b", { startJoin: [formatEndpoint(a.bound)] });
+  await a.shutdown();
+  expect((await start("a", { dataDir })).joinStatus.state).toBe("joining");
+});
+
+test("while its seed is down, an agent carries out requests with a warning", async () => {
+  const encryptKey = Buffer.alloc(16).toString("base64");
+  const a = await start("a", { retryJoin: [`127.0.0.1:${await sandbox.port()}`], encryptKey });
+  const commands = [["event", "deploy"], ["force-leave", "b"], ["keys", `-install=${encryptKey}`], ["reachability"]];
+  const results = await Promise.all(
+    commands.map(([name, ...more]) => commandHere([name!, `-rpc-addr=${a.rpcAddress}`, ...more])),
+  );
+  for (const result of results)
+    expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining("Warning: No other member was reached") });
+  expect(results[0]!.stderr).toContain("It keeps 1 user event");
 });
 
 test("serf wait reports a missing key or a wrong filter at once", async () => {

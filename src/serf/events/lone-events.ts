@@ -1,8 +1,16 @@
 import type { Host } from "../../base/host.ts";
 import { heldEventsMs } from "../../base/join-state.ts";
 import type { SerfDeps } from "../deps.ts";
+import type { UserEventMessage } from "../messages.ts";
 import type { ReceivedEvents } from "./received-events.ts";
-import type { OwnEvent } from "./user-events.ts";
+
+export type EventContent = Pick<UserEventMessage, "name" | "payload" | "coalesce">;
+
+/** An event of this node that only its own listener has got, with the times of that report. */
+export interface OwnEvent extends EventContent {
+  readonly lamportTime: number;
+  readonly atMs: number;
+}
 
 /** Most lone nodes have not restarted, so they spend little memory on this. */
 const eventsMax = 512;

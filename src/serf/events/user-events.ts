@@ -5,19 +5,11 @@ import type { SerfDeps } from "../deps.ts";
 import { encodeSerfMessage, type UserEventMessage } from "../messages.ts";
 import { type EventAccepted, EventPacer, failureOf } from "./event-pacer.ts";
 import { HashicorpPeerSync } from "./hashicorp-peer-sync.ts";
-import { LoneEvents } from "./lone-events.ts";
+import { type EventContent, LoneEvents } from "./lone-events.ts";
 import { type EventSource, ReceivedEvents } from "./received-events.ts";
 
 /** A member that receives nothing for this time can still get all events, because the others remember them. */
 const silenceSeconds = 6;
-
-type EventContent = Pick<UserEventMessage, "name" | "payload" | "coalesce">;
-
-/** An event of this node that only its own listener has got, with the times of that report. */
-export interface OwnEvent extends EventContent {
-  readonly lamportTime: number;
-  readonly atMs: number;
-}
 
 export interface UserEventsDeps extends SerfDeps {
   /** An event that was reported before has got its final Lamport time. */

@@ -6,7 +6,8 @@ import { heldEventsMs, notJoinedText } from "../../base/join-state.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { EventAccepted } from "../events/event-pacer.ts";
-import type { OwnEvent, UserEvents } from "../events/user-events.ts";
+import type { OwnEvent } from "../events/lone-events.ts";
+import type { UserEvents } from "../events/user-events.ts";
 import type { Joining } from "./joining.ts";
 
 export interface HeldEventsDeps extends SerfDeps {

@@ -225,6 +225,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
       this.notifyCheckers((checker) => checker.eventSent?.(event));
       sender.serf.userEvent(name, payload, coalesce, (error) => {
         if (error === undefined) this.notifyCheckers((checker) => checker.eventAccepted?.(event));
+        else this.notifyCheckers((checker) => checker.eventRefused?.(event));
       });
     });
   }

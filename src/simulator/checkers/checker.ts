@@ -78,6 +78,8 @@ export interface Checker {
   eventSent?(event: SentEvent): void;
   /** Called when the sender has reported success to its application. */
   eventAccepted?(event: SentEvent): void;
+  /** Called when the sender has reported an error to its application. */
+  eventRefused?(event: SentEvent): void;
   /** Called when a node is asked to send a query. */
   queryAsked?(query: AskedQuery): void;
   /** Called when an answer or ack has reached the node that sent the query. `payload` is undefined for an ack. */

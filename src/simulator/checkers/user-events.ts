@@ -23,6 +23,8 @@ class UserEvents implements Checker {
   private readonly times = new Map<string, number>();
   private newestTime = 0;
   private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
+  /** The senders of the events whose callers still wait. */
+  private readonly unanswered = new Map<string, SimulatedNode>();
   private readonly keptNames = new Set<string>();
   /** By sender: the deliveries of kept events, until it has joined. */
   private readonly kept = new Map<SimulatedNode, Delivery[]>();
@@ -60,6 +62,7 @@ class UserEvents implements Checker {
 
   eventSent({ name, sender }: SentEvent): void {
     this.reporters.set(name, new Set());
+    this.unanswered.set(name, sender);
     if (sender.hasExchanged) return;
     const isListed = this.world.running.some(
       (node) => node !== sender && this.acquaintances.areConnected(sender, node),
@@ -67,7 +70,12 @@ class UserEvents implements Checker {
     if (isListed || sender.hasSeeds || namesOthers(sender.formerSnapshot, sender.name)) this.keptNames.add(name);
   }
 
+  eventRefused({ name }: SentEvent): void {
+    this.unanswered.delete(name);
+  }
+
   eventAccepted({ name, sender }: SentEvent): void {
+    this.unanswered.delete(name);
     const { nowMs, running } = this.world;
     const others = running.filter((node) => node !== sender);
     const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) };
@@ -103,6 +111,8 @@ class UserEvents implements Checker {
   }
 
   unsettled(): string | undefined {
+    for (const [name, sender] of this.unanswered)
+      if (sender.isUp) return `${sender.name} has neither accepted nor refused the event ${name}`;
     this.missing = this.missing.filter((delivery) => delivery.receiver.isUp && !this.hasArrived(delivery));
     const excuse = this.excuses();
     const lost = this.missing.find((delivery) => excuse(delivery) === undefined);

@@ -2,6 +2,7 @@ import { formatEndpoint } from "../base/address.ts";
 import { bytesToKeep } from "../base/bytes.ts";
 import { unreachable } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
+import { mark } from "../base/marks.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import { isRejected, type Rejected } from "../base/rejected.ts";
 import { finish, WorkSlice } from "../base/work-slice.ts";
@@ -67,6 +68,7 @@ export class GossipDelegate implements UserDataDelegate {
       return;
     }
     if (message.kind === "user-event" && this.isEarly) {
+      mark("an event arrives before the first push/pull");
       if (this.earlyEvents.length < earlyEventsMax)
         this.earlyEvents.push({ bytes: bytesToKeep(bytes), arrivedMs: arrivedMs ?? this.host.clock.monotonicMs() });
       return;

@@ -69,7 +69,7 @@ function deliveriesOf(runs: readonly CampaignRun[]): string {
       const duty = reason === undefined ? "required" : `excused: ${reason}`;
       return [`\`${checker}\``, duty, group(count), reason === undefined ? "" : group(missing[key] ?? 0)];
     });
-  return table(["checker", "deliveries", "number", "excused and missing"], rows);
+  return table(["checker", "deliveries and other cases", "number", "excused and missing"], rows);
 }
 
 function marksOf(runs: readonly CampaignRun[]): string {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { renderLog } from "../campaign/log.ts";
+import { listMarks } from "../campaign/marks.ts";
 import { CampaignRecord, sumOf } from "../campaign/record.ts";
 import { runSeed } from "../campaign/seed-run.ts";
 
@@ -42,6 +43,28 @@ test("a new version of the code has an entry of its own", () => {
     ["two", 2, 1],
   ]);
   expect(renderLog(record)).toContain("- Seed 2 with two, found by `bounds`: too much.");
+});
+
+test("the log adds up the required and the excused deliveries", () => {
+  const record = new CampaignRecord(undefined, 5, 1);
+  record.begin("one", "2020-01-01");
+  const deliveries = {
+    "user-events": { required: 600, excused: { "the receiver stopped": { count: 3, missing: 1 } } },
+  };
+  for (const seed of [1, 2]) record.add({ ...passed(seed), deliveries });
+  expect(renderLog(record)).toContain("| `user-events` | required | 1,200 |");
+  expect(renderLog(record)).toContain("| `user-events` | excused: the receiver stopped | 6 | 2 |");
+});
+
+test("the log lists the marked branches that no seed reached", () => {
+  const record = new CampaignRecord(undefined, 200, 1);
+  record.begin("one", "2020-01-01");
+  const { marks, ...rest } = runSeed({ seed: 2, ticks: 200, twice: false });
+  record.add({ ...rest, marks });
+  const unreached = listMarks().filter((name) => renderLog(record).includes(`\n- ${name}`));
+  expect(marks).not.toEqual([]);
+  expect(unreached).toContain("a member is reaped");
+  expect([...marks, ...unreached].sort()).toEqual([...new Set(listMarks())].sort());
 });
 
 test("a record of other seeds is not gone on with", () => {

@@ -1,5 +1,6 @@
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { understandsNack } from "../../wire/versions.ts";
 import type { Member } from "../members/member.ts";
@@ -166,6 +167,7 @@ export class CrashProbe {
     const { logger, membership, metrics, options } = this.deps;
     const { name: node, incarnation } = this.target;
     this.end();
+    mark("refused connections mark a member as failed");
     const reason = `its host refuses connections (${confirmations} peer confirmations)`;
     logger.log("INFO", `memberlist: Marking ${node} as failed, ${reason}`);
     metrics.increment("memberlist.failure.fast");

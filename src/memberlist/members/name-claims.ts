@@ -1,3 +1,4 @@
+import { mark } from "../../base/marks.ts";
 import type { Member } from "./member.ts";
 import type { MemberDeps } from "./membership.ts";
 import { OwnName, type OwnNameDeps } from "./own-name.ts";
@@ -32,6 +33,7 @@ export class NameClaims {
       this.own.receiveConflict(claimant);
       return;
     }
+    mark("two other nodes claim one name");
     delegates.conflict?.nameConflict(holder, claimant);
     // An older claim would lose against the report that the holder died.
     const isSuccessor = holder.state === "dead" && claimant.incarnation > holder.incarnation;
@@ -52,6 +54,7 @@ export class NameClaims {
     const known = membership.find(name);
     const isSame = known?.address === address && known.port === port && known.incarnation === incarnation;
     if (!isSame || known.state !== "dead") return;
+    mark("a successor gets the name of a failed member");
     membership.receiveAlive({ ...claimant, kind: "alive", node: name }, "successor");
   }
 }

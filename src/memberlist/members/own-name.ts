@@ -1,5 +1,6 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { pushPullIntervalMs } from "../scaling.ts";
 import type { Member } from "./member.ts";
@@ -101,6 +102,7 @@ export class OwnName {
   /** Gives up the claim if a living node has the name. True if so: a leave of this node would then remove that one. */
   withdraw(): boolean {
     if (this.predecessor === undefined || isGone(this.predecessor.state)) return false;
+    mark("a node that waits for its name leaves");
     this.stop();
     return true;
   }
@@ -120,6 +122,7 @@ export class OwnName {
     const isUnlisted = this.holder !== undefined && !this.isFormerSelf(this.holder);
     if (membership.size === 1 || isUnlisted) return;
     this.arrivedMs = clock.monotonicMs();
+    mark("a member announces its new address");
     if (options.nameTakeover) this.waitFor(former);
     this.takeOver(former);
   }
@@ -182,6 +185,7 @@ export class OwnName {
     }
     this.presence.check(other, (presence) => {
       if (presence !== "refuses") return mayLive();
+      mark("a node takes over the name of a process that is gone");
       const line = `Taking over the name ${other.name} from ${formatEndpoint(other)}, where no process listens`;
       this.deps.limitedLog.log("INFO", line, `memberlist: ${line}`);
       this.takeOver(other);

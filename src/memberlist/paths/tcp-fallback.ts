@@ -1,4 +1,5 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { mark } from "../../base/marks.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
@@ -148,9 +149,11 @@ export class TcpFallback {
     const channel = this.incoming.get(key) ?? this.detours.get(key)?.channel;
     if (channel === before) return;
     if (channel === undefined) {
+      mark("packets stop going over TCP");
       packets.streams.delete(key);
       logger.log("INFO", `memberlist: Stopped sending packets over TCP to ${key}`);
     } else {
+      mark("packets go over TCP");
       packets.streams.set(key, channel);
       if (before === undefined) this.report(channel.peer);
     }

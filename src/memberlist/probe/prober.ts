@@ -1,5 +1,6 @@
 import type { Endpoint } from "../../base/address.ts";
 import type { Timer, TransportFailure } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { Ticker } from "../../base/ticker.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { StreamMessage } from "../../wire/messages.ts";
@@ -218,6 +219,7 @@ export class Prober {
       logger.log("INFO", `memberlist: Suspect ${name} has failed, no acks received`);
       this.deps.membership.receiveSuspect({ kind: "suspect", incarnation, node: name, from: options.nodeName });
     } else if (verdict.by === "stream" && !tcpFallback.covers(probe.target)) {
+      mark("only the ping over TCP is answered");
       const advice = "other probes failed, network may be misconfigured";
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }

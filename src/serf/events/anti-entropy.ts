@@ -1,4 +1,5 @@
 import type { Host, Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import type { EventHistory } from "./event-history.ts";
 
 /** The shortest time between two checks. The longest is twice as long, to spread the push/pulls of many nodes. */
@@ -106,6 +107,7 @@ export class AntiEntropy {
       if (number === this.pullNumber) this.checkAfter(pullIntervalMs);
     });
     if (!hasBegun) return;
+    mark("a node pulls missing events");
     this.host.metrics.increment("serf.events.pulls");
     this.checkAfter(answerMs);
   }

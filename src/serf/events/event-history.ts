@@ -1,5 +1,6 @@
 import { bytesEqual, emptyBytes } from "../../base/bytes.ts";
 import type { Host } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { LamportBuffer, type LamportSlot } from "../lamport-buffer.ts";
 import { LamportClock } from "../lamport-clock.ts";
@@ -44,6 +45,7 @@ export class EventHistory {
     clock.witness(lamportTime);
     const admission = buffer.judge(lamportTime, clock.time, { name, payload });
     if (admission === "too-old" || admission === "full") {
+      mark("an event does not fit into the buffer");
       const why = admission === "full" ? "one too many " : "old ";
       const what = `received ${why}event ${name} from time ${lamportTime} (current: ${clock.time})`;
       this.complaints.log("WARN", admission, `serf: ${what}`);

@@ -1,5 +1,6 @@
 import { SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 
 /** The number of events that can leave at once after a pause. They fill a few packets. */
@@ -50,9 +51,11 @@ export class EventPacer {
     }
     const { perSecond, waitingMax } = this.deps;
     if (this.waiting.size >= waitingMax) {
+      mark("too many events wait in a burst");
       const what = `${waitingMax} user events wait to be sent already, at about ${Math.round(perSecond)} a second`;
       throw new SerfError("TOO_MANY_USER_EVENTS", what);
     }
+    mark("an event waits in a burst");
     this.waiting.add({ send, done, bytes });
     this.awaitTurn();
   }

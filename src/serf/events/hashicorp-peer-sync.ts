@@ -1,4 +1,5 @@
 import type { Host, Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { PeerKinds } from "../acks.ts";
 import type { Broadcasts } from "../broadcasts.ts";
@@ -186,6 +187,7 @@ export class HashicorpPeerSync {
       else peer.ignoredUntilMs = this.host.clock.monotonicMs() + ignoredMs;
     };
     const hasBegun = this.deps.memberlist().exchangeState((one) => one === name, finish);
+    mark("a node brings events to a HashiCorp agent");
     if (hasBegun) this.host.metrics.increment("serf.events.visits");
     else finish(false);
   }

@@ -1,5 +1,6 @@
 import type { Host } from "../../base/host.ts";
 import { heldEventsMs } from "../../base/join-state.ts";
+import { mark } from "../../base/marks.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { UserEventMessage } from "../messages.ts";
 import type { ReceivedEvents } from "./received-events.ts";
@@ -54,6 +55,7 @@ export class LoneEvents {
       this.host.logger.log("WARN", `serf: this node is back in its cluster. ${what}. Members may not get them`);
     }
     if (events.length > 0) this.deps.broadcasts.events.clear();
+    if (events.length > 0) mark("a restarted node takes back the events that it sent alone");
     for (const event of events) this.received.withdraw(event);
     return events;
   }
@@ -63,6 +65,7 @@ export class LoneEvents {
     for (const event of this.events) {
       if (event.atMs > sinceMs && this.events.size <= eventsMax) return;
       this.events.delete(event);
+      mark("a lone node forgets an event");
       this.forgotten += 1;
     }
   }

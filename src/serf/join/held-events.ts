@@ -3,6 +3,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { heldEventsMs, notJoinedText } from "../../base/join-state.ts";
+import { mark } from "../../base/marks.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { EventAccepted } from "../events/event-pacer.ts";
@@ -51,6 +52,7 @@ export class HeldEvents {
     }
     events.check({ name, payload, coalesce });
     if (this.held.size >= options.eventsWaitingMax) {
+      mark("too many events are held");
       const why = `the node ${notJoinedText(joining().status.lastFailure)}, and ${this.held.size} user events wait for that`;
       done(new SerfError("NOT_JOINED", why));
       return;
@@ -99,6 +101,7 @@ export class HeldEvents {
   private sendHeld(): void {
     for (const event of this.held) {
       this.held.delete(event);
+      mark("a held event is sent after the join");
       const done = this.takeCaller(event) ?? ((error) => error && this.logDropped([event], error));
       this.deps.events.sendReported(event, done);
     }
@@ -126,6 +129,7 @@ export class HeldEvents {
 
   private logDropped([first, ...more]: readonly OwnEvent[], reason: SerfError): void {
     if (first === undefined) return;
+    mark("a held event is dropped");
     const what = `the user event ${JSON.stringify(first.name)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
     this.host.logger.log("WARN", `serf: dropped ${what}, which no other member got: ${reason.message}`);
   }

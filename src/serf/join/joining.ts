@@ -2,6 +2,7 @@ import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/addres
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { isLooking, type JoinFacts, type JoinState, type JoinStatus, judgeJoin } from "../../base/join-state.ts";
+import { mark } from "../../base/marks.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { OwnJoin } from "../events/horizon.ts";
@@ -183,6 +184,7 @@ export class Joining {
     // As if that member had begun the push/pull.
     memberlist.join([address], ({ joined }) => {
       if (joined === 0 || this.isStopped) return;
+      mark("a node joins the member that knocked");
       this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);
       this.deps.announce();
     });
@@ -242,6 +244,7 @@ export class Joining {
   /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */
   private noteOwnAnswer(addresses: readonly string[], result: JoinResult): void {
     const isNews = this.ownAnswer === undefined || describeFailures(this.ownAnswer) !== describeFailures(result);
+    mark("a join leads to the node itself");
     this.ownAnswer = result;
     if (!isNews || this.isStopped) return;
     // The only seed cannot know whether it starts a cluster or returns to one.

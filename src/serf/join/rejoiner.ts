@@ -1,5 +1,6 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import type { Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
@@ -76,6 +77,7 @@ export class Rejoiner {
     // `Upkeep` reconnects to known members that have failed.
     if (membership.member(name) !== undefined) return false;
     if (!isHopeless && !membership.hasHeardOfLeave(name)) return true;
+    mark("a node gives up a member of its snapshot");
     snapshot.forget(name);
     return false;
   }

@@ -1,5 +1,6 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
 
@@ -105,6 +106,7 @@ export class Seeds {
     const known = this.others().size;
     // As in a reconnect, missed events are reported, and no join intent is sent.
     this.deps.memberlist().join([address], ({ joined, reachedSelf }) => {
+      mark("a member tries a missing seed");
       if (reachedSelf) this.answers.set(place, "self");
       else if (joined > 0 && !this.isAdvertised(place)) this.answers.set(place, "member");
       if (this.others().size > known) this.host.logger.log("INFO", `serf: Joined the members behind ${address}`);

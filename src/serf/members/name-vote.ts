@@ -2,6 +2,7 @@ import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { QueryEvent } from "../events/events.ts";
 import type { QueryListener } from "../queries/open-query.ts";
@@ -83,13 +84,16 @@ export class NameVote {
     const majority = Math.floor(responses / 2) + 1;
     const tally = `[${matching} / ${responses}]`;
     if (responses === 0 && !this.node.isLatecomer()) {
+      mark("no member votes on a name");
       this.logger.log("WARN", `serf: no member voted in name conflict resolution, keeping the name ${tally}`);
       return;
     }
     if (matching >= majority) {
+      mark("a node wins the vote on its name");
       this.logger.log("INFO", `serf: majority in name conflict resolution ${tally}`);
       return;
     }
+    mark("a node loses the vote on its name");
     this.logger.log("WARN", `serf: minority in name conflict resolution, quiting ${tally}`);
     this.node.shutdown();
   }

@@ -1,5 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { MemberDelegate } from "../../memberlist/delegates.ts";
 import type { Member } from "../../memberlist/members/member.ts";
@@ -131,6 +132,7 @@ export class SerfMembership implements MemberDelegate {
       }
       record.leaveDueMs = nowMs + leaveRefutationMs;
       record.leaveRepeated = true;
+      mark("an overdue leave intent is sent again");
       overdue.push({ kind: "leave", lamportTime: record.statusTime, node: name, prune: false });
     }
     return overdue;
@@ -208,6 +210,7 @@ export class SerfMembership implements MemberDelegate {
     );
     if (verdict === "ignore") return false;
     if (verdict === "refute") {
+      mark("a node refutes a leave intent");
       this.log("DEBUG", "Refuting an older leave intent");
       this.node.refuteLeave();
       return false;
@@ -238,6 +241,7 @@ export class SerfMembership implements MemberDelegate {
   receiveStatusTime(node: string, lamportTime: number): void {
     const own = node === this.node.name ? this.records.get(node) : undefined;
     if (own !== undefined && this.node.isStaying() && lamportTime > own.statusTime) {
+      mark("a push/pull shows a node a leave intent about it");
       this.clock.witness(lamportTime);
       this.node.refuteLeave();
     } else this.receiveJoinIntent({ kind: "join", lamportTime, node });
@@ -254,6 +258,7 @@ export class SerfMembership implements MemberDelegate {
       const timeoutMs = timeouts.override?.(record.view, usualMs) ?? usualMs;
       // With NaN the member stays.
       if (!(nowMs - record.goneAtMs > timeoutMs)) continue;
+      mark("a member is reaped");
       this.log("INFO", `EventMemberReap: ${record.view.name}`);
       this.erase(record);
     }
@@ -329,6 +334,7 @@ export class SerfMembership implements MemberDelegate {
       this.eraseForced(record);
       return;
     }
+    mark("a leaving member is pruned");
     if (!this.prunes.has(name)) this.pruneOnceGone(name);
   }
 

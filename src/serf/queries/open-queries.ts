@@ -1,5 +1,6 @@
 import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { localEndpoint, type SerfDeps } from "../deps.ts";
 import type { SerfMember } from "../members/member.ts";
@@ -179,6 +180,7 @@ export class OpenQueries {
   private sendTo(members: readonly SerfMember[], query: QueryMessage): void {
     const { broadcasts, memberlist } = this.deps;
     const encoded = encodeSerfMessage({ ...query, flags: query.flags | queryFlags.noBroadcast });
+    mark("a query is repeated to silent members");
     this.host.metrics.increment("serf.query_repeats", members.length);
     if (broadcasts.isLarge(encoded)) broadcasts.sendLargeAgain(members, encoded);
     else for (const member of members) memberlist().sendBestEffort(member, encoded);

@@ -1,4 +1,5 @@
 import type { Host } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { LamportBuffer } from "../lamport-buffer.ts";
 import { LamportClock } from "../lamport-clock.ts";
@@ -43,6 +44,7 @@ export class ReceivedQueries {
     if (query.lamportTime < this.minimumTime) return false;
     const admission = this.buffer.admit(query.lamportTime, this.clock.time, query.id);
     if (admission === "too-old") {
+      mark("a query is too old");
       const times = `from time ${query.lamportTime} (current: ${this.clock.time})`;
       this.complain("too-old", `received old query ${query.name} ${times}`);
     }

@@ -1,5 +1,6 @@
 import { utf8Encode } from "../../base/bytes.ts";
 import type { Host, StoredFile, Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 
 /**
  * Lines are written together after this time. If the process is killed meanwhile, it reports the events of these lines
@@ -104,6 +105,7 @@ export class SnapshotWriter {
   }
 
   private enterRecovery(error: string): void {
+    mark("a write to the snapshot fails");
     this.log("ERR", `Failed to update snapshot: ${error}`);
     this.isRecovering = true;
     this.requireRewrite();
@@ -142,12 +144,14 @@ export class SnapshotWriter {
 
   private applyRewritten(sizeBytes: number): void {
     this.sizeBytes = sizeBytes;
+    mark("the snapshot is rewritten");
     this.compactedBytes = sizeBytes;
     if (this.isRecovering) this.log("INFO", "Finished compaction, successfully recovered from error state");
     this.isRecovering = false;
   }
 
   private postponeRewrite(error: string, wasNeeded: boolean): void {
+    mark("a compaction of the snapshot fails");
     this.log("ERR", `Compaction failed, will reattempt after ${recoveryIntervalMs / 1000}s: ${error}`);
     this.rewriteNotBeforeMs = this.host.clock.monotonicMs() + recoveryIntervalMs;
     if (!wasNeeded) return;

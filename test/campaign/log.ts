@@ -63,13 +63,14 @@ function faultsOf(runs: readonly CampaignRun[]): string {
 function deliveriesOf(runs: readonly CampaignRun[]): string {
   const missing = sumUp(runs.map((run) => run.missing));
   const rows = Object.entries(sumUp(runs.map((run) => run.deliveries)))
+    .filter(([, count]) => count > 0)
     .sort(([a], [b]) => a.localeCompare(b, "en"))
     .map(([key, count]) => {
       const [checker, reason] = key.split(": ");
       const duty = reason === undefined ? "required" : `excused: ${reason}`;
       return [`\`${checker}\``, duty, group(count), reason === undefined ? "" : group(missing[key] ?? 0)];
     });
-  return table(["checker", "deliveries and other cases", "number", "excused and missing"], rows);
+  return table(["checker", "deliveries and other cases", "number", "excused and not met"], rows);
 }
 
 function marksOf(runs: readonly CampaignRun[]): string {

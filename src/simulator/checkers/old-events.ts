@@ -1,19 +1,22 @@
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
+import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
 
 /**
  * Checks that a node without replay reports no user event that had spread before it started.
  *
  * Nodes know the age of an event only by their own clocks, and without its time on the way. So the check allows for the
- * time limit of a stream and for the error of drifting clocks, and leaves out nodes that were paused.
+ * time limit of a stream.
  */
 class OldEvents implements Checker {
   readonly name = "old-events";
   private readonly world: CheckedWorld;
   private readonly report: Report;
   private readonly drift: Drift;
+  /** Only the old events that were reported with an excuse. */
+  private readonly counts: Deliveries = { required: 0, excused: {} };
   /** By the name of an event: when a node last reported it, and the drift of all clocks until then. */
   private readonly reported = new Map<string, { readonly atMs: number; readonly driftMs: number }>();
 
@@ -31,9 +34,26 @@ class OldEvents implements Checker {
     const last = this.reported.get(event.name) ?? now;
     this.reported.set(event.name, now);
     const earlierMs = node.startedMs - last.atMs;
-    const errorMs = node.serf.memberlist.options.streamTimeoutMs + now.driftMs - last.driftMs;
-    if (earlierMs <= errorMs || node.host.resumedMs > node.startedMs) return;
-    this.report(`received the event ${event.name} from ${Math.round(earlierMs / 1000)} s before its start`, node);
+    if (earlierMs <= node.serf.memberlist.options.streamTimeoutMs) return;
+    const excuse = this.excuseOf(node, last.atMs, earlierMs - (now.driftMs - last.driftMs));
+    if (excuse !== undefined) countDelivery(this.counts, excuse, false);
+    else this.report(`received the event ${event.name} from ${Math.round(earlierMs / 1000)} s before its start`, node);
+  }
+
+  deliveries(): Deliveries {
+    return structuredClone(this.counts);
+  }
+
+  /** `certainMs`: how long before the node's start the event had spread, less the drift of all clocks since then. */
+  private excuseOf(node: SimulatedNode, spreadMs: number, certainMs: number): string | undefined {
+    const { lives } = this.world;
+    if (certainMs <= node.serf.memberlist.options.streamTimeoutMs) return "within the clocks' error of the start";
+    if (node.host.resumedMs > node.startedMs) return "the node was paused";
+    // The first push/pull may have been with that node, whose clock did not show which events are old.
+    const hasCompany = lives.some((other) => other !== node && other.startedMs > spreadMs);
+    return hasCompany && lives.some(({ omitsAges }) => omitsAges)
+      ? "without an age, and another node started too"
+      : undefined;
   }
 }
 

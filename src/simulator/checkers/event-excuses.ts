@@ -21,7 +21,7 @@ export interface AcceptedEvent {
   readonly sender: SimulatedNode;
   readonly atMs: number;
   /** The sender had a cluster, but had not met it yet. It has to keep the event, and send it when it joins. */
-  readonly isKept: boolean;
+  isKept: boolean;
 }
 
 /** An accepted event, and another node that was running then. */

@@ -5,7 +5,10 @@ import { Acquaintances, listsAsAlive } from "./acquaintances.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange, Report, SentEvent } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
-import { type Delivery, excuseOf, type FirstExchange } from "./event-excuses.ts";
+import { type AcceptedEvent, type Delivery, excuseOf, type FirstExchange } from "./event-excuses.ts";
+
+/** As the manual states. */
+const loneEventsMax = 512;
 
 /**
  * Checks that a node reports a user event at most once, and only if it was sent. At the end, every node that was running
@@ -28,6 +31,7 @@ class UserEvents implements Checker {
   private readonly keptNames = new Set<string>();
   /** By sender: the deliveries of kept events, until it has joined. */
   private readonly kept = new Map<SimulatedNode, Delivery[]>();
+  private readonly lone = new Map<SimulatedNode, AcceptedEvent[]>();
   private readonly all: Delivery[] = [];
   /** Those that had not arrived at the last look. */
   private missing: Delivery[] = [];
@@ -81,6 +85,7 @@ class UserEvents implements Checker {
     const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) };
     const kept = this.kept.get(sender) ?? [];
     if (event.isKept) this.kept.set(sender, kept);
+    if (event.isKept) this.limitLoneEvents(event);
     const sendsToAll = !event.isKept && sender.serf.memberlist.options.dissemination === "eager";
     for (const receiver of others) {
       const isDirect = sendsToAll && this.world.passesPackets(sender, receiver) && listsAsAlive(sender, receiver);
@@ -124,6 +129,15 @@ class UserEvents implements Checker {
     const excuse = this.excuses();
     for (const delivery of this.all) countDelivery(counts, excuse(delivery), this.hasArrived(delivery));
     return counts;
+  }
+
+  /** A node that takes itself for a cluster of one sends only its last events again. */
+  private limitLoneEvents(event: AcceptedEvent): void {
+    const { endpoint, formerSnapshot, name, seed = endpoint } = event.sender;
+    if (event.sender.hasExchanged || seed !== endpoint || namesOthers(formerSnapshot, name)) return;
+    const events = this.lone.get(event.sender) ?? [];
+    this.lone.set(event.sender, events);
+    if (events.push(event) > loneEventsMax) events.shift()!.isKept = false;
   }
 
   private hasArrived({ event, receiver }: Delivery): boolean {

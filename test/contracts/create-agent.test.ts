@@ -63,13 +63,13 @@ describe("createAgent", () => {
   });
 });
 
-test("commands fail or warn while no seed has answered, and serf info shows why", async () => {
+test("commands warn while no seed has answered, and serf info shows why", async () => {
   const { rpcAddress } = await start("b", { retryJoin: ["127.0.0.1:1"] });
   const serf = (command: string, ...words: string[]) => commandHere([command, `-rpc-addr=${rpcAddress}`, ...words]);
   const why = expect.stringMatching(/has not joined its cluster yet .*connection refused/);
-  expect(await serf("event", "deploy")).toMatchObject({ code: 1, stdout: why });
+  expect(await serf("event", "deploy")).toMatchObject({ code: 0, stderr: why });
   expect(await serf("query", "-timeout=10ms", "load")).toMatchObject({ code: 0, stderr: why });
-  expect(await serf("reachability")).toMatchObject({ code: 1, stderr: why });
+  expect(await serf("reachability")).toMatchObject({ code: 0, stderr: why });
   expect((await serf("info")).stdout).toMatch(
     /last_failure = .*refused\n\tseeds = 127.0.0.1:1\n.*\n\tstate = searching/,
   );

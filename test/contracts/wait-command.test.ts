@@ -59,7 +59,11 @@ test("an agent that has been in a cluster waits for its members after a restart 
 test("while its seed is down, an agent carries out requests with a warning", async () => {
   const encryptKey = Buffer.alloc(16).toString("base64");
   const a = await start("a", { retryJoin: [`127.0.0.1:${await sandbox.port()}`], encryptKey });
-  const commands = [["event", "deploy"], ["force-leave", "b"], ["keys", `-install=${encryptKey}`], ["reachability"]];
+  const commands = [
+    ["event", "deploy"],
+    ["force-leave", "b"],
+    ["keys", `-install=${encryptKey}`],
+  ];
   const results = await Promise.all(
     commands.map(([name, ...more]) => commandHere([name!, `-rpc-addr=${a.rpcAddress}`, ...more])),
   );

@@ -172,7 +172,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     const place = this.newPlace();
     this.network.moveDisk(host, place);
     host.move(place);
-    this.network.after(noticeMoveMs, () => node.command(() => node.isUp && node.serf.move(place)));
+    this.network.after(noticeMoveMs, () => node.isUp && node.command(() => node.isUp && node.serf.move(place)));
   }
 
   /**

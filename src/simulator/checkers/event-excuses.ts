@@ -2,7 +2,7 @@
 
 import { heldEventsMs } from "../../base/join-state.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
-import { readClocks } from "./snapshots.ts";
+import type { EventTimes } from "./event-times.ts";
 
 /**
  * Events this close to the end of the buffer are not checked. Nodes can discard them before a push/pull delivers them.
@@ -14,6 +14,8 @@ const pushedTimes = 512;
 const roundingMs = 10;
 /** Gossip repeats an event for about this time, also to the successor of the process that got it. */
 const repeatMs = 1_000;
+/** It repeats a burst of this number of Lamport times for up to two minutes. */
+const burst = { times: 32, repeatMs: 120_000 };
 
 /** A user event that its sender has accepted. */
 export interface AcceptedEvent {
@@ -34,17 +36,20 @@ export interface Delivery {
   readonly isDirect: boolean;
 }
 
-/** A node's first push/pull, and the highest Lamport time of all events then. */
+/** A node's first push/pull. */
 export interface FirstExchange {
   readonly atMs: number;
+  /** The highest Lamport time of all events then. */
   readonly time: number;
+  /** The highest Lamport time that each of the members it listed then had seen. One of them was the other side. */
+  readonly commonTime: number;
 }
 
 /** The facts of the run that an excuse can rest on. */
 export interface Circumstances {
   /** The Lamport time of the event. Infinity while its sender keeps it. */
   readonly time: number;
-  readonly newestTime: number;
+  readonly times: EventTimes;
   readonly senderMet: FirstExchange | undefined;
   readonly receiverMet: FirstExchange | undefined;
   /** A running node has reported the event, or its sender shut down right after it had sent it directly. */
@@ -57,13 +62,17 @@ export interface Circumstances {
 /** Returns undefined if the delivery is required. */
 export function excuseOf(delivery: Delivery, facts: Circumstances): string | undefined {
   const { event, receiver } = delivery;
-  const { newestTime, receiverMet, senderMet, time } = facts;
+  const { receiverMet, senderMet, time, times } = facts;
+  const newestTime = times.newest;
   if (!receiver.isUp) return "the receiver stopped";
   if (!facts.hasSurvived) return "all nodes that had the event stopped";
   if (event.isKept && senderMet !== undefined && senderMet.atMs - event.atMs >= heldEventsMs)
     return "kept for too long";
   if (time < newestTime - receiver.serf.options.eventBufferLength + marginTimes) return "older than the event buffer";
-  if (!event.isKept && time <= snapshotTimeOf(receiver)) return "not newer than the receiver's snapshot";
+  // A kept event gets its time from the member that the sender meets first, which may have restarted too.
+  const restoredTime = times.restoredAt(receiver);
+  const mayBeBehind = !event.isKept || (senderMet?.commonTime ?? 0) < restoredTime;
+  if (mayBeBehind && time <= restoredTime) return "not newer than the receiver's snapshot";
   if (time <= (receiverMet?.time ?? 0) && time < newestTime - pushedTimes + marginTimes)
     return "before the Lamport time of the receiver's join, and 512 times old";
   // A join with replay is not enough: the first push/pull can be one that another node begins.
@@ -78,15 +87,11 @@ function whyTakenForOld({ event, receiver, isToMember, isDirect }: Delivery, fac
   const isAfterJoin = facts.time > time;
   if (isDirect && isAfterJoin) return undefined;
   if (sinceStartMs <= roundingMs + facts.driftMs) return "within the clocks' error of the receiver's start";
-  const isEarlyGossip = isDirect && event.atMs < atMs && sinceStartMs > repeatMs + facts.driftMs;
-  if (!facts.areAgesOmitted || isAfterJoin || isEarlyGossip) return undefined;
+  if (!facts.areAgesOmitted || isAfterJoin) return undefined;
+  // Gossip is new if it comes before the first push/pull, and after the repeats of earlier events.
+  const repeatsEndMs = receiver.startedMs + repeatMs + facts.driftMs;
+  const isAfterRepeats = event.atMs > repeatsEndMs && facts.time > facts.times.newestUntil(repeatsEndMs);
+  const isInBurst = time - facts.times.newestUntil(receiver.startedMs - burst.repeatMs) >= burst.times;
+  if (isDirect && event.atMs < atMs && isAfterRepeats && !isInBurst) return undefined;
   return "without an age, and before the Lamport time of the receiver's join";
-}
-
-const snapshotTimes = new WeakMap<SimulatedNode, number>();
-
-function snapshotTimeOf(node: SimulatedNode): number {
-  const time = snapshotTimes.get(node) ?? readClocks(node.formerSnapshot)?.eventClock ?? 0;
-  snapshotTimes.set(node, time);
-  return time;
 }

@@ -6,6 +6,7 @@ import type { CheckedWorld, Checker, CheckerFactory, MemberChange, Report, SentE
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
 import { type AcceptedEvent, type Delivery, excuseOf, type FirstExchange } from "./event-excuses.ts";
+import { EventTimes } from "./event-times.ts";
 
 /** As the manual states. */
 const loneEventsMax = 512;
@@ -22,9 +23,7 @@ class UserEvents implements Checker {
   private readonly drift: Drift;
   /** By the name of each event that was sent. */
   private readonly reporters = new Map<string, Set<SimulatedNode>>();
-  /** The Lamport time of each event, as last reported. A kept event gets a new one when it is sent. */
-  private readonly times = new Map<string, number>();
-  private newestTime = 0;
+  private readonly times = new EventTimes();
   private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
   /** The senders of the events whose callers still wait. */
   private readonly unanswered = new Map<string, SimulatedNode>();
@@ -48,6 +47,7 @@ class UserEvents implements Checker {
   nodeStarted(node: SimulatedNode): void {
     this.acquaintances.nodeStarted(node);
     this.drift.nodeStarted(node);
+    this.times.nodeStarted(node);
   }
 
   memberChanged(change: MemberChange): void {
@@ -57,8 +57,12 @@ class UserEvents implements Checker {
   /** A kept event is for the members of the cluster that its sender has joined. */
   turned(node: SimulatedNode): void {
     if (!node.hasExchanged) return;
-    if (!this.firstExchanges.has(node))
-      this.firstExchanges.set(node, { atMs: this.world.nowMs, time: this.newestTime });
+    if (!this.firstExchanges.has(node)) {
+      const { nowMs, running } = this.world;
+      const members = running.filter((other) => other !== node && listsAsAlive(node, other));
+      const commonTime = Math.min(this.times.newest, ...members.map((member) => this.times.knownAt(member)));
+      this.firstExchanges.set(node, { atMs: nowMs, time: this.times.newest, commonTime });
+    }
     for (const delivery of this.kept.get(node) ?? [])
       delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
     this.kept.delete(node);
@@ -111,8 +115,7 @@ class UserEvents implements Checker {
     if (reporters === undefined) this.report(`received the event ${name}, which was never sent`, node);
     else if (reporters.has(node)) this.report(`received the event ${name} twice`, node);
     reporters?.add(node);
-    this.times.set(name, lamportTime);
-    this.newestTime = Math.max(this.newestTime, lamportTime);
+    this.times.note(node, name, lamportTime, this.world.nowMs);
   }
 
   unsettled(): string | undefined {
@@ -154,11 +157,8 @@ class UserEvents implements Checker {
       const { event, receiver } = delivery;
       const reporters = this.reporters.get(event.name);
       return excuseOf(delivery, {
-        time:
-          event.isKept && reporters?.size === 1
-            ? Number.POSITIVE_INFINITY
-            : (this.times.get(event.name) ?? this.newestTime),
-        newestTime: this.newestTime,
+        time: event.isKept && reporters?.size === 1 ? Number.POSITIVE_INFINITY : this.times.of(event.name),
+        times: this.times,
         senderMet: this.firstExchanges.get(event.sender),
         receiverMet: this.firstExchanges.get(receiver),
         hasSurvived: event.sender.isUp || this.flushed.has(delivery) || running.some((node) => reporters?.has(node)),

@@ -1,4 +1,4 @@
-import { SerfError } from "../base/errors.ts";
+import { assert, SerfError } from "../base/errors.ts";
 import type { Host, Timer } from "../base/host.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import type { SerfMember } from "./members/member.ts";
@@ -133,6 +133,7 @@ export class LargeMessages {
     const { name } = outbox.receiver;
     this.streams += 1;
     outbox.streams += 1;
+    assert(this.streams <= streamsMax && outbox.streams <= streamsPerMemberMax, "streams stay within their limits");
     this.host.metrics.sample("serf.msgs.sent", message.length);
     this.deps.send(outbox.receiver, message, (error) => {
       this.streams -= 1;

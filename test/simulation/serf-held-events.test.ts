@@ -100,6 +100,17 @@ test("the events of a cluster's first node reach later members only with replay"
   expect(warnings(first)).toEqual([]);
 });
 
+test("a node that shuts down right after its join, while another seed is silent, still sends its events", () => {
+  const cluster = new SerfCluster(1);
+  const [seed, node] = [cluster.start("seed"), cluster.start("node")];
+  node.serf.join([seed.host.address, nobody], false, () => undefined);
+  node.serf.userEvent("done", new Uint8Array(), false);
+  cluster.expectSoon(() => node.serf.joining.hasJoined, "it joins");
+  node.serf.shutdown();
+  cluster.network.run(1_000);
+  expect(userEvents(seed)).toEqual(["done"]);
+});
+
 test("a full queue refuses an event, and the log names those that are dropped for their age or at a shutdown", () => {
   const cluster = new SerfCluster(1);
   const node = cluster.start("node", { eventsWaitingMax: 2 });

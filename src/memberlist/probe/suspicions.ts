@@ -1,3 +1,4 @@
+import { assert } from "../../base/errors.ts";
 import type { Deps } from "../deps.ts";
 import { confirmationsWanted, suspicionTimeoutMs } from "../scaling.ts";
 import { type Accuser, Suspicion } from "./suspicion.ts";
@@ -44,6 +45,7 @@ export class Suspicions {
 
   begin(name: string, from: string): void {
     const { clock, options, table, timers } = this.deps;
+    assert(name !== options.nodeName, "a node refutes a suspicion of itself");
     const nodeCount = table.length;
     const wanted = confirmationsWanted(options.suspicionMult, nodeCount);
     const minMs = suspicionTimeoutMs(options.suspicionMult, nodeCount, options.probeIntervalMs);

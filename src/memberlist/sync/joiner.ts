@@ -1,4 +1,5 @@
 import type { Endpoint } from "../../base/address.ts";
+import { assert } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Deps } from "../deps.ts";
 import { lookUpJoinAddress } from "./join-lookup.ts";
@@ -139,6 +140,7 @@ class JoinAttempt {
   }
 
   private conclude(): void {
+    assert(this.waiting.length === 0 && this.running.size === 0, "a join ends after its last address");
     const { joined } = this;
     const failures = this.failures
       .sort((a, b) => a.index - b.index)

@@ -1,3 +1,4 @@
+import { assert } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Rejected } from "../../base/rejected.ts";
 import type { NodeStateRecord } from "../../wire/messages.ts";
@@ -121,6 +122,7 @@ export class StateMerger {
     if (this.waiting[0] !== state) return;
     this.waiting.shift();
     this.waitingRecords -= state.nodes.length;
+    assert(this.waiting.length > 0 || this.waitingRecords === 0, "only waiting states count against the limit");
     this.merged = 0;
     this.userMerge = undefined;
     const next = this.waiting[0];

@@ -1,6 +1,6 @@
 import { formatEndpoint } from "../../base/address.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { unreachable } from "../../base/errors.ts";
+import { assert, unreachable } from "../../base/errors.ts";
 import type { LogLevel, Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
@@ -78,6 +78,7 @@ export class StreamServer {
 
   forget(incoming: IncomingStream, wasPushPull: boolean, watcher: string | undefined): void {
     if (this.open.delete(incoming) && wasPushPull) this.pushPulls -= 1;
+    assert(this.pushPulls >= 0, "a push/pull is released once");
     if (watcher !== undefined) this.held.forget(watcher, incoming);
   }
 }

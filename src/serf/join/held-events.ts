@@ -88,6 +88,7 @@ export class HeldEvents {
   /** The node leaves or shuts down. */
   stop(): void {
     this.expiry?.cancel();
+    if (this.deps.joining().hasJoined) this.sendHeld();
     const reason = new SerfError("NOT_RUNNING", "the node stopped before it had joined");
     this.drop([...this.held], reason);
   }

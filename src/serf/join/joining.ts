@@ -70,8 +70,8 @@ export class Joining {
     this.startedMs = host.clock.monotonicMs();
     this.gate = new SendGate(host, () => this.review());
     // No join intent follows, as after a reconnect: the other members never heard that this node left.
-    const rejoin = (addresses: readonly string[], search: Search, done: JoinDone) =>
-      this.exchange(addresses, deps.options.replayOnRejoin, done, search);
+    const rejoin = (addresses: readonly string[], search: Search, done: () => void) =>
+      this.exchange(addresses, deps.options.replayOnRejoin, () => this.isStopped || done(), search);
     this.rejoiner = deps.snapshot && new Rejoiner({ ...deps, snapshot: deps.snapshot, join: rejoin }, host);
     const { rejoiner } = this;
     const hasJoined = () => this.hasJoined;
@@ -238,7 +238,10 @@ export class Joining {
       done(result);
     };
     this.running.add(join);
-    this.deps.memberlist().joiner.join(addresses, finish, (state) => this.deps.merge(state, join), search);
+    const memberlist = this.deps.memberlist();
+    const merge = (state: Uint8Array) => this.deps.merge(state, join);
+    if (search === undefined) memberlist.join(addresses, finish, merge);
+    else memberlist.joiner.join(addresses, finish, merge, search);
   }
 
   /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */

@@ -41,7 +41,7 @@ export class Rejoiner {
     return this.missing.some((member) => this.wereAlive.has(member));
   }
 
-  /** Calls `tried` once, when a former member has answered or none did. */
+  /** Calls `tried` once, when a former member has answered or none did, and not after the node has stopped. */
   start(tried: () => void): void {
     const { joining, memberlist, snapshot } = this.deps;
     this.startedAtMs = this.host.clock.monotonicMs();

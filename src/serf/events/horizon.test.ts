@@ -30,9 +30,14 @@ describe("an event", () => {
     expect(isOld(event, horizon)).toBe(expected);
   });
 
-  test("that gossip brings is a repeat until a second has passed without one", () => {
-    const later = [1_900, 2_800].reduce(noteRepeat, horizon);
-    expect([3_799, 3_800].map((arrivedMs) => isOld(gossiped(19, arrivedMs), later))).toEqual([true, false]);
+  test.each([
+    ["after a few repeats is new if its time is later", [10, 11], gossiped(12, 2_000), false],
+    ["after a few repeats is old if its time is not", [10, 11], gossiped(11, 2_000), true],
+    ["after the repeats of a burst is old", [10, 50], gossiped(60, 2_899), true],
+    ["a second after the repeats of a burst is new", [10, 50], gossiped(60, 2_900), false],
+  ])("that gossip brings %s", (_, times, event, expected) => {
+    const later = times.reduce<Horizon>((one, time) => noteRepeat(one, time, 1_900), { ...horizon, sinceTime: 100 });
+    expect(isOld(event, later)).toBe(expected);
   });
 });
 

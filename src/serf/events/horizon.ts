@@ -4,6 +4,8 @@ import type { PushPullMessage } from "../push-pull-message.ts";
 
 /** Gossip repeats an event for about this time, also to a process that has replaced the one that got it. */
 const repeatMs = 1_000;
+/** Repeats that span this number of Lamport times are of a burst, which gossip repeats for much longer. */
+const burstTimes = 32;
 /** Gossip that was on its way during the first push/pull has arrived after this time. */
 const inFlightMs = 5_000;
 
@@ -16,7 +18,12 @@ export interface Horizon {
   /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
   readonly sinceTime: number;
   /** The members send no ages, and did not notice this node's restart. What they gossip to it in this period is new. */
-  readonly gossip?: { readonly fromMs: number; readonly untilMs: number };
+  readonly gossip?: {
+    readonly fromMs: number;
+    readonly untilMs: number;
+    /** The Lamport times of the events that came earlier. */
+    readonly repeats?: { readonly oldest: number; readonly newest: number };
+  };
   /** This node has joined another cluster, whose history reaches further back than its answer. */
   readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
 }
@@ -36,7 +43,7 @@ export function isOld(event: Sighting, { restoredTime, sinceMs, sinceTime, gossi
   if (lamportTime <= restoredTime || event.by === "introduction") return true;
   if (event.by === "gossip") {
     const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
-    return !isFresh && lamportTime < sinceTime;
+    return lamportTime < sinceTime && !(isFresh && lamportTime > (gossip.repeats?.newest ?? 0));
   }
   if (event.sentAtMs === undefined) return lamportTime < sinceTime;
   const isOfStrangers = strangers !== undefined && lamportTime < strangers.beforeTime;
@@ -44,10 +51,14 @@ export function isOld(event: Sighting, { restoredTime, sinceMs, sinceTime, gossi
 }
 
 /** Returns the horizon after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
-export function noteRepeat(horizon: Horizon, arrivedMs: number): Horizon {
+export function noteRepeat(horizon: Horizon, lamportTime: number, arrivedMs: number): Horizon {
   const { gossip } = horizon;
   if (gossip === undefined || arrivedMs >= gossip.fromMs) return horizon;
-  return { ...horizon, gossip: { ...gossip, fromMs: Math.max(gossip.fromMs, arrivedMs + repeatMs) } };
+  const { oldest = lamportTime, newest = lamportTime } = gossip.repeats ?? {};
+  const repeats = { oldest: Math.min(oldest, lamportTime), newest: Math.max(newest, lamportTime) };
+  const isBurst = repeats.newest - repeats.oldest >= burstTimes;
+  const fromMs = isBurst ? Math.max(gossip.fromMs, arrivedMs + repeatMs) : gossip.fromMs;
+  return { ...horizon, gossip: { ...gossip, fromMs, repeats } };
 }
 
 /** A join that this node has begun. */

@@ -81,7 +81,7 @@ export class ReceivedEvents {
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
   receive(message: UserEventMessage, arrivedMs = this.host.clock.monotonicMs()): boolean {
     if (isOld({ by: "gossip", lamportTime: message.lamportTime, arrivedMs }, this.horizon)) {
-      this.horizon = noteRepeat(this.horizon, arrivedMs);
+      this.horizon = noteRepeat(this.horizon, message.lamportTime, arrivedMs);
       return false;
     }
     const event = this.receiveFrom("gossip", message, arrivedMs);

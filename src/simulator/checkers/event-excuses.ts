@@ -84,10 +84,11 @@ function whyTakenForOld({ event, receiver, isToMember, isDirect }: Delivery, fac
   if (!isToMember) return "sent before the receiver joined, without replay";
   const { atMs = 0, time = 0 } = facts.receiverMet ?? {};
   const sinceStartMs = event.atMs - receiver.startedMs;
-  const isAfterJoin = facts.time > time;
-  if (isDirect && isAfterJoin) return undefined;
+  if (isDirect && facts.time > time) return undefined;
   if (sinceStartMs <= roundingMs + facts.driftMs) return "within the clocks' error of the receiver's start";
-  if (!facts.areAgesOmitted || isAfterJoin) return undefined;
+  // A node tries several addresses at once, and each answer can show a later clock than the first.
+  const joinTime = facts.times.newestUntil(atMs + receiver.serf.memberlist.options.streamTimeoutMs);
+  if (!facts.areAgesOmitted || facts.time > joinTime) return undefined;
   // Gossip is new if it comes before the first push/pull, and after the repeats of earlier events.
   const repeatsEndMs = receiver.startedMs + repeatMs + facts.driftMs;
   const isAfterRepeats = event.atMs > repeatsEndMs && facts.time > facts.times.newestUntil(repeatsEndMs);

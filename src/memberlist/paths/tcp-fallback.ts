@@ -1,4 +1,5 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { mark } from "../../base/marks.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
@@ -105,7 +106,8 @@ export class TcpFallback {
     const closed = () => {
       this.closeIncoming(key);
       const detour = this.detours.get(key);
-      if (detour?.channel === undefined) detour?.reconnect();
+      // The member may have closed its stream in favour of the one that this node is opening.
+      if (detour?.hasStream === false) detour.reconnect();
     };
     return { received: (packet) => this.receive(peer, packet), ended: closed, closed };
   }
@@ -147,9 +149,11 @@ export class TcpFallback {
     const channel = this.incoming.get(key) ?? this.detours.get(key)?.channel;
     if (channel === before) return;
     if (channel === undefined) {
+      mark("packets stop going over TCP");
       packets.streams.delete(key);
       logger.log("INFO", `memberlist: Stopped sending packets over TCP to ${key}`);
     } else {
+      mark("packets go over TCP");
       packets.streams.set(key, channel);
       if (before === undefined) this.report(channel.peer);
     }

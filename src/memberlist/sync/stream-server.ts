@@ -1,6 +1,6 @@
 import { formatEndpoint } from "../../base/address.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { unreachable } from "../../base/errors.ts";
+import { assert, unreachable } from "../../base/errors.ts";
 import type { LogLevel, Stream, StreamHandler, Timer, TransportFailure } from "../../base/host.ts";
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
@@ -10,6 +10,7 @@ import { HeldStreams } from "../crash/held-streams.ts";
 import { heldPayload } from "../crash/watched-peer.ts";
 import type { Deps } from "../deps.ts";
 import { decideAnswerLabel } from "./answer-label.ts";
+import { reportPing } from "./knocks.ts";
 import type { PushPull } from "./push-pull.ts";
 import type { StreamConversation } from "./stream-client.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -77,6 +78,7 @@ export class StreamServer {
 
   forget(incoming: IncomingStream, wasPushPull: boolean, watcher: string | undefined): void {
     if (this.open.delete(incoming) && wasPushPull) this.pushPulls -= 1;
+    assert(this.pushPulls >= 0, "a push/pull is released once");
     if (watcher !== undefined) this.held.forget(watcher, incoming);
   }
 }
@@ -199,6 +201,7 @@ class IncomingStream implements StreamHandler {
     } else {
       this.answer(ping, encodeMessage({ kind: "ack", sequence, payload: emptyBytes }));
     }
+    reportPing(this.server.deps, ping);
   }
 
   /** The answer is composed before the merge, so that it has only what this node knew itself. */

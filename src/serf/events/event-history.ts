@@ -1,5 +1,6 @@
 import { bytesEqual, emptyBytes } from "../../base/bytes.ts";
 import type { Host } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { LamportBuffer, type LamportSlot } from "../lamport-buffer.ts";
 import { LamportClock } from "../lamport-clock.ts";
@@ -27,8 +28,6 @@ export class EventHistory {
   private readonly host: Host;
   private readonly known: EventDigest;
   private readonly complaints: RateLimitedLog;
-  /** Events before this time are refused. */
-  private minimumTime = 0;
   /** Only events from this time on can be missing here. Undefined until the first event or push/pull. */
   private missingFrom: number | undefined;
 
@@ -44,9 +43,9 @@ export class EventHistory {
   add(lamportTime: number, { name, payload, sentAtMs }: KnownEvent): KnownEvent | undefined {
     const { buffer, clock } = this;
     clock.witness(lamportTime);
-    if (lamportTime < this.minimumTime) return undefined;
     const admission = buffer.judge(lamportTime, clock.time, { name, payload });
     if (admission === "too-old" || admission === "full") {
+      mark("an event does not fit into the buffer");
       const why = admission === "full" ? "one too many " : "old ";
       const what = `received ${why}event ${name} from time ${lamportTime} (current: ${clock.time})`;
       this.complaints.log("WARN", admission, `serf: ${what}`);
@@ -60,10 +59,8 @@ export class EventHistory {
     return event;
   }
 
-  /** Refuses events from before that time from now on. */
-  ignoreBefore(time: number): void {
-    this.minimumTime = Math.max(this.minimumTime, time);
-    this.missFrom(time);
+  forget(lamportTime: number, event: KnownEvent): void {
+    if (this.buffer.forget(lamportTime, event)) this.known.add(lamportTime, event, -1);
   }
 
   /** Events from before that time are not asked for. */
@@ -76,7 +73,7 @@ export class EventHistory {
    * snapshot has a clock that is behind. More of its events may have been lost.
    */
   reachBackTo(time: number): void {
-    if (this.missingFrom !== undefined && time >= this.minimumTime) this.missingFrom = Math.min(this.missingFrom, time);
+    if (this.missingFrom !== undefined) this.missingFrom = Math.min(this.missingFrom, time);
   }
 
   /** Earlier events were not missed. Returns false if there was an event or a push/pull before. */

@@ -145,14 +145,16 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect((await serf("-node=web-1", "job")).code).toBe(0);
   });
 
-  test("runs on the only seed once serf wait -joined has succeeded", async () => {
+  test("does not take the only seed for its whole cluster, and gives advice that leads to a run", async () => {
     const { port, release } = await leasePort();
     onTestFinished(release);
     const address = `127.0.0.1:${port}`;
     const { client, serf } = await start("true", [{ bind: address, retryJoin: [address] }]);
     const conditions = { joined: true, members: 0, name: "", tags: [] };
     await expect.poll(() => findMissing(client, conditions), { timeout: 10_000 }).toEqual([]);
-    expect((await serf("job")).code).toBe(0);
+    const advice = expect.stringMatching(/"serf wait -members=2" first, .* -node=web-1\n$/);
+    expect(await serf("job")).toMatchObject({ code: 1, stdout: advice });
+    expect((await serf("-node=web-1", "job")).code).toBe(0);
   });
 
   test("repeats a run for exactly the members with unusual names", async () => {

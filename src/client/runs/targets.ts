@@ -50,10 +50,19 @@ async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise
   const name = stats["agent"]?.["name"];
   // A run on this node needs no cluster. But with two nodes of one name, it would not reach the one that the members use.
   const unlisted = whyNotJoined({ serf: stats["serf"] });
-  const why = nodes.length === 1 && nodes[0] === name ? unlisted : whyNotJoined(stats);
-  if (why === undefined) return;
-  const alone = unlisted === undefined ? `, or run on this node alone with -node=${name}` : "";
-  throw new SerfError("AGENT_ERROR", `the agent ${why}. Run "serf wait -joined" first${alone}`);
+  if (unlisted !== undefined)
+    throw new SerfError("AGENT_ERROR", `the agent ${unlisted}. Run "serf wait -joined" first`);
+  if (nodes.length === 1 && nodes[0] === name) return;
+  const alone = `or run on this node alone with -node=${name}`;
+  const why = whyNotJoined(stats);
+  if (why !== undefined)
+    throw new SerfError("AGENT_ERROR", `the agent ${why}. Run "serf wait -joined" first, ${alone}`);
+  // Members before 0.4.0, and those behind a partition, take longer to find a restarted seed than it waits for them.
+  if (stats["join"]?.["state"] === "first")
+    throw new SerfError(
+      "AGENT_ERROR",
+      `the agent is the only seed, and has met no member. Run "serf wait -members=2" first, ${alone}`,
+    );
 }
 
 function namesOf(members: readonly MemberRecord[]): Set<string> {

@@ -1,11 +1,11 @@
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Logger } from "../../base/host.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
 import type { Joining } from "../../serf/join/joining.ts";
+import { writeStateFile } from "./state-file.ts";
 
 /**
- * Keeps an empty file in the data directory once the agent has been in a cluster. The first agent of a cluster often has
+ * Keeps a file in the data directory once the agent has been in a cluster. The first agent of a cluster often has
  * no seeds itself. After a restart, only this file shows it that members may be looking for it.
  */
 export function rememberCluster(dataDir: string, joining: Joining, logger: Logger): void {
@@ -18,11 +18,7 @@ export function rememberCluster(dataDir: string, joining: Joining, logger: Logge
   const stop = joining.watch(() => {
     if (!joining.hasJoined) return;
     stop();
-    try {
-      mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-      writeFileSync(path, "", { flag: "wx", mode: 0o600 });
-    } catch (error) {
-      logger.log("WARN", `agent: Failed to note the join in the data directory: ${describeFileFailure(error)}`);
-    }
+    const problem = writeStateFile(path, { version: 1 });
+    if (problem !== undefined) logger.log("WARN", `agent: Failed to note the join in the data directory: ${problem}`);
   });
 }

@@ -49,10 +49,19 @@ const service: RequestListener = (request, response) => {
     response.writeHead(200, { "Content-Length": 99 }).write("x", () => request.url === "/cut" && response.destroy());
     return;
   }
+  if (request.url?.startsWith("/endless")) return answerEndlessly(request, response);
   if (request.url === "/headers")
     return void response.end(`${request.headers["user-agent"]} ${request.headers["accept-encoding"]}`);
   response.writeHead(Number(request.url?.slice(1)) || 200, { Location: "/503" });
   response.end(`I am ${request.headers.host}, you are ${request.headers.authorization}`);
+};
+
+/** Answers without a length. The parameters choose `status`, `type`, the first `data`, and what happens `then`. */
+const answerEndlessly: RequestListener = (request, response) => {
+  const { status = 200, type, data, then } = Object.fromEntries(new URL(request.url!, "http://x").searchParams);
+  response.useChunkedEncodingByDefault = !request.url?.includes("unchunked");
+  response.writeHead(Number(status), { "Content-Type": type ?? "text/plain" }).flushHeaders();
+  if (data !== undefined) response.write(data, () => then === "cut" && response.destroy());
 };
 
 describe("a check by HTTP", () => {
@@ -70,6 +79,17 @@ describe("a check by HTTP", () => {
     ["/503", {}, "failed", "HTTP 503"],
     ["/hang", { timeout: "300ms" }, "failed", "no answer in 300 ms"],
     ["/cut", {}, "failed", "aborted"],
+    ["/endless?type=text/event-stream", {}, "passed", "HTTP 200"],
+    ["/endless?type=application/x-ndjson", {}, "passed", "HTTP 200"],
+    ["/endless?type=text/event-stream&data=ok", { body: "ok" }, "passed", "HTTP 200"],
+    ["/endless?type=text/event-stream&status=503", {}, "failed", "HTTP 503"],
+    ["/endless?status=503", {}, "failed", "HTTP 503"],
+    ["/endless?data=ok", { timeout: "500ms" }, "passed", "HTTP 200, and the body has not ended"],
+    ["/endless?data=ok&unchunked", { timeout: "500ms" }, "passed", "HTTP 200, and the body has not ended"],
+    ["/endless?data=no", { timeout: "500ms", body: "ok" }, "failed", 'HTTP 200, but the body does not contain "ok"'],
+    ["/endless", { timeout: "300ms" }, "failed", "no answer in 300 ms"],
+    ["/endless?unchunked", { timeout: "300ms" }, "failed", "no answer in 300 ms"],
+    ["/endless?data=ok&then=cut", {}, "failed", "aborted"],
     ["/headers", { body: "serf-ts identity" }, "passed", "HTTP 200"],
     ["/headers", { headers: { "user-agent": "me" }, body: "me identity" }, "passed", "HTTP 200"],
     ["/silence", { timeout: "50ms" }, "failed", "no answer in 50 ms"],

@@ -48,18 +48,27 @@ const leftoverMsMax = 1000;
  * Sends a request on a new connection and returns the answer, whatever its status. Does not follow redirects. Rejects
  * if there is no answer in time. The error message contains at most the host of the URL.
  */
-export async function requestHttp(wanted: HttpRequest): Promise<HttpAnswer> {
+export function requestHttp(wanted: HttpRequest): Promise<HttpAnswer> {
+  return readHttp(wanted, async (response) => {
+    const { statusCode: status = 0, headers } = response;
+    if (status >= 300 && wanted.refusalBytesMax !== undefined)
+      return { status, headers, body: await readRefusal(response, wanted.refusalBytesMax) };
+    return { status, headers, body: await readBody(response, wanted.bodyBytesMax ?? 0) };
+  });
+}
+
+/** Like `requestHttp`, but `read` gets the answer after its headers. `limit` is aborted when the request is cut off. */
+export async function readHttp<T>(
+  wanted: HttpRequest,
+  read: (response: IncomingMessage, limit: AbortSignal) => Promise<T>,
+): Promise<T> {
   const limit = new AbortController();
   const timer = setTimeout(() => limit.abort(new Error(`no answer in ${wanted.timeoutMs} ms`)), wanted.timeoutMs);
   const cancel = (): void => limit.abort(new Error("the request was cancelled"));
   wanted.signal?.addEventListener("abort", cancel);
   if (wanted.signal?.aborted) cancel();
   try {
-    const response = await send(wanted, limit.signal);
-    const { statusCode: status = 0, headers } = response;
-    if (status >= 300 && wanted.refusalBytesMax !== undefined)
-      return { status, headers, body: await readRefusal(response, wanted.refusalBytesMax) };
-    return { status, headers, body: await readBody(response, wanted.bodyBytesMax ?? 0) };
+    return await read(await send(wanted, limit.signal), limit.signal);
   } catch (error) {
     throw limit.signal.aborted ? limit.signal.reason : new Error(reasonOf(error), { cause: error });
   } finally {
@@ -148,11 +157,16 @@ function readRefusal(response: IncomingMessage, bytesMax: number): Promise<Buffe
     .finally(() => clearTimeout(cut));
 }
 
+/** Drops the rest of a body, and closes the connection. */
+export function dropBody(response: IncomingMessage): void {
+  const cut = setTimeout(() => response.destroy(), leftoverMsMax);
+  response.once("close", () => clearTimeout(cut));
+  response.on("error", () => undefined).resume();
+}
+
 async function readBody(response: IncomingMessage, bytesMax: number): Promise<Buffer> {
   if (bytesMax === 0) {
-    const cut = setTimeout(() => response.destroy(), leftoverMsMax);
-    response.once("close", () => clearTimeout(cut));
-    response.on("error", () => undefined).resume();
+    dropBody(response);
     return Buffer.alloc(0);
   }
   const chunks: Buffer[] = [];

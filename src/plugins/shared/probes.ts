@@ -1,10 +1,11 @@
 /** The ways to check a service once, for the plugins `check` and `process`. */
 
+import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginProcesses, RunOptions } from "../plugin.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type HttpRequest, requestHttp } from "./http-request.ts";
+import { dropBody, type HttpRequest, readHttp } from "./http-request.ts";
 
 /** The result of one check. A warning counts as passed. */
 export interface Finding {
@@ -16,6 +17,8 @@ export interface Finding {
 export type Probe = () => Promise<Finding>;
 
 const bodyBytesMax = 65_536;
+/** Content types of endless answers, which can be silent for a long time. */
+const streamTypes = /^(text\/event-stream|multipart\/x-mixed-replace|application\/(x-ndjson|json-seq|stream\+json))/i;
 
 /** Turns errors, such as a refused connection, into failed checks. */
 export function failingOnError(look: () => Promise<Finding>): Probe {
@@ -23,14 +26,43 @@ export function failingOnError(look: () => Promise<Finding>): Probe {
 }
 
 /** Connects without a proxy. Passes if the status is one of `statuses` and the body contains `text`. */
-export async function probeHttp(request: HttpRequest, statuses: string, text = ""): Promise<Finding> {
+export function probeHttp(request: HttpRequest, statuses: string, text = ""): Promise<Finding> {
   // Some servers refuse a request without User-Agent. Without Accept-Encoding, a server may compress.
   const headers = { "User-Agent": "serf-ts", Accept: "*/*", "Accept-Encoding": "identity", ...request.headers };
-  // The body is always read, because a service can hang or break off after its headers.
-  const { status, body } = await requestHttp({ ...request, headers, isDirect: true, bodyBytesMax });
-  if (!includesStatus(statuses, status)) return failed(`HTTP ${status}`);
-  if (!body.includes(text)) return failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`);
-  return passed(`HTTP ${status}`);
+  return readHttp({ ...request, headers, isDirect: true }, async (response, limit) => {
+    const { statusCode: status = 0 } = response;
+    const isWanted = includesStatus(statuses, status);
+    if (!isWanted || (isStream(response) && text === "")) {
+      dropBody(response);
+      return isWanted ? passed(`HTTP ${status}`) : failed(`HTTP ${status}`);
+    }
+    const { body, isOpen } = await readCheckedBody(response, text, limit);
+    if (!body.includes(text)) return failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`);
+    return passed(isOpen ? `HTTP ${status}, and the body has not ended` : `HTTP ${status}`);
+  });
+}
+
+function isStream({ headers }: IncomingMessage): boolean {
+  return headers["content-length"] === undefined && streamTypes.test(headers["content-type"] ?? "");
+}
+
+/**
+ * Reads the first 64 KiB, because a service can hang or break off after its headers. Rejects if it does. A body
+ * without a stated length may be endless: if it has begun, it is only open at the time limit.
+ */
+async function readCheckedBody(response: IncomingMessage, text: string, limit: AbortSignal) {
+  let body = Buffer.alloc(0);
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      body = Buffer.concat([body, chunk]).subarray(0, bodyBytesMax);
+      if (body.length === bodyBytesMax || (isStream(response) && body.includes(text))) break;
+    }
+    limit.throwIfAborted();
+    return { body, isOpen: false };
+  } catch (error) {
+    if (!limit.aborted || body.length === 0 || response.headers["content-length"] !== undefined) throw error;
+    return { body, isOpen: true };
+  }
 }
 
 /** Returns whether ranges such as "200,300-399" contain the status. */

@@ -15,6 +15,7 @@ import { decodeText } from "../../src/base/text-encoding.ts";
 import { historyRecord } from "../../src/dashboard/history/history.ts";
 import { parseRecords } from "../../src/dashboard/history/record-file.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
+import { readWrittenServers } from "../../src/plugins/shared/written-servers.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import type { FuzzTarget } from "./fuzz.ts";
@@ -55,6 +56,16 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: (input) => readService(utf8Decode(input)),
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 4000 + 20 * bytes,
+  },
+  "written-servers": {
+    ...shortText,
+    seeds: [
+      "backend web\n    server web-1 10.0.0.1:80 weight 1 check\n",
+      "upstream web {\n    server [fd00::1]:80 weight=2 max_fails=1; # web-1\n}\nserver {\n",
+    ].map((text) => utf8Encode(`# Written by the plugin web of serf from the members\n${text}`)),
+    decode: (input) => readWrittenServers(utf8Decode(input)),
+    isRefusal: (result) => result === undefined,
+    resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
   "service-tag": {
     ...shortText,

@@ -5,7 +5,9 @@ import { formatEndpoint } from "../../base/address.ts";
 import { assert } from "../../base/errors.ts";
 import { notJoinedText } from "../../base/join-state.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { definePlugin, type PluginContext } from "../plugin.ts";
+import { definePlugin, type PluginContext, type PluginEnding } from "../plugin.ts";
+import { startWaitOption } from "../shared/file-options.ts";
+import { KnownMembers } from "../shared/known-members.ts";
 import { Forwarder } from "./forwarder.ts";
 import { listenAt } from "./listeners.ts";
 import { writeMasterFile } from "./master-file.ts";
@@ -23,6 +25,7 @@ const zoneBytesMax = 40;
 const hourMs = 3_600_000;
 /** Combines member changes into one new zone, at most 0.1 seconds late. */
 const rebuildTimes = { quietMs: 10, waitMaxMs: 100 };
+const saveTimes = { quietMs: 200, waitMaxMs: 5_000 };
 
 const options = {
   zone: {
@@ -100,6 +103,7 @@ const options = {
     default: 1_500,
     doc: "How long to wait for a resolver before the next one is asked. A resolver that does not answer two queries in a row is asked last for one minute.",
   },
+  startWaitMs: startWaitOption,
 } as const;
 
 type Options = ResolvedOptions<typeof options>;
@@ -111,7 +115,8 @@ export const plugin = definePlugin({
   actions: { zone: { usage: "", doc: "Prints all names and their records as a zone file." } },
   checkOptions,
   async start(context) {
-    const zone = new LiveZone(context);
+    const known = await KnownMembers.load(context, context.options.startWaitMs);
+    const zone = new LiveZone(context, known);
     const endpoints = parseAll(context.options.listen, portDefault);
     const forwarder = createForwarder(context, endpoints);
     const server = new NameServer({
@@ -124,7 +129,7 @@ export const plugin = definePlugin({
       random: Math.random,
     });
     const listeners: Awaited<ReturnType<typeof listenAt>>[] = [];
-    const stop = async (): Promise<void> => {
+    const close = async (): Promise<void> => {
       forwarder?.stop();
       await Promise.all(listeners.map((listener) => listener.close()));
     };
@@ -136,10 +141,12 @@ export const plugin = definePlugin({
         listeners.push(await listenAt(endpoint, { receive, fail, scheduler, connectionsMax, idleMs }));
       }
     } catch (error) {
-      await stop();
+      await close();
       throw error;
     }
     zone.follow(`${context.options.zone} at ${endpoints.map(formatEndpoint).join(", ")}`);
+    await known.save();
+    const stop = (ending: PluginEnding) => close().finally(() => known.stop(ending));
     return { stop, actions: { zone: () => writeMasterFile(zone.current) } };
   },
 });
@@ -150,30 +157,33 @@ class LiveZone {
   /** The zone was built before the agent had met its cluster. */
   isJoining = false;
   private readonly context: PluginContext<Options>;
+  private readonly known: KnownMembers;
   private readonly zoneOptions: ZoneOptions;
   private readonly placing: Placing;
 
-  constructor(context: PluginContext<Options>) {
+  constructor(context: PluginContext<Options>, known: KnownMembers) {
     const { zone, portTag, weightTag, ttlMs } = context.options;
     const labels = parseZone(zone);
     assert(labels !== undefined, "checkOptions looked at the zone");
     this.context = context;
+    this.known = known;
     this.zoneOptions = { zone: labels, portTag, weightTag, ttlSeconds: Math.ceil(ttlMs / 1000) };
     this.placing = new Placing(labels);
     this.current = this.build(0);
   }
 
   follow(what: string): void {
-    const { members, scheduler, setStatus } = this.context;
-    const showStatus = (): void =>
-      setStatus(
-        `${what}, ${this.current.memberCount} members${this.isJoining ? `, the agent ${notJoinedText()}` : ""}`,
-      );
+    const { scheduler, setStatus } = this.context;
+    const showStatus = (): void => {
+      const note = this.known.note || (this.isJoining ? `the agent ${notJoinedText()}` : "");
+      setStatus(`${what}, ${this.current.memberCount} members${note === "" ? "" : `, ${note}`}`);
+    };
     const rebuild = scheduler.debounce(() => {
       this.current = this.build(this.current.serial);
       showStatus();
     }, rebuildTimes);
-    members.onChange(rebuild);
+    this.known.onChange(rebuild);
+    this.known.onChange(scheduler.debounce(() => this.known.save(), saveTimes));
     showStatus();
   }
 
@@ -182,10 +192,10 @@ class LiveZone {
    * restarts.
    */
   private build(serialBefore: number): Zone {
-    const { members } = this.context;
+    const { known } = this;
     const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
-    this.isJoining = members.self().isJoining === true;
-    return new Zone(members.list(), members.self(), serial, this.zoneOptions, this.placing);
+    this.isJoining = known.self().isJoining === true;
+    return new Zone(known.list(), known.self(), serial, this.zoneOptions, this.placing);
   }
 }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { Balancer } from "../shared/balancer.ts";
 import { childFolder } from "../shared/child-program.ts";
+import { KnownMembers } from "../shared/known-members.ts";
 import { modelOf } from "../shared/pools.ts";
 import { quoteForHaproxy } from "../shared/quote.ts";
 import { HaproxyChild } from "./child.ts";
@@ -28,7 +29,7 @@ export const plugin = definePlugin({
   },
   checkOptions: checkHaproxyOptions,
   start: async (context) => {
-    const { options, members, instance } = context;
+    const { options, instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
     const balancer = new Balancer(
       {
@@ -38,11 +39,12 @@ export const plugin = definePlugin({
         template: defaultTemplate,
         // The file can contain the password of the statistics page.
         mode: process.isChild ? 0o600 : undefined,
-        model: () => modelOf(members.list(), templatePools(options, instance), serverSettings),
+        model: (members, former) => modelOf(members, templatePools(options, instance), serverSettings, former),
         variables: (isShown) =>
           variablesOf(isShown && options.statsAuth !== "" ? { ...options, statsAuth: "(set)" } : options, process),
       },
       context,
+      await KnownMembers.load(context, options.startWaitMs),
     );
     const { actions, stop } = await balancer.start();
     const servers = () => {

@@ -35,6 +35,12 @@ export function outsideBlock(file: string, instance: string): string {
   return withBlock(file, instance, undefined);
 }
 
+/** Returns the block with its marks, or an empty string. */
+export function blockOf(file: string, instance: string): string {
+  const place = findBlock(file, instance);
+  return place === undefined ? "" : file.slice(place.start, place.end);
+}
+
 function findBlock(file: string, instance: string): Place | undefined {
   const { begin, end } = blockMarks(instance);
   let start: number | undefined;

@@ -6,10 +6,11 @@ import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { previewAction } from "../shared/file-preview.ts";
+import { KnownMembers } from "../shared/known-members.ts";
 import { memberTest, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
 import { system } from "../shared/system.ts";
-import { outsideBlock, withBlock } from "./block.ts";
+import { blockOf, outsideBlock, withBlock } from "./block.ts";
 import { hostLines } from "./names.ts";
 
 const options = {
@@ -48,14 +49,17 @@ export const plugin = definePlugin({
     return fileProblem({ destination: file });
   },
   start: async (context) => {
-    const keeper = new FileKeeper(context, context.options);
+    const known = await KnownMembers.load(context, context.options.startWaitMs);
+    const keeper = new FileKeeper(context, known, context.options);
     const { file, keepOnRemoval } = context.options;
-    const block = new Block(context);
+    const block = new Block(context, known);
     const kept = { destination: file, maySitOnMount: true, confirm: () => block.confirm() } satisfies Partial<KeptFile>;
-    await keeper.add({ ...kept, render: () => block.render() });
+    const ownPart = (content: Buffer) => Buffer.from(blockOf(content.toString("latin1"), context.instance), "latin1");
+    await keeper.add({ ...kept, ownPart, render: () => block.render() });
     return {
       actions: { render: () => keeper.preview() },
       stop: async (ending) => {
+        await known.stop(ending);
         if (ending === "stopped" || keepOnRemoval) return;
         const report = await keeper.write({ ...kept, render: () => block.renderWithout() });
         if (report.kind === "failed") throw new Error(`the block stays in the file: ${report.problem}`);
@@ -66,21 +70,23 @@ export const plugin = definePlugin({
 
 class Block {
   private readonly context: Context;
+  private readonly known: KnownMembers;
   private readonly counts: ReturnType<typeof memberTest>;
   private readonly warnings: OmissionWarnings;
   private lastRead = "";
 
-  constructor(context: Context) {
+  constructor(context: Context, known: KnownMembers) {
     this.context = context;
+    this.known = known;
     this.counts = memberTest(context.options);
     this.warnings = new OmissionWarnings(context.logger);
   }
 
   async render(): Promise<Uint8Array> {
-    const { instance, members, options } = this.context;
+    const { instance, options } = this.context;
     this.lastRead = await this.read();
     const file = this.lastRead;
-    const chosen = members.list().filter(this.counts);
+    const chosen = this.known.list().filter(this.counts);
     const { lines, refused } = hostLines(chosen, options, outsideBlock(file, instance));
     this.warnings.update(refused);
     return Buffer.from(withBlock(file, instance, lines), "latin1");

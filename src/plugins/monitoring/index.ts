@@ -6,6 +6,7 @@ import { definePlugin, type PluginContext, type PluginMember } from "../plugin.t
 import { FileKeeper, fileProblem } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
 import { previewAction } from "../shared/file-preview.ts";
+import { KnownMembers } from "../shared/known-members.ts";
 import { memberTest, serviceOption, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
 import { records } from "../shared/option-types.ts";
@@ -74,8 +75,9 @@ export const plugin = definePlugin({
   actions: { render: previewAction },
   checkOptions,
   start: async (context) => {
-    const keeper = new FileKeeper(context, context.options);
-    const listing = new Listing(context);
+    const known = await KnownMembers.load(context, context.options.startWaitMs);
+    const keeper = new FileKeeper(context, known, context.options);
+    const listing = new Listing(context, known);
     const { options } = context;
     const common = { owner: options.owner, mode: options.mode, maySitOnMount: true };
     if (options.prometheusFile !== "")
@@ -85,18 +87,20 @@ export const plugin = definePlugin({
       const render = (): string => listing.forNagios();
       await keeper.add({ destination: options.nagiosFile, ...common, check, reload, render });
     }
-    return { actions: { render: () => keeper.preview() } };
+    return { actions: { render: () => keeper.preview() }, stop: (ending) => known.stop(ending) };
   },
 });
 
 class Listing {
   private readonly context: PluginContext<Options>;
+  private readonly known: KnownMembers;
   private readonly counts: ReturnType<typeof memberTest>;
   private readonly prometheusWarnings: OmissionWarnings;
   private readonly nagiosWarnings: OmissionWarnings;
 
-  constructor(context: PluginContext<Options>) {
+  constructor(context: PluginContext<Options>, known: KnownMembers) {
     this.context = context;
+    this.known = known;
     this.counts = memberTest(context.options);
     this.prometheusWarnings = new OmissionWarnings(context.logger);
     this.nagiosWarnings = new OmissionWarnings(context.logger);
@@ -124,7 +128,7 @@ class Listing {
 
   private members(): readonly PluginMember[] {
     const { service } = this.context.options;
-    const chosen = this.context.members.list().filter(this.counts);
+    const chosen = this.known.list().filter(this.counts);
     return service === "" ? chosen : chosen.filter((member) => serviceOf(member, service) !== undefined);
   }
 }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { Balancer } from "../shared/balancer.ts";
 import { childFolder } from "../shared/child-program.ts";
+import { KnownMembers } from "../shared/known-members.ts";
 import { modelOf } from "../shared/pools.ts";
 import { quoteForNginx } from "../shared/quote.ts";
 import { NginxChild } from "./child.ts";
@@ -23,7 +24,7 @@ export const plugin = definePlugin({
   },
   checkOptions: checkNginxOptions,
   start: async (context) => {
-    const { options, members, instance } = context;
+    const { options, instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`nginx has ended: ${why}`));
     // The option can contain two words, the user and the group.
     const user = options.user.split(" ").map(quoteForNginx).join(" ");
@@ -33,10 +34,11 @@ export const plugin = definePlugin({
         config,
         remove,
         template: defaultTemplate,
-        model: () => modelOf(members.list(), templatePools(options, instance), serverSettings),
+        model: (members, former) => modelOf(members, templatePools(options, instance), serverSettings, former),
         variables: () => ({ folder: process.folder, quoted: { user } }),
       },
       context,
+      await KnownMembers.load(context, options.startWaitMs),
     );
     return balancer.start();
   },

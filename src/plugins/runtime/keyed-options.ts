@@ -126,7 +126,8 @@ function storedForm({ type }: Option<unknown>, value: unknown, text: string): un
 }
 
 function shownDefault({ type, default: value }: Option<unknown>): unknown {
-  return type.name === "duration" ? formatDuration(value as number) : value;
+  if (type.name !== "duration") return value;
+  return value === undefined ? "" : formatDuration(value as number);
 }
 
 function shownValue(type: OptionType<unknown>, value: unknown): unknown {

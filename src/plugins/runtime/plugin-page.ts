@@ -71,6 +71,7 @@ function optionRows(name: string, option: Option<unknown>, prefix: string, liste
 }
 
 function describeDefault({ type, default: value }: Option<unknown>): string {
+  if (value === undefined) return "";
   if (type.name === "duration") return `\`${formatDuration(value as number)}\``;
   if (value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0)) return "";
   return `\`${typeof value === "string" ? value : JSON.stringify(value)}\``;

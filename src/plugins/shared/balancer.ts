@@ -6,12 +6,13 @@
 import { readFile } from "node:fs/promises";
 import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { PluginContext, RunningPlugin } from "../plugin.ts";
+import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from "../plugin.ts";
 import type { TemplateApi } from "../template/api.ts";
 import { writeFileChecked } from "./checked-file.ts";
 import type { Pace } from "./file-keeper.ts";
+import type { KnownMembers } from "./known-members.ts";
 import type { PoolsModel } from "./pools.ts";
-import { StartWait } from "./start-wait.ts";
+import { readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
 /** How often to check whether the leaving servers still have connections. */
 const sweepMs = 250;
@@ -65,7 +66,7 @@ export interface BalancerOptions {
   readonly mode?: number | undefined;
   /** The built-in template. */
   readonly template: string;
-  model(): PoolsModel;
+  model(members: readonly PluginMember[], former?: WrittenServers): PoolsModel;
   /**
    * Returns the variables of the template besides the pools. With `isShown`, the output is for operators, and must not
    * contain secrets.
@@ -91,19 +92,21 @@ export class Balancer {
   private isAccepted = false;
   /** Whether the file was written but the program has not loaded it yet. */
   private isPending = false;
-  private readonly startWait: StartWait;
-  private hasRendered = false;
+  private readonly known: KnownMembers;
+  /** The servers of the existing file, while the saved members cannot replace them. */
+  private written: WrittenServers | undefined;
+  private isFileKept = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
   private sweepIsSet = false;
 
-  constructor(options: BalancerOptions, context: Context) {
+  constructor(options: BalancerOptions, context: Context, known: KnownMembers) {
     this.options = options;
     this.context = context;
-    const { quietMs, waitMaxMs, startWaitMs } = context.options;
+    const { quietMs, waitMaxMs } = context.options;
     this.askUpdate = context.scheduler.debounce(() => this.update(), { quietMs, waitMaxMs });
-    this.startWait = new StartWait(context, startWaitMs);
+    this.known = known;
   }
 
   /**
@@ -111,25 +114,24 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
-    const { members, signal } = this.context;
     await this.inTurn(() => this.updateNow(true));
-    signal.throwIfAborted();
-    members.onChange(() => {
+    this.context.signal.throwIfAborted();
+    this.known.onChange(() => {
       void this.inTurn(() => this.removeAtOnce());
       this.askUpdate();
     });
-    this.startWait.begin(this.askUpdate);
     return {
-      actions: { render: () => this.render(this.options.model(), true), template: () => this.options.template },
-      stop: () => this.stop(),
+      actions: { render: () => this.render(this.model(), true), template: () => this.options.template },
+      stop: (ending) => this.stop(ending),
     };
   }
 
   /** Waits for unfinished work before it stops the program. Otherwise that work would start the program again. */
-  private async stop(): Promise<void> {
+  private async stop(ending: PluginEnding): Promise<void> {
     await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
     await this.options.program.process.stop();
     await this.options.remove();
+    await this.known.stop(ending);
   }
 
   /** Reports the problem and plans the next attempt. */
@@ -148,8 +150,8 @@ export class Balancer {
 
   /** Stops new connections to members that leave, without waiting until the member list is quiet. */
   private async removeAtOnce(): Promise<void> {
-    const { program, model } = this.options;
-    const { servers } = model();
+    const { program } = this.options;
+    const { servers } = this.model();
     const gone = [...this.servers].filter((server) => !servers.has(server));
     if (gone.length === 0) return;
     if (program.drain === undefined) return this.updateNow(false);
@@ -163,27 +165,42 @@ export class Balancer {
   }
 
   private async updateNow(isFirst: boolean): Promise<void> {
-    const { program, model } = this.options;
+    const { program } = this.options;
     try {
       if (await this.keepsOldFile()) return;
-      const now = model();
+      const now = this.model();
       await this.replace(now);
-      this.hasRendered = true;
-      this.status = `${count(now.servers.size, "server")} in ${count(now.pools.length, "pool")}`;
+      const note = this.written
+        ? `with the servers from before the start: ${this.known.reasonToWait}`
+        : this.known.note;
+      this.status = `${count(now.servers.size, "server")} in ${count(now.pools.length, "pool")}${note && `, ${note}`}`;
       this.context.setProblem(now.problems.join("; ") || undefined);
     } catch (error) {
       // A service that is not running yet reads the file when it starts.
-      if (isFirst && (program.process.isChild || !this.isAccepted)) throw error;
+      const needsFile = isFirst && (program.process.isChild || !this.isAccepted);
+      // After a restart, a mistake in the template must not keep the program down.
+      if (needsFile && (this.isAccepted || !this.known.isWaiting || !(await this.runOldFile()))) throw error;
       this.fail(messageOf(error));
     } finally {
       this.showStatus();
       this.sweepLater();
+      await this.known.save();
     }
+  }
+
+  private model(): PoolsModel {
+    const { options, known, written } = this;
+    return written && known.isWaiting
+      ? options.model(this.context.members.list(), written)
+      : options.model(known.list());
   }
 
   private render({ pools }: PoolsModel, isShown = false): Promise<string> {
     const { instance, options } = this.context;
-    const source = options.template === "" ? { text: this.options.template } : { source: options.template };
+    const source =
+      options.template === ""
+        ? { text: this.options.template }
+        : { source: options.template, members: this.known.list() };
     const data = { instance, pools, options, ...this.options.variables(isShown) };
     return this.context.use<TemplateApi>("template").render({ ...source, data });
   }
@@ -202,28 +219,49 @@ export class Balancer {
       this.isPending = true;
     }
     this.servers = model.servers;
+    this.noteContent(content);
     try {
       await program.apply(content, this.isPending);
     } catch (error) {
       if (!(error instanceof NotApplied) || before === undefined || outcome.kind !== "written") throw error;
       // Restore the old file, so that a restart of the program succeeds.
       await writeFileChecked({ path, content: before, ...rights });
+      this.noteContent(before);
       this.isPending = false;
       throw error;
     }
     this.isPending = false;
   }
 
-  /** Runs the program with an existing file while the agent does not know its cluster. */
+  private noteContent(content: string): void {
+    if (this.written === undefined) this.known.wrote(this.options.config, content);
+  }
+
+  /**
+   * Looks for servers that only the existing file knows. It reads them from a file of the built-in template. Any other
+   * file stays as a whole: then it runs the program with that file, and returns true.
+   */
   private async keepsOldFile(): Promise<boolean> {
+    const { config } = this.options;
+    const text = this.known.isWaiting ? await readIfThere(config) : undefined;
+    const isUnknown = text !== undefined && this.known.mayHaveOtherServers(config, text);
+    const written = isUnknown && this.context.options.template === "" ? readWrittenServers(text) : undefined;
+    this.written = written?.size ? written : undefined;
+    if (!isUnknown || written !== undefined || text === (await this.render(this.model()))) return false;
+    if (!(await this.runOldFile())) return false;
+    if (!this.isFileKept) this.context.logger.info(this.known.whyFileStays(config));
+    this.isFileKept = true;
+    return true;
+  }
+
+  /** Returns false if there is no file, or the program refuses it. */
+  private async runOldFile(): Promise<boolean> {
     const { config, program } = this.options;
-    const reason = this.startWait.reasonToKeep(this.hasRendered);
-    if (reason === undefined) return false;
     const text = await readIfThere(config);
     if (text === undefined || (await program.check(config)) !== undefined) return false;
     this.isAccepted = true;
     await program.apply(text, false);
-    this.status = reason;
+    this.status = `as before: ${this.known.reasonToWait}`;
     return true;
   }
 

@@ -3,7 +3,7 @@
  * if it differs. Then its reader is notified. After a failure the old content stays, and the next attempt comes later.
  */
 
-import { stat } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
@@ -11,7 +11,7 @@ import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
-import { StartWait } from "./start-wait.ts";
+import type { KnownMembers } from "./known-members.ts";
 import { system } from "./system.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
@@ -22,6 +22,8 @@ export interface KeptFile {
    * Returns the content. If it throws or rejects, the error is shown as the file's problem, and the old content stays.
    */
   render(): string | Uint8Array | Promise<string | Uint8Array>;
+  /** Returns the part of a content that `render` makes, if the rest belongs to others. Can throw like `render`. */
+  ownPart?(content: Buffer): Buffer;
   readonly check?: string;
   /** Called after the check. If it returns a problem, the old content stays, as after a failed check. */
   confirm?(): Promise<string | undefined>;
@@ -39,8 +41,8 @@ export interface KeptFile {
 }
 
 /**
- * The state of a file. "waiting": this node has started and does not know its cluster yet. "failed": the problem begins
- * with the path. Unless `isWritten`, the file has its old content.
+ * The state of a file. "waiting": the file may have members that this node does not know yet. "failed": the problem
+ * begins with the path. Unless `isWritten`, the file has its old content.
  */
 export type FileReport =
   | { readonly kind: "written" }
@@ -52,13 +54,10 @@ export type FileReport =
 export interface Pace {
   readonly quietMs: number;
   readonly waitMaxMs: number;
-  readonly startWaitMs: number;
+  readonly startWaitMs: number | undefined;
 }
 
-type Surroundings = Pick<
-  PluginContext,
-  "members" | "agent" | "scheduler" | "processes" | "logger" | "setProblem" | "setStatus"
->;
+type Surroundings = Pick<PluginContext, "agent" | "scheduler" | "processes" | "logger" | "setProblem" | "setStatus">;
 
 const retryMs = 10_000;
 /** Far larger than any configuration file. */
@@ -73,18 +72,17 @@ export class FileKeeper {
   /** The last action on each file. Actions on one file run one after another. */
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly askForAll: () => void;
-  private readonly startWait: StartWait;
-  /** The files that have had the members of this run. */
-  private readonly rendered = new Set<string>();
+  private readonly known: KnownMembers;
+  /** The files that stay as they are until the agent knows its cluster. */
+  private readonly waiting = new Set<string>();
   private retryIsSet = false;
 
   /** Updates the files when members change, and when the agent gets SIGHUP. */
-  constructor(context: Surroundings, { quietMs, waitMaxMs, startWaitMs }: Pace) {
+  constructor(context: Surroundings, known: KnownMembers, { quietMs, waitMaxMs }: Pace) {
     this.context = context;
+    this.known = known;
     this.askForAll = context.scheduler.debounce(() => this.updateAll(), { quietMs, waitMaxMs });
-    this.startWait = new StartWait(context, startWaitMs);
-    this.startWait.begin(this.askForAll);
-    context.members.onChange(this.askForAll);
+    known.onChange(this.askForAll);
     context.agent.onSignal((signal) => {
       if (signal === "SIGHUP") this.askForAll();
     });
@@ -100,6 +98,7 @@ export class FileKeeper {
   async add(file: KeptFile): Promise<FileReport> {
     this.files.set(file.destination, file);
     const report = await this.update(file);
+    await this.known.save();
     this.showStatus();
     return report;
   }
@@ -107,7 +106,7 @@ export class FileKeeper {
   /** Stops updating the file, without deleting it. */
   remove(destination: string): void {
     this.files.delete(destination);
-    this.rendered.delete(destination);
+    this.waiting.delete(destination);
     this.problems.delete(destination);
     this.unnotified.delete(destination);
     this.showStatus();
@@ -135,16 +134,21 @@ export class FileKeeper {
   private async updateAll(): Promise<void> {
     // Update all at once, so that a slow file does not delay the others.
     await Promise.all([...this.files.values()].map((file) => this.update(file)));
+    await this.known.save();
     this.showStatus();
   }
 
   private async update(file: KeptFile): Promise<FileReport> {
     const { destination } = file;
-    if (await this.isTooEarly(destination)) return { kind: "waiting" };
-    const report = await this.write(file);
+    const report = await this.inTurn<FileReport>(destination, async () =>
+      (await this.mustStay(file)) ? { kind: "waiting" } : this.writeNow(file),
+    );
     // The file was removed or replaced in the meantime.
     if (this.files.get(destination) !== file) return report;
-    this.rendered.add(destination);
+    if (report.kind === "waiting" && !this.waiting.has(destination))
+      this.context.logger.info(this.known.whyFileStays(destination));
+    if (report.kind === "waiting") this.waiting.add(destination);
+    else this.waiting.delete(destination);
     if (report.kind === "failed") {
       this.problems.set(destination, report.problem);
       this.retryLater();
@@ -154,13 +158,17 @@ export class FileKeeper {
     return report;
   }
 
-  /** Whether to keep an existing file, because the agent does not know its cluster yet. */
-  private async isTooEarly(destination: string): Promise<boolean> {
-    if (this.startWait.reasonToKeep(this.rendered.has(destination)) === undefined) return false;
-    return stat(destination).then(
-      () => true,
-      () => false,
-    );
+  /** Whether new content could drop servers that only the existing file knows. */
+  private async mustStay(file: KeptFile): Promise<boolean> {
+    if (!this.known.isWaiting) return false;
+    try {
+      const before = ownPartOf(file, await readFile(file.destination));
+      if (!this.known.mayHaveOtherServers(file.destination, before)) return false;
+      return !before.equals(ownPartOf(file, await file.render()));
+    } catch (error) {
+      // A file that cannot be read may still be replaced. `writeNow` reports all other problems.
+      return (error as NodeJS.ErrnoException).code === "EACCES";
+    }
   }
 
   private async writeNow(file: KeptFile): Promise<FileReport> {
@@ -171,8 +179,10 @@ export class FileKeeper {
       isWritten,
     });
     try {
-      const outcome = await this.replace(file, await file.render());
+      const content = await file.render();
+      const outcome = await this.replace(file, content);
       if (outcome.kind === "refused") return failed(outcome.problem);
+      if (this.files.get(destination) === file) this.known.wrote(destination, ownPartOf(file, content));
       if (outcome.kind === "written") this.unnotified.add(destination);
       if (this.unnotified.has(destination)) {
         const problem = await this.notifyReader(file);
@@ -245,8 +255,8 @@ export class FileKeeper {
 
   private showStatus(): void {
     const count = this.files.size;
-    const kept = this.rendered.size < count ? this.startWait.reasonToKeep(false) : undefined;
-    this.context.setStatus(`${count} ${count === 1 ? "file" : "files"}${kept === undefined ? "" : `, ${kept}`}`);
+    const note = this.waiting.size > 0 ? `as before: ${this.known.reasonToWait}` : this.known.note;
+    this.context.setStatus(`${count} ${count === 1 ? "file" : "files"}${note === "" ? "" : `, ${note}`}`);
     const problems = [...this.problems.values()];
     this.context.setProblem(problems.length === 0 ? undefined : problems.join("; "));
   }
@@ -273,6 +283,10 @@ export function fileProblem({
  */
 function isIrreplaceable(error: unknown): boolean {
   return ["EBUSY", "EROFS", "EACCES", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "");
+}
+
+function ownPartOf(file: KeptFile, content: string | Uint8Array): Buffer {
+  return file.ownPart?.(Buffer.from(content)) ?? Buffer.from(content);
 }
 
 async function ownerOf(path: string) {

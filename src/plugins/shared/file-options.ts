@@ -24,15 +24,18 @@ export const fileOptions = {
   mode: option(fileMode(), "", 'Permissions of the file, in octal: "0640". Default: unchanged. New files have 0644.'),
 } as const;
 
+/** The limit of the wait in known-members.ts. */
+export const startWaitOption = option<number | undefined>(
+  durationMs(0, 600_000),
+  undefined,
+  "The longest time after a start for which the plugin keeps its former members, until the agent has joined. Default: as long as the agent looks for its cluster, or 10s if it has no other address to join. 0s drops them at once.",
+);
+
 /** When files are written. */
 export const paceOptions = {
   quietMs: option(durationMs(0, 60_000), 200, "Files are written when the members have not changed for this time."),
   waitMaxMs: option(durationMs(0, 600_000), 5_000, "Maximum delay of a change if the members keep changing."),
-  startWaitMs: option(
-    durationMs(0, 600_000),
-    10_000,
-    "After a start, an existing file stays unchanged while the agent tries to join. An agent without addresses to join waits this long for another member. 0s writes at once.",
-  ),
+  startWaitMs: startWaitOption,
 } as const;
 
 /** Permissions such as "0644". An empty string leaves them unchanged. */

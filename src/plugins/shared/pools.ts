@@ -80,7 +80,11 @@ export function serversOf(members: readonly PluginMember[], pool: PoolChoice): P
     if (servers.has(server.name)) problems.push(`${member.name} is left out: another member is named like it here`);
     else servers.set(server.name, server);
   }
-  return { servers: [...servers.values()].sort((a, b) => (a.name < b.name ? -1 : 1)), problems };
+  return { servers: [...servers.values()].sort(byName), problems };
+}
+
+function byName(a: PoolServer, b: PoolServer): number {
+  return a.name < b.name ? -1 : 1;
 }
 
 /** Returns the pools of a plugin: those in the option `pools`, or else one pool from the other options. */
@@ -128,13 +132,22 @@ export interface PoolsModel<P extends PoolChoice = PoolChoice> {
   readonly servers: ReadonlySet<string>;
 }
 
-/** Finds the servers of each pool. `settingsOf` returns the load balancer's settings for a server. */
+/**
+ * Finds the servers of each pool. `settingsOf` returns the load balancer's settings for a server. `former` has further
+ * servers by pool. They count only if no member has their name.
+ */
 export function modelOf<P extends PoolChoice>(
   members: readonly PluginMember[],
   pools: readonly P[],
   settingsOf: (server: PoolServer, pool: P) => string,
+  former: ReadonlyMap<string, readonly PoolServer[]> = new Map(),
 ): PoolsModel<P> {
-  const found = pools.map((pool) => ({ pool, ...serversOf(members, pool) }));
+  const names = new Set(former.size === 0 ? [] : members.map(({ name }) => serverName(name)));
+  const found = pools.map((pool) => {
+    const { servers, problems } = serversOf(members, pool);
+    const further = (former.get(pool.name) ?? []).filter(({ name }) => !names.has(name));
+    return { pool, servers: [...servers, ...further].sort(byName), problems };
+  });
   return {
     pools: found.map(({ pool, servers }) => ({
       ...pool,

@@ -1,5 +1,6 @@
 /** The functions for plugins that need this one. The names are those of the options in camel case. */
 
+import type { PluginMember } from "../plugin.ts";
 import type { FileReport } from "../shared/file-keeper.ts";
 
 /** A template, given as either `source` or `text`. */
@@ -9,6 +10,11 @@ export interface TemplateText {
   readonly text?: string;
   /** Variables in addition to members, alive, self, tags and env. They take precedence over these. */
   readonly data?: Readonly<Record<string, unknown>>;
+}
+
+/** The list behind the variables members, alive and services. Default: the members that the plugin `template` knows. */
+export interface TemplateMembers {
+  readonly members?: readonly PluginMember[];
 }
 
 /** A template and its output file. The fields correspond to the options with the same names. */
@@ -29,7 +35,7 @@ export interface TemplateFile extends TemplateText {
  */
 export type TemplateApi = {
   /** Returns the rendered text without writing a file. */
-  render(template: TemplateText): string;
+  render(template: TemplateText & TemplateMembers): string;
   /** Renders, checks and writes the file and reloads its user, once. The report contains any failure. */
   write(file: TemplateFile): Promise<FileReport>;
   /**

@@ -6,9 +6,10 @@ import { option, type ResolvedOptions, resolveOptions, text, texts } from "../..
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
+import { KnownMembers } from "../shared/known-members.ts";
 import { records } from "../shared/option-types.ts";
 import { readText } from "../shared/read-text.ts";
-import type { TemplateApi, TemplateFile, TemplateText } from "./api.ts";
+import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";
 import { templateVariables } from "./variables.ts";
 
@@ -56,7 +57,8 @@ export const plugin = definePlugin({
     return twice && `two templates have the destination ${twice.destination}`;
   },
   start: async (context) => {
-    const templates = new Templates(context);
+    const known = await KnownMembers.load(context, context.options.startWaitMs);
+    const templates = new Templates(context, known);
     await Promise.all(context.options.templates.map((file) => templates.add(file, context.instance)));
     const api = {
       render: (template) => templates.render(template),
@@ -64,7 +66,7 @@ export const plugin = definePlugin({
       add: (file, by) => templates.add(file, by),
       remove: (destination) => templates.remove(destination),
     } satisfies Offered;
-    return { api, actions: { render: ([path = ""]) => templates.preview(path) } };
+    return { api, actions: { render: ([path = ""]) => templates.preview(path) }, stop: (ending) => known.stop(ending) };
   },
 });
 
@@ -78,21 +80,24 @@ type Offered = {
 /** The files of this instance and of the plugins that use it. */
 class Templates {
   private readonly context: PluginContext<Options>;
+  private readonly known: KnownMembers;
   private readonly keeper: FileKeeper;
   private readonly owners = new Map<string, string>();
   private readonly files = new Map<string, TemplateFile>();
   /** Parsed templates by their text. */
   private readonly compiled = new Map<string, CompiledTemplate>();
 
-  constructor(context: PluginContext<Options>) {
+  constructor(context: PluginContext<Options>, known: KnownMembers) {
     this.context = context;
-    this.keeper = new FileKeeper(context, context.options);
+    this.known = known;
+    this.keeper = new FileKeeper(context, known, context.options);
   }
 
-  async render({ source = "", text: given = "", data }: TemplateText): Promise<string> {
+  async render({ source = "", text: given = "", data, members }: TemplateText & TemplateMembers): Promise<string> {
     const template = source === "" ? given : await readText(source);
     try {
-      return this.compile(template).render(templateVariables(this.context.members, this.context.options.env, data));
+      const chosen = members === undefined ? this.known : { list: () => members, self: () => this.known.self() };
+      return this.compile(template).render(templateVariables(chosen, this.context.options.env, data));
     } catch (error) {
       throw new Error(`${source === "" ? "template" : source}: ${messageOf(error)}`, { cause: error });
     }

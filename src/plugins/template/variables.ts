@@ -63,7 +63,7 @@ export function seenInstance({ name, status, tags }: ServiceProvider, instance: 
  * Returns the variables of a template. `data` comes from a plugin that uses this one, and its names take precedence.
  */
 export function templateVariables(
-  members: PluginMembers,
+  members: Pick<PluginMembers, "list" | "self">,
   envNames: readonly string[],
   data: Readonly<Record<string, unknown>> = {},
 ): Readonly<Record<string, unknown>> {

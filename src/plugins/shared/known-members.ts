@@ -1,0 +1,180 @@
+/**
+ * The members that a plugin's files, pools and zones are made from. After a start, the agent knows none of the others
+ * until it has joined. So each instance saves its members, and uses them during this wait.
+ */
+
+import { createHash } from "node:crypto";
+import { readFile, rm } from "node:fs/promises";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import * as v from "valibot";
+import { messageOf } from "../../base/errors.ts";
+import { notJoinedText } from "../../base/join-state.ts";
+import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
+import { writeFileChecked } from "./checked-file.ts";
+
+type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory">;
+
+/** Without `start_wait`, the time that an agent waits to be joined if it has no cluster to look for. */
+const aloneWaitMs = 10_000;
+
+/** `v.record` would drop tags such as "constructor". */
+const stringsSchema = v.custom<Readonly<Record<string, string>>>(
+  (value) =>
+    typeof value === "object" && value !== null && Object.values(value).every((one) => typeof one === "string"),
+);
+
+const savedSchema = v.object({
+  /** The other members. Absent if the instance has only ever waited. */
+  members: v.optional(
+    v.array(
+      v.object({
+        name: v.string(),
+        address: v.pipe(
+          v.string(),
+          v.check((address) => isIP(address) !== 0),
+        ),
+        port: v.number(),
+        status: v.picklist(["alive", "leaving", "left", "failed"]),
+        tags: stringsSchema,
+      }),
+    ),
+  ),
+  /** The digests of the files that were made from these members, by path. */
+  files: stringsSchema,
+});
+
+type Saved = v.InferOutput<typeof savedSchema>;
+
+export class KnownMembers {
+  private readonly context: Surroundings;
+  /** Undefined if the agent has no folder for plugins. */
+  private path: string | undefined;
+  private readonly saved: Saved;
+  private readonly startWaitMs: number | undefined;
+  private readonly digests = new Map<string, string>();
+  private isTimeUp: boolean;
+  private isOver = false;
+  private saving: Promise<void> = Promise.resolve();
+  private hasWarned = false;
+
+  /** `startWaitMs` limits the wait. If undefined, the wait lasts as long as the agent looks for its cluster. */
+  static async load(context: Surroundings, startWaitMs: number | undefined): Promise<KnownMembers> {
+    const folder = await context.dataDirectory().catch(() => undefined);
+    const path = folder && join(folder, "members.json");
+    return new KnownMembers(context, startWaitMs, path, await readSaved(path));
+  }
+
+  private constructor(context: Surroundings, startWaitMs: number | undefined, path: string | undefined, saved: Saved) {
+    this.context = context;
+    this.startWaitMs = startWaitMs;
+    this.path = path;
+    this.saved = saved;
+    this.isTimeUp = startWaitMs === 0;
+  }
+
+  /** Whether the agent's list may lack members because it has just started. The wait never begins again. */
+  get isWaiting(): boolean {
+    const { members } = this.context;
+    this.isOver ||= members.self().isJoining
+      ? this.isTimeUp && this.startWaitMs !== undefined
+      : this.isTimeUp || members.list().length > 1;
+    return !this.isOver;
+  }
+
+  self(): PluginMember {
+    return this.context.members.self();
+  }
+
+  list(): readonly PluginMember[] {
+    const [live, former] = [this.context.members.list(), this.former()];
+    return former.length === 0 ? live : [...live, ...former].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The end of the wait is a change too. Its time counts from this call, so that the listener cannot miss it. */
+  onChange(listener: () => void): void {
+    this.context.members.onChange(listener);
+    if (!this.isWaiting) return;
+    this.context.scheduler.after(this.startWaitMs ?? aloneWaitMs, () => {
+      this.isTimeUp = true;
+      listener();
+    });
+  }
+
+  /** Returns the status for operators if `list` has saved members, and otherwise an empty string. */
+  get note(): string {
+    return this.former().length === 0 ? "" : `with the members from before the start: ${this.reasonToWait}`;
+  }
+
+  get reasonToWait(): string {
+    return this.self().isJoining ? `the agent ${notJoinedText()}` : "no other member is known yet";
+  }
+
+  /**
+   * Whether an existing file may have servers that `list` lacks: an earlier version has written it, or another program
+   * has changed it since. Only during the wait.
+   */
+  mayHaveOtherServers(path: string, content: string | Uint8Array): boolean {
+    if (!this.isWaiting || content.length === 0) return false;
+    const digest = this.digests.get(path) ?? this.saved.files[path];
+    return digest === undefined ? this.saved.members === undefined : digest !== digestOf(content);
+  }
+
+  /** Returns the line for the log if such a file is not written. */
+  whyFileStays(path: string): string {
+    return `${path} stays as it is, because its members are not saved and ${this.reasonToWait}. To write it now, set start_wait=0s`;
+  }
+
+  /** Notes that a file was made from `list`. */
+  wrote(path: string, content: string | Uint8Array): void {
+    this.digests.set(path, digestOf(content));
+  }
+
+  /** Saves the members for the next start. Never rejects. */
+  save(): Promise<void> {
+    this.saving = this.saving.then(async () => {
+      if (this.path === undefined) return;
+      try {
+        await writeFileChecked({ path: this.path, content: JSON.stringify(this.toSave()), mode: 0o600 });
+      } catch (error) {
+        if (!this.hasWarned) this.context.logger.warn(`cannot save the members for a restart: ${messageOf(error)}`);
+        this.hasWarned = true;
+      }
+    });
+    return this.saving;
+  }
+
+  /** Call this when the plugin stops. A removed instance forgets its members. */
+  async stop(ending: PluginEnding): Promise<void> {
+    await this.save();
+    const { path } = this;
+    this.path = undefined;
+    if (ending === "removed" && path !== undefined) await rm(path, { force: true });
+  }
+
+  /** The saved members that the agent does not know yet. */
+  private former(): readonly PluginMember[] {
+    if (!this.isWaiting) return [];
+    const live = new Set(this.context.members.list().map(({ name }) => name));
+    return (this.saved.members ?? []).filter(({ name }) => !live.has(name));
+  }
+
+  private toSave(): Saved {
+    const files = Object.fromEntries(this.digests);
+    if (this.isWaiting) return { ...this.saved, files: { ...this.saved.files, ...files } };
+    return { members: this.list().filter(({ name }) => name !== this.self().name), files };
+  }
+}
+
+/** A file that is missing or damaged counts as empty. */
+async function readSaved(path: string | undefined): Promise<Saved> {
+  try {
+    return path === undefined ? { files: {} } : v.parse(savedSchema, JSON.parse(await readFile(path, "utf8")));
+  } catch {
+    return { files: {} };
+  }
+}
+
+function digestOf(content: string | Uint8Array): string {
+  return createHash("sha256").update(content).digest("hex");
+}

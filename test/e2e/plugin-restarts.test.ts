@@ -1,0 +1,233 @@
+/** Plugins that start while their agent looks for its cluster keep their servers, and obey their options. */
+
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, describe, expect, test } from "vitest";
+import { plugin as dns } from "../../src/plugins/dns/index.ts";
+import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
+import { plugin as hosts } from "../../src/plugins/hosts/index.ts";
+import { type BenchMember, createPluginBench, type Plugin, type PluginBench } from "../../src/plugins/index.ts";
+import { plugin as monitoring } from "../../src/plugins/monitoring/index.ts";
+import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
+import { plugin as template } from "../../src/plugins/template/index.ts";
+import { requirePeer } from "../support/peers.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import { ask, WebServer } from "../support/web.ts";
+
+type Options = Record<string, unknown>;
+
+const sandbox = useSandbox();
+const web = { name: "web-1", address: "10.0.0.2", tags: { role: "web" } };
+const searching = [{ name: "self", isJoining: true }];
+const benches: PluginBench[] = [];
+const stopAll = async () => {
+  for (const bench of benches.splice(0).reverse()) await bench.stop();
+};
+afterEach(stopAll);
+
+/** Stops the last run, and starts the plugin with its data in `folder`. */
+async function restart(plugin: unknown, folder: string, fileOptions: Options, members: readonly BenchMember[]) {
+  await stopAll();
+  const { start, ...declared } = plugin as Plugin;
+  const templates = await createPluginBench(template).start();
+  const bench = createPluginBench(
+    { ...declared, start: (context) => start({ ...context, dataDirectory: async () => folder }) },
+    { fileOptions, members, uses: { template: { render: (given: unknown) => templates.call("render", given) } } },
+  );
+  benches.push(templates, bench);
+  return bench.start();
+}
+
+const read = (path: string) => readFileSync(path, "utf8");
+const templateOf = (destination: string, word: string) => ({
+  templates: [{ destination, text: `${word}{{#each alive}} {{address}}{{/each}}` }],
+});
+
+describe.each([
+  { plugin: template, optionsOf: templateOf },
+  { plugin: hosts, optionsOf: (file: string, domain: string) => ({ file, domain }) },
+  {
+    plugin: monitoring,
+    optionsOf: (file: string, word: string) => ({ nagios_file: file, nagios_use: word }),
+  },
+])("$plugin.name", ({ plugin, optionsOf }) => {
+  async function afterFirstRun(members: readonly BenchMember[] = [web]) {
+    const folder = await sandbox.folder();
+    const file = join(folder, "file");
+    await restart(plugin, folder, optionsOf(file, "first"), members);
+    await stopAll();
+    return { folder, file };
+  }
+
+  test("keeps its servers over restarts, takes changed options, and follows the cluster after the join", async () => {
+    const { folder, file } = await afterFirstRun();
+    await restart(plugin, folder, optionsOf(file, "second"), searching);
+    const bench = await restart(plugin, folder, optionsOf(file, "third"), searching);
+    await bench.advance(3_600_000);
+    expect(read(file)).toContain("third");
+    expect(read(file)).toContain(web.address);
+    expect(bench.status).toBe(
+      "1 file, with the members from before the start: the agent has not joined its cluster yet",
+    );
+    bench.setMember({ name: "web-2", address: "10.0.0.3" });
+    bench.setMember({ name: "self", isJoining: false });
+    await bench.advance(200);
+    expect([read(file).match(/10\.0\.0\.[23]/g), bench.status]).toEqual([["10.0.0.3"], "1 file"]);
+  });
+
+  test.each([
+    ["with saved members", true],
+    ["after an upgrade", false],
+  ])("drops its servers when start_wait is over, %s", async (_, isSaved) => {
+    const { folder, file } = await afterFirstRun();
+    const options = { ...optionsOf(file, "first"), start_wait: "10s" };
+    const bench = await restart(plugin, isSaved ? folder : await sandbox.folder(), options, searching);
+    await bench.advance(9_999);
+    expect(read(file)).toContain(web.address);
+    await bench.advance(201);
+    expect(read(file)).not.toContain(web.address);
+  });
+
+  test("keeps the file of an earlier version, also over a second restart, and says so", async () => {
+    const { file } = await afterFirstRun();
+    const [before, folder] = [read(file), await sandbox.folder()];
+    await restart(plugin, folder, optionsOf(file, "first"), searching);
+    const bench = await restart(plugin, folder, optionsOf(file, "first"), searching);
+    await bench.advance(3_600_000);
+    expect([read(file), bench.status]).toEqual([before, "1 file, as before: the agent has not joined its cluster yet"]);
+    expect(bench.log).toEqual([expect.stringContaining("To write it now, set start_wait=0s")]);
+  });
+
+  test("takes over the file of an earlier version that has no other servers", async () => {
+    const { file } = await afterFirstRun([]);
+    const folder = await sandbox.folder();
+    await restart(plugin, folder, optionsOf(file, "first"), searching);
+    await restart(plugin, folder, optionsOf(file, "second"), searching);
+    expect(read(file)).toContain("second");
+  });
+
+  test("does not put back saved members if an earlier version has written the file since", async () => {
+    const { folder, file } = await afterFirstRun();
+    const newer = read(file).replaceAll(web.address, "10.0.0.9");
+    writeFileSync(file, newer);
+    await restart(plugin, folder, optionsOf(file, "first"), searching);
+    expect(read(file)).toBe(newer);
+  });
+
+  test("keeps its file if the saved members are damaged", async () => {
+    const { folder, file } = await afterFirstRun();
+    writeFileSync(join(folder, "members.json"), '{"members": [{"name"');
+    await restart(plugin, folder, optionsOf(file, "first"), searching);
+    expect(read(file)).toContain(web.address);
+  });
+
+  test("forgets its members when it is removed", async () => {
+    const { folder, file } = await afterFirstRun();
+    await restart(plugin, folder, optionsOf(file, "first"), searching);
+    await benches.pop()!.stop("removed");
+    expect(existsSync(join(folder, "members.json"))).toBe(false);
+  });
+});
+
+test("a new template gets the saved members, and an agent without seeds drops them after ten seconds", async () => {
+  const folder = await sandbox.folder();
+  const [first, second] = [join(folder, "first"), join(folder, "second")];
+  await restart(template, folder, templateOf(first, "servers"), [web]);
+  writeFileSync(second, "the example of a package");
+  const bench = await restart(template, folder, templateOf(second, "servers"), []);
+  expect(read(second)).toBe("servers 10.0.0.1 10.0.0.2");
+  await bench.advance(10_200);
+  expect(read(second)).toBe("servers 10.0.0.1");
+});
+
+test("hosts adds its block at once to a file that has none", async () => {
+  const folder = await sandbox.folder();
+  const file = join(folder, "hosts");
+  writeFileSync(file, "127.0.0.1 localhost\n");
+  await restart(hosts, folder, { file }, searching);
+  expect(read(file)).toContain("10.0.0.1\tself");
+});
+
+test("dns answers with its former members in a renamed zone, until start_wait is over", async () => {
+  const [folder, listen] = [await sandbox.folder(), [`127.0.0.1:${await sandbox.port()}`]];
+  const first = await restart(dns, folder, { listen }, []);
+  first.setMember(web);
+  const bench = await restart(dns, folder, { listen, zone: "shop.", start_wait: "1m" }, searching);
+  await bench.advance(59_999);
+  expect(await bench.action("zone")).toContain("web.role.shop.\t5\tIN\tA\t10.0.0.2");
+  await bench.advance(101);
+  expect(await bench.action("zone")).not.toContain(web.address);
+});
+
+for (const [name, plugin] of [
+  ["haproxy", haproxy],
+  ["nginx", nginx],
+] as const) {
+  describe.skipIf(requirePeer(name) === undefined)(name, () => {
+    async function afterFirstRun(more: Options = {}) {
+      const folder = await sandbox.folder();
+      const server = await WebServer.start("web-1");
+      sandbox.onClose(() => server.close());
+      const members = [{ ...web, address: "127.0.0.1", tags: { role: "web", port: String(server.port) } }];
+      const poolOf = async (name: string) => {
+        const port = await sandbox.port();
+        return { port, options: { name, tag: "role=web", bind: [`127.0.0.1:${port}`] } };
+      };
+      const [kept, removed] = [await poolOf("kept"), await poolOf("removed")];
+      const options = { program: requirePeer(name), config: join(folder, "config"), ...more };
+      const first = { ...options, pools: [kept.options, removed.options] };
+      const bench = await restart(plugin, folder, first, members);
+      return { bench, folder, options, first, poolOf, kept, removed };
+    }
+
+    test("serves its former servers in a new pool, and closes a removed one", async () => {
+      const { folder, options, poolOf, kept, removed } = await afterFirstRun();
+      const added = await poolOf("added");
+      await restart(plugin, folder, { ...options, pools: [kept.options, added.options] }, searching);
+      expect([await ask(kept.port), await ask(added.port)]).toEqual(["web-1", "web-1"]);
+      await expect(ask(removed.port)).rejects.toThrow("ECONNREFUSED");
+    });
+
+    test("reads the servers from the file of an earlier version, and takes changed pools", async () => {
+      const { options, poolOf, removed } = await afterFirstRun();
+      const folder = await sandbox.folder();
+      for (const moved of [await poolOf("kept"), await poolOf("kept")]) {
+        const bench = await restart(plugin, folder, { ...options, pools: [moved.options] }, searching);
+        expect(await ask(moved.port)).toBe("web-1");
+        expect(bench.status).toContain("1 server in 1 pool, with the servers from before the start");
+      }
+      await expect(ask(removed.port)).rejects.toThrow("ECONNREFUSED");
+    });
+
+    test("runs an earlier version's file of another template as it is", async () => {
+      const { options, first, kept } = await afterFirstRun();
+      await stopAll();
+      writeFileSync(options.config, read(options.config).replace(/^# Written.*/, "# Our own template"));
+      const bench = await restart(plugin, await sandbox.folder(), first, searching);
+      expect([await ask(kept.port), bench.status]).toEqual(["web-1", expect.stringMatching(/^as before/)]);
+    });
+
+    test("runs its last file if the template has a mistake, and shows the problem", async () => {
+      const { folder, first, kept } = await afterFirstRun();
+      writeFileSync(join(folder, "template"), "{{unknown}}");
+      const bench = await restart(plugin, folder, { ...first, template: join(folder, "template") }, searching);
+      expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining('has no "unknown"')]);
+    });
+
+    test("gives its former members to the variables of another template", async () => {
+      const { bench, folder, options, first } = await afterFirstRun();
+      const source = join(folder, "template");
+      writeFileSync(source, `${await bench.action("template")}#{{#each alive}} {{word name}}{{/each}}\n`);
+      await restart(plugin, folder, { ...first, template: source }, searching);
+      expect(read(options.config)).toContain("# self web-1\n");
+    });
+
+    test("empties its pools when start_wait is over", async () => {
+      const { folder, options, first } = await afterFirstRun();
+      const bench = await restart(plugin, folder, { ...first, start_wait: "2s" }, searching);
+      expect(read(options.config)).toContain("web-1");
+      await bench.advance(2_200);
+      expect(read(options.config)).not.toContain("web-1");
+    });
+  });
+}

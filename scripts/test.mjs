@@ -12,6 +12,7 @@ const checks = new Map([
   ["differential", "test/interop/differential/main.ts"],
   ["engines", "test/engines/main.ts"],
   ["faults", "test/faults/main.ts"],
+  ["releases", "test/releases/main.ts"],
   ["system", "test/systems/main.ts"],
 ]);
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];

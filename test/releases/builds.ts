@@ -1,0 +1,58 @@
+/** The released versions, taken from git and built in the clone's cache. */
+
+import { execFileSync, spawnSync } from "node:child_process";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { cacheFolder } from "../support/peers.ts";
+
+export interface Release {
+  readonly version: string;
+  /** A commit or a tag. */
+  readonly revision: string;
+}
+
+export const root = join(import.meta.dirname, "../..");
+
+/** Oldest first. `npm version` adds each new release. */
+export const releases: readonly Release[] = JSON.parse(
+  readFileSync(join(import.meta.dirname, "releases.json"), "utf8"),
+);
+
+/** Returns false in a clone without history. Throws if the history is complete, and yet lacks the release. */
+export function isInHistory(release: Release): boolean {
+  if (commitOf(release) !== undefined) return true;
+  if (commitOf(releases[0]!) === undefined) return false;
+  throw new Error(`git does not know ${release.revision}, the release ${release.version}. Run: git fetch --tags`);
+}
+
+/** Returns the folder with the sources and the `dist` of a release. Builds it if the cache does not have it. */
+export function buildRelease(release: Release): string {
+  const folder = join(cacheFolder, "releases", `${release.version}-${commitOf(release)}`);
+  if (existsSync(folder)) return folder;
+  console.log(`Building ${release.version} in ${folder}`);
+  const unfinished = unpack(release);
+  try {
+    execFileSync(process.execPath, ["scripts/build.mjs"], { cwd: unfinished, stdio: "inherit" });
+    chmodSync(unfinished, 0o755);
+    renameSync(unfinished, folder);
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+  return folder;
+}
+
+/** Writes the files of a release into a new folder of the cache. They use the packages of the clone. */
+export function unpack({ version, revision }: Release): string {
+  mkdirSync(join(cacheFolder, "releases"), { recursive: true });
+  const folder = mkdtempSync(join(cacheFolder, "releases", `unpacked-${version}-`));
+  const archive = execFileSync("git", ["archive", revision], { cwd: root, maxBuffer: 2 ** 30 });
+  execFileSync("tar", ["-x", "--no-same-owner", "-C", folder], { input: archive });
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  return folder;
+}
+
+function commitOf({ revision }: Release): string | undefined {
+  const words = ["rev-parse", "--verify", "--quiet", "--short=7", `${revision}^{commit}`];
+  const { status, stdout } = spawnSync("git", words, { cwd: root, encoding: "utf8" });
+  return status === 0 ? stdout.trim() : undefined;
+}

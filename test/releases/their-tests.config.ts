@@ -1,0 +1,100 @@
+/** Chooses the tests of a release that use only its command and its public library. Runs in the release's folder. */
+
+import { join } from "node:path";
+import { defineConfig } from "vitest/config";
+import { canOpenShellSession } from "../support/shell-session.ts";
+import { unwitnessedLibrary } from "./redirect.ts";
+import { ResultsReporter } from "./results-reporter.ts";
+
+const publicContracts = [
+  "agent",
+  "agent-files",
+  "check-plugin",
+  "create-agent",
+  "dashboard-plugin",
+  "dns-forwarding",
+  "dns-plugin",
+  "doctor",
+  "embed",
+  "hosts-plugin",
+  "key-restart",
+  "lossy-query",
+  "process-plugin",
+  "rpc",
+  "rpc-socket-file",
+  "run",
+  "services",
+  "template-plugin",
+  "vocabulary",
+  "wait-command",
+  "webhook",
+];
+
+/** These test the release's own clone, packages and tools. */
+const ofTheRepository = [
+  "agent-bundle",
+  "container-image",
+  "dashboard-page",
+  "debian-package",
+  "debian-service",
+  "deploy-files",
+  "faults",
+  "floods",
+  "launcher",
+  "netns",
+];
+
+/** Titles of tests that say nothing about today's build. */
+const leftOut = [
+  // It compares the hash of every simulated packet.
+  "prints what docs/SIMULATE.md shows",
+  // This version sorts lines before it compares them, so it fails with any build if a random key begins with a digit.
+  ...(process.env["RELEASE_VERSION"] === "0.2.0" ? ["'docs/ENCRYPTION.md' works word by word"] : []),
+];
+
+/** Tests and built-in plugins import SerfError from its source. `instanceof` needs the class of today's build. */
+const oneErrorClass = {
+  name: "one-error-class",
+  load(id: string) {
+    if (!id.endsWith("/src/base/errors.ts")) return undefined;
+    const [source, library] = [`${id}?source`, join(process.cwd(), unwitnessedLibrary)];
+    return `export * from ${JSON.stringify(source)}; export { SerfError } from ${JSON.stringify(library)};`;
+  },
+};
+
+export default defineConfig({
+  plugins: [oneErrorClass],
+  resolve: {
+    alias: [
+      { find: "node:test", replacement: "vitest" },
+      { find: /^serf-ts$/, replacement: join(process.cwd(), "dist/index.js") },
+      { find: /^serf-ts\/(.+)$/, replacement: join(process.cwd(), "dist/$1/index.js") },
+    ],
+  },
+  test: {
+    root: process.cwd(),
+    include: [
+      "test/{e2e,interop}/**/*.test.ts",
+      `test/contracts/{${publicContracts}}.test.ts`,
+      "test/simulation/calls.test.ts",
+      "src/testing/*.test.ts",
+      "src/plugins/{bench,runtime/bench,check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
+      "examples/recipes/*.test.ts",
+    ],
+    exclude: [
+      `test/{e2e,interop}/{${ofTheRepository}}.test.ts`,
+      // The pages use the default ports.
+      ...(canOpenShellSession() ? [] : ["test/interop/runnable-pages.test.ts"]),
+    ],
+    testNamePattern: new RegExp(`^(?!.*(${leftOut.join("|")}))`),
+    setupFiles: join(import.meta.dirname, "name-test-file.ts"),
+    reporters: [new ResultsReporter()],
+    silent: true,
+    server: { deps: { external: [/\/dist\//] } },
+    // As in the releases' own configuration.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    retry: 1,
+    maxWorkers: 3,
+  },
+});

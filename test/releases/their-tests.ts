@@ -1,0 +1,48 @@
+/** Runs the tests of a release against today's build. */
+
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { buildRelease, type Release, root, unpack } from "./builds.ts";
+import { differences } from "./differences.ts";
+import { findMissingNames } from "./exported-names.ts";
+import { redirect } from "./redirect.ts";
+import { judge, type TestResult } from "./verdict.ts";
+
+/** Prints the counts, and returns the problems. `words` are file names and options for the test runner. */
+export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
+  const folder = unpack(release);
+  try {
+    const redirection = redirect(folder);
+    const missing = findMissingNames(buildRelease(release), folder);
+    const results = runTests(folder, release, words);
+    if (results === undefined) return ["The test runner ended without results."];
+    const count = (wanted: string) => results.filter(({ state }) => state === wanted).length;
+    console.log(`${count("passed")} passed, ${count("failed")} differ, ${count("skipped")} skipped`);
+    const run = {
+      results,
+      witnessed: new Set([...redirection.witnessed()].map((path) => relative(folder, path))),
+      isComplete: words.every((word) => word.startsWith("--maxWorkers=")),
+    };
+    const accepted = differences.filter(({ versions }) => versions.includes(release.version));
+    return [
+      ...missing,
+      ...judge(run, accepted),
+      ...(redirection.isIntact() ? [] : ["A test has replaced today's build."]),
+    ];
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+function runTests(folder: string, { version }: Release, words: readonly string[]): readonly TestResult[] | undefined {
+  const vitest = join(root, "node_modules/vitest/vitest.mjs");
+  const config = join(import.meta.dirname, "their-tests.config.ts");
+  // This variable would choose another command. Tests of early releases leave caches in the home folder.
+  const { SERF_TS_COMMAND: _, ...inherited } = process.env;
+  const env = { ...inherited, HOME: mkdtempSync(join(tmpdir(), "home-")), NO_COLOR: "1", RELEASE_VERSION: version };
+  spawnSync(process.execPath, [vitest, "run", "--config", config, ...words], { cwd: folder, env, stdio: "inherit" });
+  const results = join(folder, "results.json");
+  return existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : undefined;
+}

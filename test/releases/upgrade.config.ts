@@ -1,0 +1,11 @@
+import { defineConfig } from "vitest/config";
+
+export default defineConfig({
+  test: {
+    include: ["test/releases/upgrade.test.ts"],
+    reporters: "verbose",
+    // Each step builds on the one before it.
+    bail: 1,
+    testTimeout: 180_000,
+  },
+});

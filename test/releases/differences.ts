@@ -1,61 +1,142 @@
 /** The tests of releases that fail with today's build for a good reason. Every other failure is a break: mend it. */
 
-export interface Difference {
+/**
+ * `test` is the beginning of the file and titles, as the report prints them. The failure's message must contain
+ * `shows`, so that the entry does not excuse another failure of the same test.
+ */
+export type Failure = readonly [test: string, shows: string | RegExp];
+
+interface Difference {
   readonly versions: readonly string[];
-  /** The file and the titles, as the report prints them. */
-  readonly test: string;
-  /** A part of the failure's message. If the test fails in another way, the entry does not excuse it. */
-  readonly shows: string;
   readonly reason: "wording" | "an addition" | "a corrected wrong result";
   readonly what: string;
+  readonly failures: readonly Failure[];
 }
 
-const differential = "test/interop/differential/differential.test.ts > the differential scenario";
+const step = "test/interop/differential/differential.test.ts > the differential scenario";
+const agentCommand = "test/e2e/agent-command.test.ts";
+const mistake = `${agentCommand} > a mistake is one line that says what and where, with exit code 1`;
+const plugins = "test/e2e/plugins.test.ts";
+const simulate = "test/e2e/simulate.test.ts";
+
+/** A comparison in which only the standard error differs, and was empty. */
+const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s\S]*\n- +"stderr": "",/;
 
 export const differences: readonly Difference[] = [
   {
-    versions: ["0.2.0"],
-    test: "test/e2e/process.test.ts > a program that is not well takes the tag back, one prints to the agent's output, and its end has the node leave",
-    shows: "the check failed: exit code 1",
+    versions: ["0.1.0", "0.2.0"],
+    reason: "an addition",
+    what: "The statistics have the section `join`.",
+    failures: [
+      [`${step} > 'commands' > serf info`, "last_failure"],
+      [`${step} > 'encrypted' > serf info`, "last_failure"],
+      [`${step} > 'start' > serf info`, "last_failure"],
+      ["test/interop/go-client/go-client.test.ts > the Go client > gets the same from our agent", "last_failure"],
+    ],
+  },
+  {
+    versions: ["0.1.0", "0.2.0"],
     reason: "wording",
-    what: "The plugin `process` describes a failed check in the words of the plugin `check`.",
+    what: "Failed checks of the plugin `process`, and the warning of an agent without a network.",
+    failures: [
+      ["test/e2e/process.test.ts > a program that is not well takes the tag back", "the check failed: exit code 1"],
+      ["test/contracts/process-plugin.test.ts > programs > are checked by TCP and HTTP", "the check failed: HTTP 503"],
+      ["test/interop/addresses.test.ts > an agent that is told no address > starts on a host", "Waiting for one, and"],
+    ],
   },
   {
     versions: ["0.2.0"],
-    test: "test/contracts/process-plugin.test.ts > programs > are checked by TCP and HTTP",
-    shows: "http: the check failed: HTTP 503",
-    reason: "wording",
-    what: "The plugin `process` describes a failed check in the words of the plugin `check`.",
-  },
-  {
-    versions: ["0.2.0"],
-    test: "test/interop/addresses.test.ts > an agent that is told no address > starts on a host whose network is down, and says what that means",
-    shows: "Waiting for one, and using 127.0.0.1 until then",
-    reason: "wording",
-    what: "The warning says that the agent waits for an address.",
-  },
-  {
-    versions: ["0.2.0"],
-    test: "src/plugins/check/check.test.ts > a warning of a Nagios plugin passes, is shown, and is told once",
-    shows: '+     "passed_at"',
     reason: "an addition",
     what: "The status of a check has `passed_at`.",
+    failures: [["src/plugins/check/check.test.ts > a warning of a Nagios plugin passes", '+     "passed_at"']],
   },
-  ...[
-    `${differential} > 'commands' > serf info`,
-    `${differential} > 'commands' > serf info extra`,
-    `${differential} > 'commands' > serf info -format=json`,
-    `${differential} > 'encrypted' > serf info`,
-    `${differential} > 'encrypted' > serf info -format=json`,
-    `${differential} > 'start' > serf info`,
-    "test/interop/go-client/go-client.test.ts > the Go client > gets the same from our agent as from Debian's, but for what docs/DIFFERENCES.md says",
-  ].map(
-    (test): Difference => ({
-      versions: ["0.2.0"],
-      test,
-      shows: "last_failure",
-      reason: "an addition",
-      what: "The statistics have the section `join`.",
-    }),
-  ),
+  {
+    versions: ["0.1.0"],
+    reason: "an addition",
+    what: "Commands print the next step on standard error. Their output and exit code are the same.",
+    failures: [
+      [step, onlyNewStderr],
+      [`${agentCommand} > a command that asks an agent > does not take what it is asked`, "+ Is the agent running?"],
+      [`${mistake} > the port of -rpc-addr in use`, "Choose another address with -rpc-addr"],
+    ],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "an addition",
+    what: "The metric `serf.query_repeats`.",
+    failures: [["test/interop/telemetry.test.ts > a statsd, of ours > hears every name", "serf.query_repeats c"]],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "a corrected wrong result",
+    what: "A join that reached only the node itself counted one member.",
+    failures: [["test/contracts/agent.test.ts > an agent > joins at its own port", '"reachedSelf": true']],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "a corrected wrong result",
+    what: "Commands ignored words and flags, and succeeded: `serf members web-1` listed all members.",
+    failures: [
+      [`${step} > 'commands' > serf members extra`, "Unexpected argument"],
+      [`${step} > 'without an agent' > serf keygen extra`, "Unexpected argument"],
+      [`${step} > 'without an agent' > serf keygen -bogus`, "flag provided but not defined"],
+      [`${step} > 'without an agent' > serf version -`, "flag provided but not defined"],
+    ],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "wording",
+    what: "Messages of the agent, `serf dev` and `serf keys`.",
+    failures: [
+      ["test/contracts/agent.test.ts > an agent that cannot start leaves", "must not contain a node name"],
+      [`${agentCommand} > signals > SIGHUP joins what was added`, "Restart the agent to apply changes of -label"],
+      // These tests have seen the exit code 1, and count the lines with the former text.
+      [`${mistake} > ["-protocol=6"]`, "to have a length of 1 but got +0"],
+      [`${mistake} > ["-tag=x"]`, "to have a length of 1 but got +0"],
+      [`${mistake} > ["-bind=127.0.0.1:70000"]`, "to have a length of 1 but got +0"],
+      [`${mistake} > ["-bind=192.0.2.1:7946"]`, "to have a length of 1 but got +0"],
+      [`${mistake} > the port of -bind in use`, "another process uses this port"],
+      ["test/e2e/agent-options.test.ts > the environment > configures an agent", "SERF_RPC_AUTH from the environment"],
+      ["test/e2e/agent-options.test.ts > the environment > with a wrong value", "Invalid environment variable"],
+      ["test/e2e/bad-configuration.test.ts > a configuration file > that holds no object", "must contain one JSON"],
+      ["test/e2e/limits.test.ts > an agent with 160 MiB of memory, and no more > holds no", "use too much memory"],
+      ["test/e2e/dev.test.ts > serf dev > prints lines where nobody can see it draw", "==> Started 3 nodes"],
+      ["test/interop/keys-while-down.test.ts", "Not updated, because they are down: debian-2, ours-2."],
+    ],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "wording",
+    what: "Messages of `serf plugin`.",
+    failures: [
+      ["test/e2e/dns-plugin.test.ts > dns beside an agent > says why it does not start", "Nothing was installed"],
+      [`${plugins} > a plugin that misbehaves > is reported and started again`, "it uses more than 256 MiB"],
+      [`${plugins} > a plugin that misbehaves > at its start is not installed`, "Nothing was installed"],
+      [`${plugins} > serf plugin > installs, explains, changes and removes`, "slow is not running: disabled"],
+      [`${plugins} > serf plugin > refuses ["configure","counter","step"]`, "use KEY=VALUE"],
+      [`${plugins} > serf plugin > refuses ["install","countr"]`, "No plugin named"],
+      [`${plugins} > serf plugin > refuses ["install","/nowhere"]`, "Cannot read the plugin /nowhere"],
+      [`${plugins} > serf plugin > refuses ["install",`, "counter is already installed"],
+      [`${plugins} > serf plugin > refuses ["install",`, "Invalid instance name"],
+      [`${plugins} > serf plugin > refuses ["info","nothing"]`, "No plugin named"],
+      [`${plugins} > serf plugin > puts the old options back`, "It keeps its former options"],
+      [`${plugins} > serf plugin > starts what others build on`, "doubler needs the plugin counter"],
+      [`${plugins} > serf plugin > says where plugins are not kept`, "This agent forgets its plugins"],
+      [`${plugins} > serf plugin > says that HashiCorp's agent has none`, "it is not a serf-ts agent"],
+    ],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "wording",
+    what: "Labels and messages of `serf simulate`.",
+    failures: [
+      [`${simulate} > shows a chart and figures`, /Event received by +19 of 19 nodes/],
+      [`${simulate} > runs a scenario with its checks`, "To repeat this run: serf simulate"],
+      [`${simulate} > says what is wrong with ["-nodes=1"]`, "use an integer from 2 to 2000"],
+      [`${simulate} > says what is wrong with ["-loss=100%"]`, "use 0% to 99.9%"],
+      [`${simulate} > says what is wrong with ["-nodes=3","-kill=3"]`, "at most 2 of 3 nodes can be killed"],
+      [`${simulate} > says what is wrong with ["-set=suspicionMulti=3"]`, "Unknown setting"],
+      [`${simulate} > says what is wrong with ["-scenario=/nonexistent/scenario.json"]`, "no such file"],
+    ],
+  },
 ];

@@ -25,7 +25,9 @@ export function runTheirTests(release: Release, words: readonly string[]): reado
       witnessed: new Set([...redirection.witnessed()].map((path) => relative(folder, path))),
       isComplete: words.every((word) => word.startsWith("--maxWorkers=")),
     };
-    const accepted = differences.filter(({ versions }) => versions.includes(release.version));
+    const accepted = differences.flatMap(({ versions, failures }) =>
+      versions.includes(release.version) ? failures : [],
+    );
     return [
       ...missing,
       ...judge(run, accepted),

@@ -1,6 +1,6 @@
 /** Judges the results of a release's tests with today's build. */
 
-import type { Difference } from "./differences.ts";
+import type { Failure } from "./differences.ts";
 
 export interface TestResult {
   readonly file: string;
@@ -18,23 +18,29 @@ export interface TestRun {
   readonly isComplete: boolean;
 }
 
-/** Returns the problems of a run. `accepted` has the differences of its release. */
-export function judge({ results, witnessed, isComplete }: TestRun, accepted: readonly Difference[]): string[] {
+/** Returns the problems of a run. `accepted` has the listed failures of its release. */
+export function judge({ results, witnessed, isComplete }: TestRun, accepted: readonly Failure[]): string[] {
   const ran = results.filter(({ state }) => state !== "skipped");
-  const isAccepted = ({ name, message }: TestResult) =>
-    accepted.some(({ test, shows }) => test === name && message.includes(shows));
-  const isOutdated = ({ test }: Difference) => {
-    const states = results.filter(({ name }) => name === test).map(({ state }) => state);
-    return states.length === 0 ? isComplete : states.every((state) => state === "passed");
+  const failed = ran.filter(({ state }) => state === "failed");
+  const breaks = failed.filter((result) => !accepted.some((entry) => excuses(entry, result)));
+  const isOutdated = (entry: Failure) => {
+    const own = results.filter(({ name }) => name.startsWith(entry[0]));
+    if (own.length === 0) return isComplete;
+    return !own.some((result) => result.state === "skipped" || breaks.includes(result) || excuses(entry, result));
   };
   return [
     ...(ran.length === 0 ? ["No test has run."] : []),
     ...[...new Set(ran.map(({ file }) => file))]
       .filter((file) => !witnessed.has(file))
       .map((file) => `Did not use today's build: ${file}`),
-    ...ran
-      .filter((result) => result.state === "failed" && !isAccepted(result))
-      .map(({ name, message }) => `Breaks: ${name}\n${message.replace(/^/gm, "    ")}`),
-    ...accepted.filter(isOutdated).map(({ test }) => `No longer differs, so delete it from differences.ts: ${test}`),
+    ...breaks.map(({ name, message }) => `Breaks: ${name}\n${message.replace(/^/gm, "    ")}`),
+    ...accepted
+      .filter(isOutdated)
+      .map((entry) => `No longer differs, so delete it from differences.ts: ${entry.join(": ")}`),
   ];
+}
+
+function excuses([test, shows]: Failure, { name, state, message }: TestResult): boolean {
+  if (state !== "failed" || !name.startsWith(test)) return false;
+  return typeof shows === "string" ? message.includes(shows) : shows.test(message);
 }

@@ -4,7 +4,7 @@ import { judge, type TestResult } from "../releases/verdict.ts";
 const passed: TestResult = { file: "a", name: "a > one", state: "passed", message: "" };
 const failed: TestResult = { ...passed, state: "failed", message: "expected 'new' to be 'old'" };
 const other: TestResult = { ...passed, name: "a > two" };
-const entry = { versions: [], test: "a > one", shows: "'new'", reason: "wording", what: "" } as const;
+const entry = ["a > one", "'new'"] as const;
 
 test.each([
   ["a test that passes is no problem", [passed], [], true, []],

@@ -75,6 +75,12 @@ export const differences: readonly Difference[] = [
   {
     versions: ["0.1.0"],
     reason: "a corrected wrong result",
+    what: "A restarted agent ran old events that were still gossiped. It holds events until its first push/pull, which this test never sends.",
+    failures: [["test/interop/told-to-all.test.ts > ours", "in vain for an event that is plain"]],
+  },
+  {
+    versions: ["0.1.0"],
+    reason: "a corrected wrong result",
     what: "Commands ignored words and flags, and succeeded: `serf members web-1` listed all members.",
     failures: [
       [`${step} > 'commands' > serf members extra`, "Unexpected argument"],

@@ -38,6 +38,10 @@ export function redirect(folder: string): Redirection {
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
   for (const file of [...supportFiles, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
 
+  // The clean-up of 0.1.0 fails if a handler that outlives its agent still writes into the folder.
+  const sandbox = join(folder, "test/support/sandbox.ts");
+  writeFileSync(sandbox, readFileSync(sandbox, "utf8").replace("force: true }", "force: true, maxRetries: 10 }"));
+
   const log = join(folder, "witnessed");
   writeFileSync(log, "");
   const note = `process.getBuiltinModule("node:fs").appendFileSync(${JSON.stringify(log)}, process.env.RELEASE_TEST_FILE + "\\n")`;

@@ -77,7 +77,7 @@ describe.skipIf(requirePeer("haproxy") === undefined)("the plugin haproxy of an 
       "template running",
       "web running",
     ]);
-    expect((await readdir(join(folder, "data"))).sort()).toEqual(["api", "web"]);
+    expect((await readdir(join(folder, "data"))).sort()).toEqual(["api", "template", "web"]);
     expect(await lb.leave()).toBe(0);
     await expect(ask(ports.web)).rejects.toThrow("ECONNREFUSED");
   });

@@ -24,6 +24,32 @@ const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s
 
 export const differences: readonly Difference[] = [
   {
+    versions: ["0.1.0", "0.2.0", "0.3.0"],
+    reason: "an addition",
+    what: "The plugin `template` has a data folder, for its saved members.",
+    failures: [["test/e2e/haproxy-agent.test.ts", "expected [ 'api', 'template', 'web' ] to deeply equal"]],
+  },
+  {
+    versions: ["0.3.0"],
+    reason: "a corrected wrong result",
+    what: "An agent that looked for its cluster refused events, which 0.2.0 accepted. It keeps them until it has joined.",
+    failures: [["test/contracts/create-agent.test.ts > commands fail or warn", "Event 'deploy' dispatched!"]],
+  },
+  {
+    versions: ["0.3.0"],
+    reason: "an addition",
+    what: "The page of the dashboard asks before it starts a run.",
+    failures: [
+      ["test/e2e/dashboard-nginx.test.ts > an operator sees a failed deploy", "The run deploy did not succeed"],
+    ],
+  },
+  {
+    versions: ["0.3.0"],
+    reason: "wording",
+    what: "`serf wait` describes a searching agent in the words of all other commands.",
+    failures: [["test/contracts/wait-command.test.ts > serf wait lists all", "has not joined its cluster yet"]],
+  },
+  {
     versions: ["0.1.0", "0.2.0"],
     reason: "an addition",
     what: "The statistics have the section `join`.",

@@ -44,12 +44,16 @@ export function redirect(folder: string): Redirection {
 
   const log = join(folder, "witnessed");
   writeFileSync(log, "");
-  const note = `process.getBuiltinModule("node:fs").appendFileSync(${JSON.stringify(log)}, process.env.RELEASE_TEST_FILE + "\\n")`;
+  const note = `process.getBuiltinModule("node:fs").appendFileSync(${JSON.stringify(log)}, (process.env.RELEASE_TEST_FILE ?? process.ppid) + "\\n")`;
   // Some tests run the command as another user, or without room for files.
   for (const file of ["dist/serf.cjs", ...entries]) appendFileSync(join(folder, file), `\ntry { ${note}; } catch {}\n`);
+  const testFileOf = (noted: string) => {
+    const named = join(folder, `test-of-${noted}`);
+    return existsSync(named) ? readFileSync(named, "utf8") : noted;
+  };
   const digest = digestOf(dist);
   return {
-    witnessed: () => new Set(readFileSync(log, "utf8").split("\n")),
+    witnessed: () => new Set(readFileSync(log, "utf8").split("\n").map(testFileOf)),
     isIntact: () => digestOf(dist) === digest,
   };
 }

@@ -1,6 +1,6 @@
 /** Plugins that start while their agent looks for its cluster keep their servers, and obey their options. */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { plugin as dns } from "../../src/plugins/dns/index.ts";
@@ -207,10 +207,13 @@ for (const [name, plugin] of [
       expect([await ask(kept.port), bench.status]).toEqual(["web-1", expect.stringMatching(/^as before/)]);
     });
 
-    test("runs its last file if the template has a mistake, and shows the problem", async () => {
+    test("refuses a template with a mistake, but runs its last file after a start of the agent", async () => {
       const { folder, first, kept } = await afterFirstRun();
       writeFileSync(join(folder, "template"), "{{unknown}}");
-      const bench = await restart(plugin, folder, { ...first, template: join(folder, "template") }, searching);
+      const options = { ...first, template: join(folder, "template") };
+      await expect(restart(plugin, folder, options, searching)).rejects.toThrow('has no "unknown"');
+      utimesSync(join(folder, "members.json"), 0, 0);
+      const bench = await restart(plugin, folder, options, searching);
       expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining('has no "unknown"')]);
     });
 

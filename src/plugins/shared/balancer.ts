@@ -178,8 +178,7 @@ export class Balancer {
     } catch (error) {
       // A service that is not running yet reads the file when it starts.
       const needsFile = isFirst && (program.process.isChild || !this.isAccepted);
-      // After a restart, a mistake in the template must not keep the program down.
-      if (needsFile && (this.isAccepted || !this.known.isWaiting || !(await this.runOldFile()))) throw error;
+      if (needsFile && !(await this.fallsBack())) throw error;
       this.fail(messageOf(error));
     } finally {
       this.showStatus();
@@ -252,6 +251,14 @@ export class Balancer {
     if (!this.isFileKept) this.context.logger.info(this.known.whyFileStays(config));
     this.isFileKept = true;
     return true;
+  }
+
+  /**
+   * After a start of the agent, a mistake in the template must not keep the program down. Later the start fails, so
+   * that `serf plugin configure` refuses the mistake.
+   */
+  private async fallsBack(): Promise<boolean> {
+    return !this.isAccepted && this.known.isWaiting && !(await this.known.hasRunBefore()) && this.runOldFile();
   }
 
   /** Returns false if there is no file, or the program refuses it. */

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { readFile, rm } from "node:fs/promises";
+import { readFile, rm, stat } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import * as v from "valibot";
@@ -128,6 +128,12 @@ export class KnownMembers {
   /** Notes that a file was made from `list`. */
   wrote(path: string, content: string | Uint8Array): void {
     this.digests.set(path, digestOf(content));
+  }
+
+  /** Whether the instance has run since the agent's process started, for example before its options were changed. */
+  async hasRunBefore(): Promise<boolean> {
+    const found = this.path === undefined ? undefined : await stat(this.path).catch(() => undefined);
+    return found !== undefined && found.mtimeMs > Date.now() - process.uptime() * 1_000;
   }
 
   /** Saves the members for the next start. Never rejects. */

@@ -94,6 +94,10 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     return this.network.isSound && !this.running.some(isHit);
   }
 
+  passesPackets(from: SimulatedNode, to: SimulatedNode): boolean {
+    return this.network.passesPackets(from.host, to.host);
+  }
+
   rejectedFrom(address: string): ReadonlySet<string> {
     return this.network.rejectedFrom({ address });
   }
@@ -168,7 +172,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     const place = this.newPlace();
     this.network.moveDisk(host, place);
     host.move(place);
-    this.network.after(noticeMoveMs, () => node.command(() => node.isUp && node.serf.move(place)));
+    this.network.after(noticeMoveMs, () => node.isUp && node.command(() => node.isUp && node.serf.move(place)));
   }
 
   /**
@@ -221,6 +225,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
       this.notifyCheckers((checker) => checker.eventSent?.(event));
       sender.serf.userEvent(name, payload, coalesce, (error) => {
         if (error === undefined) this.notifyCheckers((checker) => checker.eventAccepted?.(event));
+        else this.notifyCheckers((checker) => checker.eventRefused?.(event));
       });
     });
   }
@@ -336,13 +341,14 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     this.ended(node);
   }
 
+  /** Calls `action` for each checker. */
+  notifyCheckers(action: (checker: Checker) => void): void {
+    for (const checker of this.checkers) action(checker);
+  }
+
   private watch(node: SimulatedNode): void {
     const changed = (change: MemberChange) => this.notifyCheckers((checker) => checker.memberChanged?.(change));
     this.watches[node.id] = new MemberWatch(node, changed);
-  }
-
-  private notifyCheckers(action: (checker: Checker) => void): void {
-    for (const checker of this.checkers) action(checker);
   }
 
   private end(node: SimulatedNode, condition: "down" | "left"): void {

@@ -217,7 +217,8 @@ const faults: Readonly<Record<string, Draw>> = {
   /** With a snapshot, a node may have seeds too. */
   bounce: (swarm) => {
     const seeds = swarm.pick([true, undefined]);
-    return { begin: [{ kind: "restart", nodes: swarm.some(0.2), seeds }], end: [] };
+    const restart: Step = { kind: "restart", nodes: swarm.some(0.2), seeds };
+    return { begin: [restart, { kind: "wait", ms: swarm.pick([0, 20, 300]) }], end: [] };
   },
   restartElsewhere: (swarm) => ({
     begin: [{ kind: "restart", nodes: [swarm.pick(swarm.names)], address: "new" }],
@@ -229,13 +230,17 @@ const faults: Readonly<Record<string, Draw>> = {
     const nodes = [swarm.pick(swarm.names)];
     return {
       begin: [
-        { kind: "omitAges", nodes: swarm.chance(0.5) ? ["all"] : swarm.some(1) },
+        { kind: "omitAges", nodes: swarm.chance(0.75) ? ["all"] : swarm.some(1) },
+        { kind: "conditions", conditions: { streamStalls: 1, streamStallMs: 6_000 }, from: nodes },
         { kind: "restart", nodes, storage: swarm.pick(["kept", "lost"] as const), seeds: false },
-        { kind: "event", node: swarm.pick(swarm.names) },
+        ...[0, 1, 2].flatMap((): Step[] => [
+          { kind: "wait", ms: swarm.between(300, 1_000) },
+          { kind: "event", node: swarm.pick(swarm.names) },
+        ]),
         { kind: "wait", ms: swarm.between(0, 5_000) },
         { kind: "join", nodes },
       ],
-      end: [],
+      end: [{ kind: "repair" }],
     };
   },
   /** A short job: a node sends just before it stops, and as soon as it has started again. */
@@ -303,8 +308,10 @@ const faults: Readonly<Record<string, Draw>> = {
     return {
       begin: [
         { kind: "crash", nodes },
-        { kind: "wait", ms: 60_000 },
+        { kind: "wait", ms: swarm.pick([10_000, 60_000]) },
         { kind: "takeOver", nodes },
+        { kind: "event" },
+        { kind: "query" },
       ],
       end: swarm.chance(0.5) ? [{ kind: "restart", nodes }] : [],
     };

@@ -3,10 +3,12 @@ import { formatDuration } from "../../base/duration.ts";
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { heldEventsMs, notJoinedText } from "../../base/join-state.ts";
+import { mark } from "../../base/marks.ts";
 import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { EventAccepted } from "../events/event-pacer.ts";
-import type { OwnEvent, UserEvents } from "../events/user-events.ts";
+import type { OwnEvent } from "../events/lone-events.ts";
+import type { UserEvents } from "../events/user-events.ts";
 import type { Joining } from "./joining.ts";
 
 export interface HeldEventsDeps extends SerfDeps {
@@ -50,6 +52,7 @@ export class HeldEvents {
     }
     events.check({ name, payload, coalesce });
     if (this.held.size >= options.eventsWaitingMax) {
+      mark("too many events are held");
       const why = `the node ${notJoinedText(joining().status.lastFailure)}, and ${this.held.size} user events wait for that`;
       done(new SerfError("NOT_JOINED", why));
       return;
@@ -85,6 +88,7 @@ export class HeldEvents {
   /** The node leaves or shuts down. */
   stop(): void {
     this.expiry?.cancel();
+    if (this.deps.joining().hasJoined) this.sendHeld();
     const reason = new SerfError("NOT_RUNNING", "the node stopped before it had joined");
     this.drop([...this.held], reason);
   }
@@ -98,6 +102,7 @@ export class HeldEvents {
   private sendHeld(): void {
     for (const event of this.held) {
       this.held.delete(event);
+      mark("a held event is sent after the join");
       const done = this.takeCaller(event) ?? ((error) => error && this.logDropped([event], error));
       this.deps.events.sendReported(event, done);
     }
@@ -125,6 +130,7 @@ export class HeldEvents {
 
   private logDropped([first, ...more]: readonly OwnEvent[], reason: SerfError): void {
     if (first === undefined) return;
+    mark("a held event is dropped");
     const what = `the user event ${JSON.stringify(first.name)}${more.length > 0 ? ` and ${more.length} more` : ""}`;
     this.host.logger.log("WARN", `serf: dropped ${what}, which no other member got: ${reason.message}`);
   }

@@ -2,6 +2,7 @@ import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/addres
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { isLooking, type JoinFacts, type JoinState, type JoinStatus, judgeJoin } from "../../base/join-state.ts";
+import { mark } from "../../base/marks.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { OwnJoin } from "../events/horizon.ts";
@@ -69,8 +70,8 @@ export class Joining {
     this.startedMs = host.clock.monotonicMs();
     this.gate = new SendGate(host, () => this.review());
     // No join intent follows, as after a reconnect: the other members never heard that this node left.
-    const rejoin = (addresses: readonly string[], search: Search, done: JoinDone) =>
-      this.exchange(addresses, deps.options.replayOnRejoin, done, search);
+    const rejoin = (addresses: readonly string[], search: Search, done: () => void) =>
+      this.exchange(addresses, deps.options.replayOnRejoin, () => this.isStopped || done(), search);
     this.rejoiner = deps.snapshot && new Rejoiner({ ...deps, snapshot: deps.snapshot, join: rejoin }, host);
     const { rejoiner } = this;
     const hasJoined = () => this.hasJoined;
@@ -183,6 +184,7 @@ export class Joining {
     // As if that member had begun the push/pull.
     memberlist.join([address], ({ joined }) => {
       if (joined === 0 || this.isStopped) return;
+      mark("a node joins the member that knocked");
       this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);
       this.deps.announce();
     });
@@ -236,12 +238,16 @@ export class Joining {
       done(result);
     };
     this.running.add(join);
-    this.deps.memberlist().joiner.join(addresses, finish, (state) => this.deps.merge(state, join), search);
+    const memberlist = this.deps.memberlist();
+    const merge = (state: Uint8Array) => this.deps.merge(state, join);
+    if (search === undefined) memberlist.join(addresses, finish, merge);
+    else memberlist.joiner.join(addresses, finish, merge, search);
   }
 
   /** The first node of a cluster finds only itself. So does a seed with a wrong key, so the reasons are logged. */
   private noteOwnAnswer(addresses: readonly string[], result: JoinResult): void {
     const isNews = this.ownAnswer === undefined || describeFailures(this.ownAnswer) !== describeFailures(result);
+    mark("a join leads to the node itself");
     this.ownAnswer = result;
     if (!isNews || this.isStopped) return;
     // The only seed cannot know whether it starts a cluster or returns to one.

@@ -5,7 +5,11 @@ import { Acquaintances, listsAsAlive } from "./acquaintances.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange, Report, SentEvent } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
-import { type Delivery, excuseOf } from "./event-excuses.ts";
+import { type AcceptedEvent, type Delivery, excuseOf, type FirstExchange } from "./event-excuses.ts";
+import { EventTimes } from "./event-times.ts";
+
+/** As the manual states. */
+const loneEventsMax = 512;
 
 /**
  * Checks that a node reports a user event at most once, and only if it was sent. At the end, every node that was running
@@ -19,10 +23,14 @@ class UserEvents implements Checker {
   private readonly drift: Drift;
   /** By the name of each event that was sent. */
   private readonly reporters = new Map<string, Set<SimulatedNode>>();
-  /** The Lamport time of each event, as last reported. A kept event gets a new one when it is sent. */
-  private readonly times = new Map<string, number>();
-  private newestTime = 0;
-  private readonly timesAtFirstExchange = new Map<SimulatedNode, number>();
+  private readonly times = new EventTimes();
+  private readonly firstExchanges = new Map<SimulatedNode, FirstExchange>();
+  /** The senders of the events whose callers still wait. */
+  private readonly unanswered = new Map<string, SimulatedNode>();
+  private readonly keptNames = new Set<string>();
+  /** By sender: the deliveries of kept events, until it has joined. */
+  private readonly kept = new Map<SimulatedNode, Delivery[]>();
+  private readonly lone = new Map<SimulatedNode, AcceptedEvent[]>();
   private readonly all: Delivery[] = [];
   /** Those that had not arrived at the last look. */
   private missing: Delivery[] = [];
@@ -39,6 +47,7 @@ class UserEvents implements Checker {
   nodeStarted(node: SimulatedNode): void {
     this.acquaintances.nodeStarted(node);
     this.drift.nodeStarted(node);
+    this.times.nodeStarted(node);
   }
 
   memberChanged(change: MemberChange): void {
@@ -47,34 +56,52 @@ class UserEvents implements Checker {
 
   /** A kept event is for the members of the cluster that its sender has joined. */
   turned(node: SimulatedNode): void {
-    if (!node.hasExchanged || this.timesAtFirstExchange.has(node)) return;
-    this.timesAtFirstExchange.set(node, this.newestTime);
-    for (const delivery of this.missing)
-      if (delivery.event.sender === node && delivery.event.isKept)
-        delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
+    if (!node.hasExchanged) return;
+    if (!this.firstExchanges.has(node)) {
+      const { nowMs, running } = this.world;
+      const members = running.filter((other) => other !== node && listsAsAlive(node, other));
+      const commonTime = Math.min(this.times.newest, ...members.map((member) => this.times.knownAt(member)));
+      this.firstExchanges.set(node, { atMs: nowMs, time: this.times.newest, commonTime });
+    }
+    for (const delivery of this.kept.get(node) ?? [])
+      delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
+    this.kept.delete(node);
   }
 
-  eventSent({ name }: SentEvent): void {
+  eventSent({ name, sender }: SentEvent): void {
     this.reporters.set(name, new Set());
+    this.unanswered.set(name, sender);
+    if (sender.hasExchanged) return;
+    const isListed = this.world.running.some(
+      (node) => node !== sender && this.acquaintances.areConnected(sender, node),
+    );
+    if (isListed || sender.hasSeeds || namesOthers(sender.formerSnapshot, sender.name)) this.keptNames.add(name);
+  }
+
+  eventRefused({ name }: SentEvent): void {
+    this.unanswered.delete(name);
   }
 
   eventAccepted({ name, sender }: SentEvent): void {
-    const { isNetworkFair, nowMs, running } = this.world;
-    const isKept = !sender.hasExchanged && (sender.hasSeeds || namesOthers(sender.formerSnapshot, sender.name));
-    const event = { name, sender, atMs: nowMs, isKept };
-    const sendsToAll = !isKept && isNetworkFair && sender.serf.memberlist.options.dissemination === "eager";
-    for (const receiver of running) {
-      if (receiver === sender) continue;
-      const isRejected = this.world.rejectedFrom(receiver.host.address).has(sender.host.address);
-      const isDirect = sendsToAll && !isRejected && listsAsAlive(sender, receiver);
+    this.unanswered.delete(name);
+    const { nowMs, running } = this.world;
+    const others = running.filter((node) => node !== sender);
+    const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) };
+    const kept = this.kept.get(sender) ?? [];
+    if (event.isKept) this.kept.set(sender, kept);
+    if (event.isKept) this.limitLoneEvents(event);
+    const sendsToAll = !event.isKept && sender.serf.memberlist.options.dissemination === "eager";
+    for (const receiver of others) {
+      const isDirect = sendsToAll && this.world.passesPackets(sender, receiver) && listsAsAlive(sender, receiver);
       const delivery = { event, receiver, isDirect, isToMember: this.acquaintances.areConnected(sender, receiver) };
       this.all.push(delivery);
       this.missing.push(delivery);
+      if (event.isKept) kept.push(delivery);
     }
   }
 
   nodeEnded(node: SimulatedNode): void {
-    if (node.serf.state !== "shutdown") return;
+    if (node.serf.state !== "shutdown" || !this.world.isNetworkFair) return;
     for (const delivery of this.missing) {
       const { event, isDirect } = delivery;
       if (isDirect && event.sender === node && event.atMs === this.world.nowMs) this.flushed.add(delivery);
@@ -88,11 +115,12 @@ class UserEvents implements Checker {
     if (reporters === undefined) this.report(`received the event ${name}, which was never sent`, node);
     else if (reporters.has(node)) this.report(`received the event ${name} twice`, node);
     reporters?.add(node);
-    this.times.set(name, lamportTime);
-    this.newestTime = Math.max(this.newestTime, lamportTime);
+    this.times.note(node, name, lamportTime, this.world.nowMs);
   }
 
   unsettled(): string | undefined {
+    for (const [name, sender] of this.unanswered)
+      if (sender.isUp) return `${sender.name} has neither accepted nor refused the event ${name}`;
     this.missing = this.missing.filter((delivery) => delivery.receiver.isUp && !this.hasArrived(delivery));
     const excuse = this.excuses();
     const lost = this.missing.find((delivery) => excuse(delivery) === undefined);
@@ -104,6 +132,15 @@ class UserEvents implements Checker {
     const excuse = this.excuses();
     for (const delivery of this.all) countDelivery(counts, excuse(delivery), this.hasArrived(delivery));
     return counts;
+  }
+
+  /** A node that takes itself for a cluster of one sends only its last events again. */
+  private limitLoneEvents(event: AcceptedEvent): void {
+    const { endpoint, formerSnapshot, name, seed = endpoint } = event.sender;
+    if (event.sender.hasExchanged || seed !== endpoint || namesOthers(formerSnapshot, name)) return;
+    const events = this.lone.get(event.sender) ?? [];
+    this.lone.set(event.sender, events);
+    if (events.push(event) > loneEventsMax) events.shift()!.isKept = false;
   }
 
   private hasArrived({ event, receiver }: Delivery): boolean {
@@ -120,9 +157,10 @@ class UserEvents implements Checker {
       const { event, receiver } = delivery;
       const reporters = this.reporters.get(event.name);
       return excuseOf(delivery, {
-        time: this.times.get(event.name) ?? this.newestTime,
-        newestTime: this.newestTime,
-        timeAtFirstExchange: this.timesAtFirstExchange.get(receiver) ?? 0,
+        time: event.isKept && reporters?.size === 1 ? Number.POSITIVE_INFINITY : this.times.of(event.name),
+        times: this.times,
+        senderMet: this.firstExchanges.get(event.sender),
+        receiverMet: this.firstExchanges.get(receiver),
         hasSurvived: event.sender.isUp || this.flushed.has(delivery) || running.some((node) => reporters?.has(node)),
         driftMs: driftsMs.get(receiver) ?? 0,
         areAgesOmitted,

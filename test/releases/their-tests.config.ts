@@ -48,6 +48,8 @@ const ofTheRepository = [
 const leftOut = [
   // It compares the hash of every simulated packet.
   "prints what docs/SIMULATE.md shows",
+  // This version does not make the agent write another line, so the result depends on timing. Later versions do.
+  ...(process.env["RELEASE_VERSION"] === "0.1.0" ? ["that nobody reads any more ends the agent"] : []),
   // This version sorts lines before it compares them, so it fails with any build if a random key begins with a digit.
   ...(process.env["RELEASE_VERSION"] === "0.2.0" ? ["'docs/ENCRYPTION.md' works word by word"] : []),
 ];

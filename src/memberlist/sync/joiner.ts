@@ -30,7 +30,10 @@ export interface JoinResult {
   readonly failures: readonly JoinFailure[];
 }
 
-/** Makes a join end with the first node that answers. An index is a place in the list of addresses. */
+/**
+ * Makes a join check the names in its addresses, and end with the first node that answers. An index is a place in the
+ * list of addresses.
+ */
 export interface Search {
   /** Whether a node with this name will do in place of the one that an address names. */
   accepts(name: string): boolean;
@@ -72,6 +75,11 @@ export class Joiner {
     });
     this.attempts.add(attempt);
     attempt.proceed();
+  }
+
+  /** Joins "name/address" only if the node there has that name. Another cluster may have the address by now. */
+  joinMember(address: string, done: (result: JoinResult) => void): void {
+    this.join([address], done, undefined, { accepts: () => false, trying: () => undefined, reached: () => undefined });
   }
 
   /** Ends all joins. Addresses that were not reached yet count as failures. */
@@ -172,8 +180,9 @@ class JoinAttempt {
     };
     const exchange = () => this.running.has(step) && pushPull.exchange(endpoint, nodeName, true, count, mergeAnswer);
     const checked = (problem: string | undefined) => (problem === undefined ? exchange() : fail(problem));
-    if (nodeName !== "") pushPull.checkName(endpoint, nodeName, checked, search?.accepts);
-    else if (options.requireNodeNames)
+    // As in HashiCorp Serf, the name in an operator's address is not checked.
+    if (nodeName !== "" && search !== undefined) pushPull.checkName(endpoint, nodeName, checked, search.accepts);
+    else if (nodeName === "" && options.requireNodeNames)
       fail("memberlist: node names are required by configuration but one was not provided");
     else exchange();
   }

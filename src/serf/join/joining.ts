@@ -182,7 +182,7 @@ export class Joining {
     this.nextKnockerMs = nowMs + knockerPauseMs;
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
     // As if that member had begun the push/pull.
-    memberlist.join([address], ({ joined }) => {
+    memberlist.joiner.joinMember(address, ({ joined }) => {
       if (joined === 0 || this.isStopped) return;
       mark("a node joins the member that knocked");
       this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);

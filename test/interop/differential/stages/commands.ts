@@ -31,7 +31,7 @@ export const commands: Stage = {
     run("join {peer}"),
     { do: "view", name: "both are alive", sees: { main: "alive", peer: "alive" } },
     run("join -replay {peer}"),
-    run("join -replay=false peer/{peer}"),
+    run("join -replay=false main/{peer}"),
     run("join {nobody} {peer}"),
     run("join 127.0.0.1:70000", byOurAgent(wrongValue)),
     run("join -bogus"),

@@ -103,3 +103,18 @@ test("knocks do not draw in a member of another cluster that has got the seed's 
   cluster.network.run(5_000);
   expect(countOf(heir, "alive")).toBe(2);
 });
+
+test.each([
+  ["the seed that had left it is back", "node-2", 3],
+  ["the first node of another cluster stays apart", "test-1", 1],
+])("at a seed's address, while another seed is alive, %s", (_, name, size) => {
+  const { cluster, nodes } = startCluster(1, 3, []);
+  keep(nodes[2]!, ["10.0.0.1", "10.0.0.2"]);
+  ends["a leave"](cluster, nodes[1]!);
+  cluster.network.run(35_000);
+  const heir = cluster.start(name, {}, "10.0.0.2");
+  for (const waitMs of [3_000, 70_000]) {
+    cluster.network.run(waitMs);
+    expect(countOf(heir, "alive")).toBe(size);
+  }
+});

@@ -23,9 +23,9 @@ export class Knocks {
     this.deps.packets.send(member, member.name, [encodePing(this.deps, unusedSequence, member.name)]);
   }
 
-  /** A ping without a name, over a stream: that also passes load balancers, and firewalls that block UDP. */
-  atAddress(to: Endpoint): void {
-    const stream = checkHost(this.deps, { ...to, name: "" }, () => this.running.delete(stream));
+  /** A ping over a stream, which passes load balancers, and firewalls that block UDP. Without a name, any node takes it. */
+  atAddress(to: Endpoint, name = ""): void {
+    const stream = checkHost(this.deps, { ...to, name }, () => this.running.delete(stream));
     this.running.add(stream);
   }
 

@@ -1,9 +1,15 @@
 /** When a node joins the sender of a ping. That is how a restarted node finds members of which it knows nothing. */
 
 import type { JoinState } from "../../base/join-state.ts";
+import type { Memberlist } from "../../memberlist/memberlist.ts";
 
 /** Seeds that restart together meet each other first. The knocks of their cluster come within this time. */
 const youngMs = 10_000;
+
+/** With a key or a label, only the own cluster answers. Without, an address may have gone to another one. */
+export function isClosed({ keyring, options }: Pick<Memberlist, "keyring" | "options">): boolean {
+  return (keyring !== undefined && options.verifyOutgoing) || options.label !== "";
+}
 
 export interface KnockedNode {
   readonly state: JoinState;

@@ -5,6 +5,7 @@ import { shuffle } from "../../memberlist/members/random-choice.ts";
 import type { Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { PreviousMember, Snapshot } from "../snapshots/snapshot.ts";
+import { isClosed } from "./knock-rule.ts";
 
 /** The number of members that a node which is still alone tries in each retry. */
 const triesAloneMax = 8;
@@ -93,11 +94,9 @@ export class Rejoiner {
     this.deps.join(addresses, search, done);
   }
 
-  /** With a key or a label, only the own cluster answers. Without, the address may have gone to another one. */
   private belongsToCluster(name: string): boolean {
-    const { keyring, options } = this.deps.memberlist();
-    const isClosed = (keyring !== undefined && options.verifyOutgoing) || options.label !== "";
-    return name !== options.nodeName && (isClosed || this.formerNames.has(name));
+    const memberlist = this.deps.memberlist();
+    return name !== memberlist.options.nodeName && (isClosed(memberlist) || this.formerNames.has(name));
   }
 
   /** In random order, so that not all nodes of a restarted cluster contact the same member first. */

@@ -4,6 +4,7 @@ import { Ticker } from "../../base/ticker.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
+import { isClosed } from "./knock-rule.ts";
 
 const turnMs = 1_000;
 /** The average number of members that knock in a turn. The chance that none does within 2.5 turns is 1 in 270,000. */
@@ -17,13 +18,13 @@ const streamsMax = 3;
  * alive, because a restart can be faster than the detection of a failure.
  */
 export class SeedKnocks {
-  private readonly deps: Pick<SerfDeps, "memberlist">;
+  private readonly deps: Pick<SerfDeps, "memberlist" | "membership">;
   private readonly host: Host;
   private readonly ticker: Ticker;
   /** The results of the last lookups, by address. */
   private found = new Map<string, readonly Endpoint[]>();
 
-  constructor(deps: Pick<SerfDeps, "memberlist">, host: Host) {
+  constructor(deps: Pick<SerfDeps, "memberlist" | "membership">, host: Host) {
     this.deps = deps;
     this.host = host;
     const { random, timers } = host;
@@ -52,10 +53,30 @@ export class SeedKnocks {
         const others = endpoints.filter((endpoint) => !isSameEndpoint(endpoint, memberlist.localMember));
         shuffle(others, random);
         const missing = others.filter((endpoint) => find(endpoint) === undefined);
-        for (const endpoint of missing.slice(0, streamsMax)) memberlist.joiner.knocks.atAddress(endpoint);
+        for (const endpoint of missing.slice(0, streamsMax)) this.knockAtMissing(endpoint, find);
         const member = address === chosen ? others.map(find).find((one) => one !== undefined) : undefined;
         if (member !== undefined) memberlist.joiner.knocks.atMember(member);
       });
+  }
+
+  /**
+   * Any node that is alone answers a knock without a name, also one of another cluster. That risk is taken only where
+   * `Seeds` takes it too: if no seed is left, or if this node is one.
+   */
+  private knockAtMissing(endpoint: Endpoint, find: (endpoint: Endpoint) => unknown): void {
+    const memberlist = this.deps.memberlist();
+    const { knocks } = memberlist.joiner;
+    const seeds = [...this.found.values()].flat();
+    if (
+      isClosed(memberlist) ||
+      !seeds.some(find) ||
+      seeds.some((seed) => isSameEndpoint(seed, memberlist.localMember))
+    ) {
+      knocks.atAddress(endpoint);
+      return;
+    }
+    const former = this.deps.membership.members().findLast((member) => isSameEndpoint(member, endpoint));
+    if (former !== undefined) knocks.atAddress(endpoint, former.name);
   }
 
   /** Looks the address up again unless it has only members. An endpoint that it has lost may be another cluster's. */

@@ -199,6 +199,13 @@ for (const [name, plugin] of [
       await expect(ask(removed.port)).rejects.toThrow("ECONNREFUSED");
     });
 
+    test("does not empty a pool of an earlier version's file that gets another name", async () => {
+      const { options, kept } = await afterFirstRun();
+      const renamed = { ...options, pools: [{ ...kept.options, name: "shop" }] };
+      const bench = await restart(plugin, await sandbox.folder(), renamed, searching);
+      expect([await ask(kept.port), bench.status]).toEqual(["web-1", expect.stringMatching(/^as before/)]);
+    });
+
     test("runs an earlier version's file of another template as it is", async () => {
       const { options, first, kept } = await afterFirstRun();
       await stopAll();

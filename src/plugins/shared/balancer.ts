@@ -246,11 +246,19 @@ export class Balancer {
     const isUnknown = text !== undefined && this.known.mayHaveOtherServers(config, text);
     const written = isUnknown && this.context.options.template === "" ? readWrittenServers(text) : undefined;
     this.written = written?.size ? written : undefined;
-    if (!isUnknown || written !== undefined || text === (await this.render(this.model()))) return false;
+    const isReadable = written !== undefined && !this.mayBeRenamed(written);
+    if (!isUnknown || isReadable || text === (await this.render(this.model()))) return false;
     if (!(await this.runOldFile())) return false;
     if (!this.isFileKept) this.context.logger.info(this.known.whyFileStays(config));
     this.isFileKept = true;
     return true;
+  }
+
+  /** A new pool in the place of a former one may be the same. The file does not show that, and it would be empty. */
+  private mayBeRenamed(written: WrittenServers): boolean {
+    const { pools } = this.model();
+    const isGone = (name: string) => pools.every((pool) => pool.name !== name);
+    return [...written.keys()].some(isGone) && pools.some(({ servers }) => servers.length === 0);
   }
 
   /**

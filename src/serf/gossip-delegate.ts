@@ -42,7 +42,8 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly rejectionLog: RateLimitedLog;
   private readonly startedMs: number;
   /** Gossip repeats events also to a node that has restarted since. Its first push/pull shows which are old. */
-  private readonly earlyEvents: { readonly bytes: Uint8Array; readonly arrivedMs: number }[] = [];
+  private readonly earlyEvents: { readonly bytes: Uint8Array; readonly arrivedMs: number; readonly time: number }[] =
+    [];
 
   constructor(deps: GossipDelegateDeps, host: Host) {
     this.deps = deps;
@@ -70,7 +71,11 @@ export class GossipDelegate implements UserDataDelegate {
     if (message.kind === "user-event" && this.isEarly) {
       mark("an event arrives before the first push/pull");
       if (this.earlyEvents.length < earlyEventsMax)
-        this.earlyEvents.push({ bytes: bytesToKeep(bytes), arrivedMs: arrivedMs ?? this.host.clock.monotonicMs() });
+        this.earlyEvents.push({
+          bytes: bytesToKeep(bytes),
+          arrivedMs: arrivedMs ?? this.host.clock.monotonicMs(),
+          time: message.lamportTime,
+        });
       return;
     }
     const queue = this.receive(message, arrivedMs);
@@ -132,6 +137,7 @@ export class GossipDelegate implements UserDataDelegate {
       replay,
       listing,
       own,
+      earlyTime: Math.min(remote.eventTime, ...this.earlyEvents.map(({ time }) => time)),
       startedMs: this.startedMs,
       nowMs: this.host.clock.monotonicMs(),
     };

@@ -39,6 +39,11 @@ describe("an event", () => {
     const later = times.reduce<Horizon>((one, time) => noteRepeat(one, time, 1_900), { ...horizon, sinceTime: 100 });
     expect(isOld(event, later)).toBe(expected);
   });
+
+  test("that gossip brings far behind the members' clock is old", () => {
+    const later = { ...horizon, sinceTime: 1_000 };
+    expect([744, 745].map((time) => isOld(gossiped(time, 2_000), later))).toEqual([true, false]);
+  });
 });
 
 describe("a push/pull", () => {

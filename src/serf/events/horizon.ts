@@ -6,6 +6,8 @@ import type { PushPullMessage } from "../push-pull-message.ts";
 const repeatMs = 1_000;
 /** Repeats that span this number of Lamport times are of a burst, which gossip repeats for much longer. */
 const burstTimes = 32;
+/** Gossip this far behind the members' clock is the backlog of a burst. On a full link, it can come after any pause. */
+const backlogTimes = 256;
 /** Gossip that was on its way during the first push/pull has arrived after this time. */
 const inFlightMs = 5_000;
 
@@ -43,7 +45,8 @@ export function isOld(event: Sighting, { restoredTime, sinceMs, sinceTime, gossi
   if (lamportTime <= restoredTime || event.by === "introduction") return true;
   if (event.by === "gossip") {
     const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
-    return lamportTime < sinceTime && !(isFresh && lamportTime > (gossip.repeats?.newest ?? 0));
+    const repeatedTime = Math.max(gossip?.repeats?.newest ?? 0, sinceTime - backlogTimes);
+    return lamportTime < sinceTime && !(isFresh && lamportTime > repeatedTime);
   }
   if (event.sentAtMs === undefined) return lamportTime < sinceTime;
   const isOfStrangers = strangers !== undefined && lamportTime < strangers.beforeTime;
@@ -79,6 +82,8 @@ export interface Meeting {
   readonly listing: "living" | "gone" | "none";
   /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
   readonly own: Omit<OwnJoin, "replay"> | undefined;
+  /** The oldest Lamport time of the events that gossip brought before the first push/pull. */
+  readonly earlyTime?: number;
   readonly startedMs: number;
   readonly nowMs: number;
 }
@@ -97,7 +102,7 @@ export function moveHorizon(
   meeting: Meeting,
   { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
 ): Horizon {
-  const { isFirst, listing, nowMs, own, replay, startedMs } = meeting;
+  const { earlyTime = eventTime, isFirst, listing, nowMs, own, replay, startedMs } = meeting;
   if (replay) return { ...openHorizon, restoredTime: horizon.restoredTime, sinceTime: horizon.sinceTime };
   const sinceTime = Math.max(horizon.sinceTime, eventTime);
   const lacksAges = events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
@@ -108,7 +113,7 @@ export function moveHorizon(
       restoredTime: horizon.restoredTime,
       sinceMs,
       sinceTime,
-      ...(listing === "living" && lacksAges && { gossip }),
+      ...(listing === "living" && lacksAges && eventTime - earlyTime < backlogTimes && { gossip }),
     };
   }
   // A member loses no event of its own cluster by a join.

@@ -93,7 +93,7 @@ function expectOnlyWithBug(checker: string, scenario: Scenario): void {
 
 /** Returns the checker that complains first in the fixed scenarios of the swarm that have such a step. */
 function firstComplaintOfSwarm(needed: Step["kind"]): string | undefined {
-  for (let seed = 1; seed <= fixedSeeds.lastSeed; seed++) {
+  for (let seed = fixedSeeds.firstSeed; seed <= fixedSeeds.lastSeed; seed++) {
     const scenario = drawScenario(seed, fixedSeeds);
     if (!scenario.steps.some(({ kind }) => kind === needed)) continue;
     const [violation] = runScenario(scenario, { seed }).violations;

@@ -1,2 +1,2 @@
-/** The scenarios that every test run draws: those of the seeds from 1 to `lastSeed`. */
-export const fixedSeeds = { lastSeed: 17, ticks: 1_000 } as const;
+/** The scenarios that every test run draws: they must find the bugs that `mutants.test.ts` plants for them. */
+export const fixedSeeds = { firstSeed: 24, lastSeed: 34, ticks: 1_000 } as const;

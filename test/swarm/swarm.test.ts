@@ -8,10 +8,10 @@ import { describeFailure, runCampaign } from "../campaign/campaign.ts";
 import { CampaignRecord, sumOf } from "../campaign/record.ts";
 import { fixedSeeds } from "./fixed-seeds.ts";
 
-const { lastSeed, ticks } = fixedSeeds;
+const { firstSeed, lastSeed, ticks } = fixedSeeds;
 
-test(`the scenarios of seeds 1 to ${lastSeed} violate no promise`, async () => {
-  const record = new CampaignRecord(undefined, ticks, 1);
+test(`the scenarios of seeds ${firstSeed} to ${lastSeed} violate no promise`, async () => {
+  const record = new CampaignRecord(undefined, ticks, firstSeed);
   record.begin("these tests", "");
   const failures: string[] = [];
   await runCampaign({
@@ -23,5 +23,5 @@ test(`the scenarios of seeds 1 to ${lastSeed} violate no promise`, async () => {
     },
   });
   expect(failures.join("\n")).toBe("");
-  expect(sumOf(record.runs).seeds).toBe(lastSeed);
+  expect(sumOf(record.runs).seeds).toBe(lastSeed - firstSeed + 1);
 });

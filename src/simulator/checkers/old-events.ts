@@ -4,6 +4,9 @@ import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts
 import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
 
+/** Within this time after its first push/pull, a node reports the gossip that came before. */
+const earlyGossipMs = 100;
+
 /**
  * Checks that a node without replay reports no user event that had spread before it started.
  *
@@ -17,6 +20,8 @@ class OldEvents implements Checker {
   private readonly drift: Drift;
   /** Only the old events that were reported with an excuse. */
   private readonly counts: Deliveries = { required: 0, excused: {} };
+  private readonly reporters = new Map<string, Set<SimulatedNode>>();
+  private readonly exchangedMs = new Map<SimulatedNode, number>();
   /** By the name of an event: when a node last reported it, and the drift of all clocks until then. */
   private readonly reported = new Map<string, { readonly atMs: number; readonly driftMs: number }>();
 
@@ -26,8 +31,14 @@ class OldEvents implements Checker {
     this.drift = new Drift(world);
   }
 
+  turned(node: SimulatedNode): void {
+    if (node.hasExchanged && !this.exchangedMs.has(node)) this.exchangedMs.set(node, this.world.nowMs);
+  }
+
   told(node: SimulatedNode, event: SerfEvent): void {
     if (event.kind !== "user" || node.replays) return;
+    const reporters = this.reporters.get(event.name) ?? new Set();
+    this.reporters.set(event.name, reporters.add(node));
     // Before its first push/pull, a node reports only its own events. They spread later.
     if (!node.hasExchanged) return;
     const now = { atMs: this.world.nowMs, driftMs: this.drift.totalMs };
@@ -35,7 +46,7 @@ class OldEvents implements Checker {
     this.reported.set(event.name, now);
     const earlierMs = node.startedMs - last.atMs;
     if (earlierMs <= node.serf.memberlist.options.streamTimeoutMs) return;
-    const excuse = this.excuseOf(node, last.atMs, earlierMs - (now.driftMs - last.driftMs));
+    const excuse = this.excuseOf(node, reporters, last.atMs, earlierMs - (now.driftMs - last.driftMs));
     if (excuse !== undefined) countDelivery(this.counts, excuse, false);
     else this.report(`received the event ${event.name} from ${Math.round(earlierMs / 1000)} s before its start`, node);
   }
@@ -45,10 +56,20 @@ class OldEvents implements Checker {
   }
 
   /** `certainMs`: how long before the node's start the event had spread, less the drift of all clocks since then. */
-  private excuseOf(node: SimulatedNode, spreadMs: number, certainMs: number): string | undefined {
-    const { lives } = this.world;
+  private excuseOf(
+    node: SimulatedNode,
+    reporters: ReadonlySet<SimulatedNode>,
+    spreadMs: number,
+    certainMs: number,
+  ): string | undefined {
+    const { lives, nowMs } = this.world;
     if (certainMs <= node.serf.memberlist.options.streamTimeoutMs) return "within the clocks' error of the start";
     if (node.host.resumedMs > node.startedMs) return "the node was paused";
+    // Gossip has no age. So the node cannot know an event for old that the other side of its first push/pull lacked.
+    const isLacking = (other: SimulatedNode) => other.isUp && other.startedMs < spreadMs && !reporters.has(other);
+    const sinceExchangeMs = nowMs - (this.exchangedMs.get(node) ?? nowMs);
+    const mayBeGossip = node.host.process.cause !== "stream" || sinceExchangeMs < earlyGossipMs;
+    if (mayBeGossip && lives.some(isLacking)) return "gossip that had not reached all members";
     // The first push/pull may have been with that node, whose clock did not show which events are old.
     const hasCompany = lives.some((other) => other !== node && other.startedMs > spreadMs);
     return hasCompany && lives.some(({ omitsAges }) => omitsAges)

@@ -4,6 +4,7 @@ import { connectSerf } from "../../src/client/index.ts";
 import { createSerf } from "../../src/index.ts";
 import type { Serf } from "../../src/serf/serf.ts";
 import type { Agent } from "../support/agent.ts";
+import { leasePort } from "../support/ports.ts";
 import { sleep } from "../support/wait-for.ts";
 
 export interface Offered {
@@ -27,10 +28,12 @@ async function keepAsking(atOnce: number, seconds: number, attempt: () => Promis
 
 /** Channels to the services of an agent, on which nothing is sent. Those that it accepts stay for a second. */
 export async function floodChannels(target: Agent, key: string, seconds: number): Promise<Offered> {
+  // Nothing listens at the advertised port, so a young seed cannot join this node.
+  const closed = await leasePort();
   const node = await createSerf({
     nodeName: "flood",
     bind: "127.0.0.1:0",
-    memberlist: { keys: [Buffer.from(key, "base64")] },
+    memberlist: { advertise: { address: "127.0.0.1", port: closed.port }, keys: [Buffer.from(key, "base64")] },
   });
   const peer = { name: target.name, address: "127.0.0.1", port: target.place.bindPort };
   const services = ["run", "doctor", "checks"];
@@ -49,7 +52,7 @@ export async function floodChannels(target: Agent, key: string, seconds: number)
         handler,
       );
     });
-  return keepAsking(200, seconds, attempt).finally(() => node.shutdown());
+  return keepAsking(200, seconds, attempt).finally(() => Promise.all([node.shutdown(), closed.release()]));
 }
 
 /** Runs with 1 MiB each, through another member. The handler takes 8 at a time. */

@@ -118,3 +118,13 @@ test.each([
     expect(countOf(heir, "alive")).toBe(size);
   }
 });
+
+test("a young seed does not join a member that pings it while it leaves", () => {
+  const cluster = new SerfCluster(1);
+  const [seed, member] = cluster.startJoined(2) as [SimulatedNode, SimulatedNode];
+  member.serf.leave(() => undefined);
+  cluster.network.run(100);
+  member.serf.memberlist.joiner.knocks.atAddress(seed.serf.localMember);
+  cluster.network.run(1_000);
+  expect(seed.host.logger.lines.filter(({ message }) => message.includes("looking for this node"))).toEqual([]);
+});

@@ -177,7 +177,9 @@ export class Joining {
     const memberlist = this.deps.memberlist();
     const known = this.deps.membership.member(sender.name);
     const mayBeSeed = memberlist.joiner.hasReachedSelf || !this.hasTriedAddresses;
-    const knock = { isByName, isFromMember: known?.status === "alive" && isSameEndpoint(known, sender) };
+    // A member that leaves still probes until it shuts down.
+    const isFromMember = known !== undefined && known.status !== "failed" && isSameEndpoint(known, sender);
+    const knock = { isByName, isFromMember };
     if (!joinsKnocker({ state: this.current, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
     this.nextKnockerMs = nowMs + knockerPauseMs;
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;

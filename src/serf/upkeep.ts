@@ -85,7 +85,7 @@ export class Upkeep {
     const address = formatEndpoint(target);
     this.host.logger.log("INFO", `serf: attempting reconnect to ${target.name} ${address}`);
     // A join of memberlist alone: missed user events are reported, and no join intent is sent.
-    memberlist().joiner.joinMember(`${target.name}/${address}`, () => undefined);
+    memberlist().join([`${target.name}/${address}`], () => undefined);
   }
 
   private handleQueueCheck(): void {

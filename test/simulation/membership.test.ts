@@ -112,7 +112,8 @@ describe("joining", () => {
     joiner.memberlist.join(["n1/10.0.0.1"], () => {});
     cluster.run(1_000);
     expect(linesWith(joiner, "memberlist: Initiating push/pull sync with: n1 10.0.0.1:7946")).toHaveLength(1);
-    expect(linesWith(cluster.nodes[0]!, "memberlist: Stream connection from=10.0.0.2")).toHaveLength(1);
+    // The ping that checks the name, and the push/pull.
+    expect(linesWith(cluster.nodes[0]!, "memberlist: Stream connection from=10.0.0.2")).toHaveLength(2);
   });
 
   it("without node names fails where they are required", () => {

@@ -190,18 +190,13 @@ test("a shutdown ends the messages that wait for the join", () => {
 });
 
 test.each(["web", "prod/web-1", "/a/", "srv:_a._tcp.b", "a b:1"])(
-  "a reconnect to the name %s merges only with that node",
+  "a join by the name %s merges only with that node",
   (name) => {
     const cluster = new SerfCluster(1);
     const [target, other, node] = [cluster.start(name), cluster.start("other"), cluster.start("node")];
     const addresses = [other, target].map(({ host }) => `${name}/${host.address}`);
-    const [wrong, right] = addresses.map((address) =>
-      cluster.settle<JoinResult>((done) => node.serf.memberlist.joiner.joinMember(address, done)),
-    );
-    expect([wrong!.joined + right!.joined, wrong!.failures[0]?.reason]).toEqual([
-      1,
-      expect.stringContaining(`is not ${name}`),
-    ]);
+    const { joined, failures } = cluster.settle<JoinResult>((done) => node.serf.join(addresses, false, done));
+    expect([joined, failures[0]?.reason]).toEqual([1, expect.stringContaining(`is not ${name}`)]);
     cluster.network.run(1_000);
     expect([target, other, node].map((one) => countOf(one, "alive"))).toEqual([2, 1, 2]);
   },
@@ -275,20 +270,12 @@ test.each([3, 700])("a member that joins another cluster reports none of its %i 
   expect(userEvents(a!)).toEqual(["user new"]);
 });
 
-test("a join does not check the name in an operator's address, as in HashiCorp Serf", () => {
-  const cluster = new SerfCluster(1);
-  const [target, node] = [cluster.start("target"), cluster.start("node")];
-  const address = `any-name/${target.host.address}`;
-  expect(cluster.settle<JoinResult>((done) => node.serf.join([address], false, done)).joined).toBe(1);
-});
-
 test("a reconnect reaches a member that answers no ping over a stream", () => {
   const cluster = new SerfCluster(1);
   const [old, node] = [cluster.start("old"), cluster.start("node")];
   speakProtocol2(old);
   const join = (name: string) =>
-    cluster.settle<JoinResult>((done) => node.serf.memberlist.joiner.joinMember(`${name}/${old.host.address}`, done))
-      .joined;
+    cluster.settle<JoinResult>((done) => node.serf.join([`${name}/${old.host.address}`], false, done)).joined;
   expect([join("other"), countOf(old, "alive"), join("old"), countOf(old, "alive")]).toEqual([0, 1, 1, 2]);
 });
 

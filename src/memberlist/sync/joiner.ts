@@ -1,4 +1,4 @@
-import type { Endpoint } from "../../base/address.ts";
+import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import { assert } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Deps } from "../deps.ts";
@@ -30,10 +30,7 @@ export interface JoinResult {
   readonly failures: readonly JoinFailure[];
 }
 
-/**
- * Makes a join check the names in its addresses, and end with the first node that answers. An index is a place in the
- * list of addresses.
- */
+/** Makes a join end with the first node that answers. An index is a place in the list of addresses. */
 export interface Search {
   /** Whether a node with this name will do in place of the one that an address names. */
   accepts(name: string): boolean;
@@ -75,11 +72,6 @@ export class Joiner {
     });
     this.attempts.add(attempt);
     attempt.proceed();
-  }
-
-  /** Joins "name/address" only if the node there has that name. Another cluster may have the address by now. */
-  joinMember(address: string, done: (result: JoinResult) => void): void {
-    this.join([address], done, undefined, { accepts: () => false, trying: () => undefined, reached: () => undefined });
   }
 
   /** Ends all joins. Addresses that were not reached yet count as failures. */
@@ -180,11 +172,18 @@ class JoinAttempt {
     };
     const exchange = () => this.running.has(step) && pushPull.exchange(endpoint, nodeName, true, count, mergeAnswer);
     const checked = (problem: string | undefined) => (problem === undefined ? exchange() : fail(problem));
-    // As in HashiCorp Serf, the name in an operator's address is not checked.
-    if (nodeName !== "" && search !== undefined) pushPull.checkName(endpoint, nodeName, checked, search.accepts);
-    else if (nodeName === "" && options.requireNodeNames)
+    const accepts = search?.accepts ?? ((name: string) => this.isMemberAt(name, endpoint));
+    if (nodeName !== "") pushPull.checkName(endpoint, nodeName, checked, accepts);
+    else if (options.requireNodeNames)
       fail("memberlist: node names are required by configuration but one was not provided");
     else exchange();
+  }
+
+  /** The name is checked to keep clusters apart. A join of a member cannot merge any. */
+  private isMemberAt(name: string, endpoint: Endpoint): boolean {
+    const { table } = this.deps;
+    const row = table.find(name);
+    return row >= 0 && table.isLiving(row) && isSameEndpoint(table.view(row), endpoint);
   }
 
   private endSearch(step: Step, search: Search): void {

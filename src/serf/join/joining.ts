@@ -184,7 +184,7 @@ export class Joining {
     this.nextKnockerMs = nowMs + knockerPauseMs;
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
     // As if that member had begun the push/pull.
-    memberlist.joiner.joinMember(address, ({ joined }) => {
+    memberlist.join([address], ({ joined }) => {
       if (joined === 0 || this.isStopped) return;
       mark("a node joins the member that knocked");
       this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);

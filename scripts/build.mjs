@@ -71,7 +71,7 @@ const pluginsApart = {
  */
 const lateFunctions = {
   "node:child_process": ["execFile", "spawn", "spawnSync"],
-  "node:fs/promises": ["access", "open", "readFile", "rename", "rm", "stat"],
+  "node:fs/promises": ["access", "open", "readdir", "readFile", "readlink", "rename", "rm", "stat"],
   "node:readline": ["createInterface"],
   "node:timers/promises": ["setTimeout"],
   "node:vm": ["runInNewContext"],

@@ -1,6 +1,6 @@
 /** Finds the user at the other end of a TCP connection, in the socket tables of Linux. */
 
-import { readFile } from "node:fs/promises";
+import { readdir, readFile, readlink } from "node:fs/promises";
 import { endianness } from "node:os";
 import { type Endpoint, ipToBytes } from "../base/address.ts";
 
@@ -13,14 +13,19 @@ const connectedStates = ["01", "04", "05"];
 
 /** Rejects if the tables exist, but cannot be read now. */
 export async function findSocketUser(client: Endpoint, server: Endpoint): Promise<SocketUser> {
-  let user = userInTables(await readTablesInTurn(), client, server);
+  let row = findRow(await readTablesInTurn(), client, server);
   // The kernel can skip a row if other sockets close while it lists them.
-  if (user === "not-listed") user = userInTables(await readTablesInTurn(), client, server);
-  return typeof user === "number" && (await standsForOthers(user)) ? "not-listed" : user;
+  if (row === "not-listed") row = findRow(await readTablesInTurn(), client, server);
+  if (typeof row === "string") return row;
+  return (await standsForOthers(row.user)) && !(await isHeldHere(row.inode)) ? "not-listed" : row.user;
 }
 
 /** `tables` is the text of /proc/net/tcp and tcp6. */
-export function userInTables(tables: string, client: Endpoint, server: Endpoint): SocketUser {
+export function findRow(
+  tables: string,
+  client: Endpoint,
+  server: Endpoint,
+): { user: number; inode: string } | Exclude<SocketUser, number> {
   // Where the tables work, they list at least the server's own socket. WSL 1 has only their headings.
   if (!/^ *\d+: /m.test(tables)) return "unsupported";
   for (const width of [4, 16]) {
@@ -29,7 +34,7 @@ export function userInTables(tables: string, client: Endpoint, server: Endpoint)
     for (const [row] of tables.matchAll(new RegExp(`: ${from} ${to} .*`, "g"))) {
       const [, , , state = "", , , , user, , inode = "0"] = row.split(/ +/);
       // A socket that its process has closed has no inode, and is listed with user 0.
-      if (connectedStates.includes(state) && inode !== "0") return Number(user);
+      if (connectedStates.includes(state) && inode !== "0") return { user: Number(user), inode };
     }
   }
   return "not-listed";
@@ -62,6 +67,14 @@ function readTablesInTurn(): Promise<string> {
 async function standsForOthers(user: number): Promise<boolean> {
   if (user !== Number((await readIfOffered("/proc/sys/kernel/overflowuid")) || 65_534)) return false;
   return !/^\s*(0\s+0\s+4294967295\s*)?$/.test(await readIfOffered("/proc/self/uid_map"));
+}
+
+/** The kernel shows the open files of a process only to its own user, and never across a user namespace to the outside. */
+async function isHeldHere(inode: string): Promise<boolean> {
+  for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name)))
+    for (const descriptor of await readdir(`/proc/${pid}/fd`).catch(() => []))
+      if ((await readlink(`/proc/${pid}/fd/${descriptor}`).catch(() => "")) === `socket:[${inode}]`) return true;
+  return false;
 }
 
 async function readIfOffered(path: string): Promise<string> {

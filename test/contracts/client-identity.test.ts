@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { whyNotOwner } from "../../src/agent/rpc/client-identity.ts";
-import { userInTables } from "../../src/host/socket-user.ts";
+import { findRow } from "../../src/host/socket-user.ts";
 
 /** The server's end reads nothing, as while a request is being answered. */
 async function connection() {
@@ -62,13 +62,9 @@ test("only the row with both addresses and both ports names the user", () => {
   const row = (from: string, to: string, state: string, user: number, inode: number) =>
     `   1: ${from} ${to} ${state} 00000000:00000000 00:00000000 00000000  ${user}        0 ${inode} 1\n`;
   const find = (...rows: string[]) =>
-    userInTables(
-      heading + rows.join(""),
-      { address: "127.0.0.127", port: 0xa000 },
-      { address: "127.1.1.127", port: 1 },
-    );
+    findRow(heading + rows.join(""), { address: "127.0.0.127", port: 0xa000 }, { address: "127.1.1.127", port: 1 });
   const [client, server] = ["7F00007F:A000", "7F01017F:0001"];
-  expect(find(row(server, client, "01", 0, 7), row(client, server, "01", 1000, 8))).toBe(1000);
+  expect(find(row(server, client, "01", 0, 7), row(client, server, "01", 1000, 8))).toEqual({ user: 1000, inode: "8" });
   expect(find(row(server, client, "01", 0, 7))).toBe("not-listed");
   expect(find(row(client, "7F01017F:0002", "01", 0, 7), row("7F02027F:A000", server, "01", 0, 8))).toBe("not-listed");
   expect(find(row(client, server, "05", 0, 0), row(client, server, "02", 0, 9))).toBe("not-listed");

@@ -150,8 +150,10 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     "users outside its user namespace are not taken for the agent's user nobody",
     async () => {
       // Root outside owns the folder, and is "nobody" inside.
-      const { bringCode } = await startAgent(undefined, { user: 65_534, place: asNobody }, root);
+      const { agent, bringCode } = await startAgent(undefined, { user: 65_534, place: asNobody }, root);
       expect(await bringCode({ user: stranger })).toContain("its user is unknown");
+      const inside = ["nsenter", "--user", "--preserve-credentials", `--target=${agent.pid}`];
+      expect(await bringCode({ user: 65_534, place: inside })).toBe("ran");
     },
   );
 

@@ -139,6 +139,7 @@ test.each([
   [["user:a=x --fast", "member-join,member-leave=y", "./z"]],
   [["/bin/all.sh", "query:load=uptime"]],
   [["a.sh", "b.sh"]],
+  [["sh a.sh", "sh b.sh"]],
 ])("commas separate the event handlers %j in the environment", (eventHandlers) => {
   for (const text of [eventHandlers.join(","), `,${eventHandlers.join(", ")},\r`])
     expect(readEnvironment({ SERF_EVENT_HANDLERS: text }).source).toEqual({ eventHandlers });

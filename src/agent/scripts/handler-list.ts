@@ -5,7 +5,7 @@ import { parseEventFilters } from "./event-filter.ts";
 /** Each comma that is neither quoted nor escaped for the shell, and what has to be skipped to find it. */
 const commas = /\\.|'[^']*'|"(?:\\.|[^"\\])*"|,/g;
 
-/** In a text of one line, a comma separates if it follows a script without arguments, or if `filters=` follows it. */
+/** In a text of one line, a comma separates after a script without arguments, and before `filters=` or the same program. */
 export function splitHandlers(text: string): readonly string[] {
   const parts = text.includes("\n") || /^\s*\{\s*"/.test(text) ? text.split("\n") : splitAtCommas(text);
   return parts.map((part) => part.trim()).filter((part) => part !== "");
@@ -15,7 +15,10 @@ function splitAtCommas(line: string): readonly string[] {
   const handlers: string[] = [];
   let start = 0;
   for (const { 0: found, index } of line.matchAll(commas)) {
-    if (found !== "," || !separates(line.slice(start, index).trim(), line.slice(index + 1).trimStart())) continue;
+    if (found !== ",") continue;
+    const after = line.slice(index + 1).trimStart();
+    const endsList = after === "" && handlers.length > 0;
+    if (!endsList && !separates(line.slice(start, index).trim(), after)) continue;
     handlers.push(line.slice(start, index));
     start = index + 1;
   }
@@ -26,6 +29,8 @@ function separates(before: string, after: string): boolean {
   if (!before.includes("=") && areFilters(before)) return false;
   const script = before.slice(before.indexOf("=") + 1);
   if (/^[\w./~$-]*$/.test(script)) return true;
+  // The same program again, as in "sh a.sh,sh b.sh".
+  if (after.startsWith(`${script.split(" ")[0]} `)) return true;
   // An argument such as "role=web,user=bob".
   if (/\s\w+=\S*$/.test(script) && /^(user|query)=/.test(after)) return false;
   return areFilters(/^([^=]*)=/.exec(after)?.[1] ?? "");

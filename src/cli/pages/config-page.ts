@@ -43,7 +43,8 @@ ${exampleConfig}
 - \`-replay\` means \`-replay=true\`. To turn it off, write \`-replay=false\`. Write durations as in Go: \`300ms\`, \`1h30m\`.
 - The variable of a key is \`SERF_\` and the key in upper case, with \`_\` for a dot: \`SERF_MDNS_INTERFACE\`.
 - In variables, separate the entries of a list with commas: \`SERF_TAGS=role=web,dc=eu\`. Line feeds work too, and
-  commas then stay text. In event handlers, a comma separates only after a script without arguments, or before \`FILTER=\`.
+  commas then stay text. In event handlers, a comma separates only after a script without arguments, or before \`FILTER=\`
+  or the same program, as in \`sh a.sh,sh b.sh\`.
 - The agent prints the names of the variables that it uses. It ignores unknown ones, but warns if they resemble options.
 `;
 

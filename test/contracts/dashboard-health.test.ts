@@ -70,6 +70,10 @@ test("an agent that looks for its cluster is not ready, and lists no services", 
   for (const path of ["/readyz", "/v1/services"])
     expect((await askJson(url + path, {}, 503)).detail).toContain("a: refused");
   expect(await metrics(url)).toContain("serf_agent_joining 1");
+  const warningOf = async () => (await ask(`${url}/v1/events/deploy`, post)).headers["serf-warning"];
+  expect(await warningOf()).toBe("No other member was reached. The agent has not joined its cluster yet.");
+  agent.stats = () => ({ agent: { name: "one" }, event_handlers: {}, join: { state: "joined" } });
+  expect(await warningOf()).toBeUndefined();
   agent.userEvent = () => Promise.reject(new Error("the node has not joined its cluster yet"));
   await askJson(`${url}/v1/events/deploy`, post, 503);
 });

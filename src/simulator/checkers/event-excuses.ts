@@ -83,9 +83,11 @@ export function excuseOf(delivery: Delivery, facts: Circumstances): string | und
 function whyTakenForOld({ event, receiver, isToMember, isDirect }: Delivery, facts: Circumstances): string | undefined {
   if (!isToMember) return "sent before the receiver joined, without replay";
   const { atMs = 0, time = 0 } = facts.receiverMet ?? {};
-  const sinceStartMs = event.atMs - receiver.startedMs;
+  const errorEndMs = receiver.startedMs + roundingMs + facts.driftMs;
   if (isDirect && facts.time > time) return undefined;
-  if (sinceStartMs <= roundingMs + facts.driftMs) return "within the clocks' error of the receiver's start";
+  // In a burst, an event is sent long after it was accepted.
+  if (event.atMs <= errorEndMs && facts.time <= facts.times.newestUntil(errorEndMs))
+    return "within the clocks' error of the receiver's start";
   // A node tries several addresses at once, and each answer can show a later clock than the first.
   const joinTime = facts.times.newestUntil(atMs + receiver.serf.memberlist.options.streamTimeoutMs);
   if (!facts.areAgesOmitted || facts.time > joinTime) return undefined;

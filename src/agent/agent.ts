@@ -20,7 +20,7 @@ import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
-import { rememberCluster } from "./data-dir/former-cluster.ts";
+import { FormerCluster } from "./data-dir/former-cluster.ts";
 import { Examiner } from "./examination/examiner.ts";
 import type { Discovery } from "./joining/mdns.ts";
 import { logJoined, logJoining } from "./joining/retry-join.ts";
@@ -67,6 +67,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private readonly receivers = new Set<(event: SerfEvent) => void>();
   private rpc: RpcServer | undefined;
   private discovery: Discovery | undefined;
+  private formerCluster: FormerCluster | undefined;
   private shutdownUnderWay: Promise<void> | undefined;
   private isClosing = false;
   private resolveEnded: (end: NodeEnd) => void = () => undefined;
@@ -119,7 +120,8 @@ export class Agent extends ClusterNode implements ServedAgent {
     }
     this.serf.start();
     this.tags.start();
-    rememberCluster(this.config.dataDir, this.serf.joining, this.host.logger);
+    const { dataDir, retryJoin } = this.config;
+    if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
     this.discovery?.start();
     // The watch reads the usage of the whole process. Agents that share a process would all react to the same usage.
@@ -347,6 +349,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.watch.stop();
     this.tags.stop();
     this.runs.stop();
+    this.formerCluster?.stop();
     this.log("INFO", "requesting serf shutdown");
     // Reports the events that coalescing held back. Their scripts start, but the agent does not wait for them.
     this.serf.drain(() => this.serf.shutdown());
@@ -369,6 +372,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private receiveEvent(event: SerfEvent): void {
     this.log("INFO", `Received event: ${describeEvent(event)}`);
     this.scripts.handle(event);
+    if ("members" in event) this.formerCluster?.review();
     for (const receive of [...this.receivers]) receive(event);
     this.deliver(event);
   }

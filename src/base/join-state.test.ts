@@ -17,8 +17,23 @@ test.each<[string, Partial<JoinFacts>, string, boolean, boolean]>([
     true,
   ],
   ["that has met a member", { hasMetMember: true, isTrying: true, seeds: "none" }, "joined", true, false],
+  ["that has met a member which knew it", { hasMetMember: true, missesFormer: true }, "joined", true, false],
+  ["that has met all former members", { hasMetMember: true, isReturning: true }, "joined", true, false],
+  [
+    "that has met a stranger on its way to former members",
+    { hasMetMember: true, isReturning: true, missesFormer: true },
+    "joining",
+    false,
+    true,
+  ],
 ])("a node %s has one state for all readers", (_, facts, state, isSettled, looks) => {
-  const alone = { hasMetMember: false, isTrying: false, missesFormer: false, seeds: "has none" } as const;
+  const alone = {
+    hasMetMember: false,
+    isReturning: false,
+    isTrying: false,
+    missesFormer: false,
+    seeds: "has none",
+  } as const;
   expect(judgeJoin({ ...alone, ...facts })).toEqual({ state, isSettled });
   expect([isLooking(state), whyNotJoined({ join: { state } }) !== undefined]).toEqual([looks, looks]);
 });

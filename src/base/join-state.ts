@@ -3,7 +3,7 @@
 /**
  * Whether a node is part of its cluster yet:
  * - "standalone": it has no address to join, and has met no member.
- * - "joining": its first attempt is under way, or it is a seed that waits for members from before its start.
+ * - "joining": its first attempt is under way, or it waits a moment for members from before its start.
  * - "searching": its seeds or former members did not answer. It keeps trying.
  * - "first": all seeds led to the node itself. It keeps trying, because a name can get more addresses.
  * - "joined": it has exchanged its state with a member. A later partition does not change that.
@@ -28,6 +28,8 @@ export const heldEventsMs = 10 * 60_000;
 
 export interface JoinFacts {
   readonly hasMetMember: boolean;
+  /** That member did not know it, and former ones may still answer. Seeds that restart together meet each other first. */
+  readonly isReturning: boolean;
   /** A first attempt is under way, or a wait for members to make contact. */
   readonly isTrying: boolean;
   /** It was in a cluster before its start, and still expects to find it. */
@@ -42,9 +44,9 @@ export interface JoinVerdict {
   readonly isSettled: boolean;
 }
 
-export function judgeJoin({ hasMetMember, isTrying, missesFormer, seeds }: JoinFacts): JoinVerdict {
-  if (hasMetMember) return { state: "joined", isSettled: true };
-  if (isTrying) return { state: "joining", isSettled: false };
+export function judgeJoin({ hasMetMember, isReturning, isTrying, missesFormer, seeds }: JoinFacts): JoinVerdict {
+  if (hasMetMember && !(isReturning && missesFormer)) return { state: "joined", isSettled: true };
+  if (hasMetMember || isTrying) return { state: "joining", isSettled: false };
   if (seeds === "none") return { state: "searching", isSettled: false };
   if (missesFormer || seeds === "only itself") return { state: "searching", isSettled: true };
   return { state: seeds === "has none" ? "standalone" : "first", isSettled: true };

@@ -4,6 +4,7 @@
  */
 
 import type { Endpoint } from "../base/address.ts";
+import type { NodeStateRecord } from "../wire/messages.ts";
 import type { QueuedListener } from "./gossip/broadcast-queue.ts";
 import type { Member } from "./members/member.ts";
 
@@ -19,6 +20,8 @@ export interface UserDataDelegate {
   whenQueued?(listener: QueuedListener): void;
   /** Data for a push/pull. If the other side began it, `received` is that side's data. */
   localState(join: boolean, received?: Uint8Array): Uint8Array;
+  /** @internal Called before the members of a push/pull are merged. */
+  notePeers?(peers: readonly NodeStateRecord[]): void;
   /** Merges the data of the other side of a push/pull. It may queue broadcasts. */
   mergeRemoteState(state: Uint8Array, join: boolean): void;
   /**

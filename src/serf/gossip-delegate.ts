@@ -9,8 +9,10 @@ import { finish, WorkSlice } from "../base/work-slice.ts";
 import type { UserDataDelegate } from "../memberlist/delegates.ts";
 import type { BroadcastQueue, QueuedListener } from "../memberlist/gossip/broadcast-queue.ts";
 import { isGone } from "../memberlist/members/transitions.ts";
+import type { NodeStateRecord } from "../wire/messages.ts";
 import type { SerfDeps } from "./deps.ts";
 import type { Meeting, OwnJoin } from "./events/horizon.ts";
+import { LateReturn } from "./events/late-return.ts";
 import type { LoneEvents } from "./events/lone-events.ts";
 import type { Joining } from "./join/joining.ts";
 import { decodeSerfMessage, encodeSerfMessage, type LeaveIntent, type Relay, type SerfMessage } from "./messages.ts";
@@ -41,6 +43,7 @@ export class GossipDelegate implements UserDataDelegate {
   private readonly host: Host;
   private readonly rejectionLog: RateLimitedLog;
   private readonly startedMs: number;
+  private readonly lateReturn: LateReturn;
   /** Gossip repeats events also to a node that has restarted since. Its first push/pull shows which are old. */
   private readonly earlyEvents: { readonly bytes: Uint8Array; readonly arrivedMs: number; readonly time: number }[] =
     [];
@@ -49,6 +52,7 @@ export class GossipDelegate implements UserDataDelegate {
     this.deps = deps;
     this.host = host;
     this.startedMs = host.clock.monotonicMs();
+    this.lateReturn = new LateReturn({ ...deps, hasEvents: () => deps.events.recent().length > 0 }, host);
     this.rejectionLog = RateLimitedLog.perMinute(host);
   }
 
@@ -94,7 +98,7 @@ export class GossipDelegate implements UserDataDelegate {
   localState(join: boolean, received?: Uint8Array): Uint8Array {
     const asked = received && received.length > 0 ? openPushPull(received) : undefined;
     const askedDigest = asked === undefined || isRejected(asked) ? undefined : asked.eventSums;
-    const state = localState(this.deps, join, askedDigest);
+    const state = { ...localState(this.deps, join, askedDigest), lateReturn: this.lateReturn.notice };
     return encodePushPull(this.mayResendEvents(received) ? { ...state, events: [] } : state);
   }
 
@@ -103,6 +107,10 @@ export class GossipDelegate implements UserDataDelegate {
     if (this.deps.lone.isEmpty) return false;
     const remote = received && decodePushPull(received);
     return remote === undefined || isRejected(remote) || remote.statusTimes.has(this.deps.options.nodeName);
+  }
+
+  notePeers(peers: readonly NodeStateRecord[]): void {
+    this.lateReturn.notePeers(peers);
   }
 
   mergeRemoteState(state: Uint8Array): void {
@@ -131,12 +139,14 @@ export class GossipDelegate implements UserDataDelegate {
     // Serf lists failed members for longer than memberlist does.
     const { listedState = "dead" } = memberlist().names.own;
     const listing = !remote.statusTimes.has(options.nodeName) ? "none" : isGone(listedState) ? "gone" : "living";
-    const replay = own?.replay ?? (!hasJoined && replays);
+    const returnTime = this.lateReturn.judge(remote);
+    const replay = own?.replay ?? ((!hasJoined || returnTime !== undefined) && replays);
     return {
       isFirst: !hasJoined,
       replay,
       listing,
       own,
+      returnTime,
       earlyTime: Math.min(remote.eventTime, ...this.earlyEvents.map(({ time }) => time)),
       startedMs: this.startedMs,
       nowMs: this.host.clock.monotonicMs(),

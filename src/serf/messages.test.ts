@@ -175,6 +175,7 @@ test("a push/pull survives encoding and decoding", () => {
     events: fc.array(fc.record({ time, items: fc.array(item) })),
     queryTime: time,
     eventSums: fc.uint8Array(),
+    lateReturn: fc.option(fc.record({ eventTime: time, names: fc.array(name) }), { nil: undefined }),
   });
   fc.assert(
     fc.property(pushPull, (value) => {

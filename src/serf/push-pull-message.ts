@@ -38,6 +38,8 @@ const slot = nullable(struct({ time: field("LTime", u64), items: field("Events",
 /** HashiCorp Serf sends its whole ring of events, with nil for each empty slot. */
 const slots = list(slot);
 
+const lateReturn = struct({ eventTime: field("EventLTime", u64), names: field("Names", list(text)) });
+
 const pushPull = struct({
   lamportTime: field("LTime", u64),
   statusTimes: field("StatusLTimes", unread),
@@ -47,6 +49,8 @@ const pushPull = struct({
   queryTime: field("QueryLTime", u64),
   /** Only serf-ts sends it. HashiCorp Serf skips it. See `EventDigest`. */
   eventSums: optionalField("EventSums", bytes),
+  /** The same. See `LateReturn`. */
+  lateReturn: optionalField("Return", nullable(lateReturn)),
 });
 
 export type RecentEvent = Value<typeof recentEvent>;
@@ -65,11 +69,14 @@ export interface PushPullMessage {
   readonly queryTime: number;
   /** A digest of the known user events. The answer brings those that differ. Empty in an answer. */
   readonly eventSums: Uint8Array;
+  /** These members entered the cluster with the sender, when its event clock showed this time. */
+  readonly lateReturn?: Value<typeof lateReturn> | undefined;
 }
 
 export function encodePushPull(value: PushPullMessage): Uint8Array {
   const encoded = {
     ...value,
+    lateReturn: value.lateReturn,
     statusTimes: statusTimes.encode(value.statusTimes),
     leftMembers: leftMembers.encode(value.leftMembers),
     slots: slots.encode(value.events.map(({ time, items }) => ({ time, items: recentEvents.encode(items) }))),
@@ -99,7 +106,7 @@ export function* readPushPull(received: Uint8Array, slice: WorkSlice): Generator
   if (isRejected(left)) return explainRejected(left, unreadable);
   const events = yield* readSlots(opened.slots, slice);
   if (isRejected(events)) return explainRejected(events, unreadable);
-  const { lamportTime, eventTime, queryTime, eventSums } = opened;
+  const { lamportTime, eventTime, queryTime, eventSums, lateReturn } = opened;
   return {
     kind: "push-pull",
     lamportTime,
@@ -109,6 +116,7 @@ export function* readPushPull(received: Uint8Array, slice: WorkSlice): Generator
     events,
     queryTime,
     eventSums,
+    ...(lateReturn && { lateReturn }),
   };
 }
 

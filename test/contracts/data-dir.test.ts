@@ -2,11 +2,20 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { Server } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { claimDataDir } from "../../src/agent/data-dir/claim.ts";
+import { claimDataDir, withoutClosedDataDir } from "../../src/agent/data-dir/claim.ts";
 import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { tryLockDirectory } from "../../src/host/directory-lock.ts";
 import { hasLastingMount } from "../../src/host/volumes.ts";
@@ -258,3 +267,59 @@ describe("two agents with one data directory", () => {
     },
   );
 });
+
+describe("the record of the cluster", () => {
+  /** The seed has left a member that does not know it as a seed, and so does not knock. */
+  async function afterFirstRun() {
+    const dataDir = await sandbox.folder();
+    const address = `127.0.0.1:${await sandbox.port()}`;
+    const options = { nodeName: "seed", bind: address, dataDir, retryJoin: [address] };
+    const seed = await start(options);
+    await start({ nodeName: "web", startJoin: [address] });
+    const path = join(dataDir, "joined");
+    await waitFor(() => existsSync(path) && readFileSync(path, "utf8").includes("web"), { what: "the saved member" });
+    await seed.leave();
+    await seed.shutdown();
+    return options;
+  }
+  const triesOf = (agent: Agent) => agent.logs.lines().filter((line) => line.includes("Attempting re-join"));
+
+  test("leads a seed back to its members, but not one with other seeds or another address", async () => {
+    const options = await afterFirstRun();
+    for (const changed of [{ retryJoin: [] }, { bind: "127.0.0.1:0" }]) {
+      const other = await start({ ...options, ...changed });
+      expect(triesOf(other)).toEqual([]);
+      await other.shutdown();
+    }
+    const seed = await start(options);
+    await seed.joined;
+    expect(seed.members().map(({ name, status }) => `${name} ${status}`)).toContain("web alive");
+  });
+
+  test("does not stop the agent if it is damaged", async () => {
+    const dataDir = await sandbox.folder();
+    writeFileSync(join(dataDir, "joined"), "{");
+    expect(warningsOf(await start({ dataDir }))).toEqual([expect.stringContaining("record of the agent's cluster")]);
+  });
+});
+
+test.skipIf(process.geteuid === undefined)(
+  "a data_dir that the user cannot enter is left out only if the snapshot is elsewhere",
+  async () => {
+    const dataDir = await sandbox.folder();
+    const warnings: string[] = [];
+    const used = (snapshotPath: string) =>
+      withoutClosedDataDir({ dataDir, snapshotPath }, (warning) => warnings.push(warning)).dataDir;
+    expect(used("/elsewhere/snapshot")).toBe(dataDir);
+    const user = process.geteuid!();
+    chmodSync(dataDir, 0);
+    process.seteuid!(user === 0 ? 65_534 : user);
+    try {
+      expect(["", join(dataDir, "snapshot"), "/elsewhere/snapshot"].map(used)).toEqual([dataDir, dataDir, ""]);
+    } finally {
+      process.seteuid!(user);
+      chmodSync(dataDir, 0o700);
+    }
+    expect(warnings).toEqual([expect.stringContaining(`cannot enter data_dir ${dataDir}`)]);
+  },
+);

@@ -5,7 +5,7 @@ import type { KeyReport } from "../../src/base/key-report.ts";
 import type { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
 import type { SeedPlan } from "../../src/serf/join/retry-loop.ts";
-import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, omitAges, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
 
 const empty = new Uint8Array();
 const nothing = () => undefined;
@@ -39,14 +39,6 @@ function restart(cluster: SerfCluster, { name, host, serf }: SimulatedNode): Sim
 function closedPort(cluster: SerfCluster, address: string): string {
   cluster.network.crash(cluster.network.createHost({ address }));
   return address;
-}
-
-/** As HashiCorp Serf does. */
-function omitAges({ serf }: SimulatedNode): void {
-  const { events } = serf.inspect();
-  const recent = events.recent.bind(events);
-  events.recent = (digest) =>
-    recent(digest).map(({ time, items }) => ({ time, items: items.map((item) => ({ ...item, ageMs: undefined })) }));
 }
 
 /** As HashiCorp Serf 0.6 does: it announces no later protocol, and closes a stream that begins with a ping. */

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { countOf, SerfCluster, type SimulatedNode, statusOf } from "../support/serf-cluster.ts";
+import { countOf, omitAges, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
 
 function keep({ serf }: SimulatedNode, addresses: readonly string[]): void {
   serf.joining.keep({ addresses, replay: false, intervalMs: 30_000 });
@@ -127,4 +127,113 @@ test("a young seed does not join a member that pings it while it leaves", () => 
   member.serf.memberlist.joiner.knocks.atAddress(seed.serf.localMember);
   cluster.network.run(1_000);
   expect(seed.host.logger.lines.filter(({ message }) => message.includes("looking for this node"))).toEqual([]);
+});
+
+/** Starts a node again as an agent with a data directory does. */
+function restartWithMemory(cluster: SerfCluster, nodes: readonly SimulatedNode[], index: number, seeds: string[]) {
+  const { name, host } = nodes[index]!;
+  const others = nodes.filter((node) => node.name !== name);
+  const formerAlive = others.map((node) => ({ name: node.name, address: `${node.host.address}:${node.host.port}` }));
+  const seed = cluster.start(name, {}, host.address);
+  seed.serf.joining.recall({ formerAlive, formerFailed: [], patienceMs: 60_000 });
+  keep(seed, seeds);
+  return seed;
+}
+
+const stateOf = ({ serf }: SimulatedNode) => serf.joining.status.state;
+const userEventsOf = (node: SimulatedNode) => told(node).filter((line) => line.startsWith("user "));
+const send = ({ serf }: SimulatedNode, name: string) => serf.userEvent(name, new Uint8Array(), false);
+
+test.each(Object.keys(ends) as (keyof typeof ends)[])(
+  "after %s, a seed that remembers members is back although none of them knocks",
+  (end) => {
+    const { cluster, nodes } = startCluster(1, 4, []);
+    ends[end](cluster, nodes[0]!);
+    cluster.network.run(100_000);
+    const all = [restartWithMemory(cluster, nodes, 0, ["10.0.0.1"]), ...nodes.slice(1)];
+    cluster.expectSoon(() => all.every((node) => countOf(node, "alive") === 4), "it is back", 1_000);
+    cluster.network.run(100_000);
+    expect(all.map((node) => statusOf(node, "node-1"))).toEqual(all.map(() => "alive"));
+  },
+);
+
+test("two seeds that restart together have not joined before they know their former members", () => {
+  const seeds = ["10.0.0.1", "10.0.0.2"];
+  for (let seed = 1; seed <= 10; seed++) {
+    const { cluster, nodes } = startCluster(seed, 4, seeds);
+    for (const node of nodes.slice(0, 2)) ends["a kill"](cluster, node);
+    cluster.network.run(60_000);
+    const again = [0, 1].map((index) => restartWithMemory(cluster, nodes, index, seeds));
+    const joinedWith = new Map<string, string | undefined>();
+    for (const node of again)
+      node.serf.joining.watch(() => {
+        if (stateOf(node) === "joined" && !joinedWith.has(node.name))
+          joinedWith.set(node.name, statusOf(node, "node-4"));
+      });
+    cluster.network.run(100);
+    expect([...joinedWith.values()]).toEqual(["alive", "alive"]);
+  }
+});
+
+test("two seeds whose members are switched off have joined each other after 3 s", () => {
+  const seeds = ["10.0.0.1", "10.0.0.2"];
+  const { cluster, nodes } = startCluster(1, 4, seeds);
+  for (const node of nodes) ends["a power loss"](cluster, node);
+  const again = [0, 1].map((index) => restartWithMemory(cluster, nodes, index, seeds));
+  send(again[0]!, "deploy");
+  cluster.network.run(2_900);
+  expect(again.map(stateOf)).toEqual(["joining", "joining"]);
+  cluster.network.run(200);
+  expect(again.map(stateOf)).toEqual(["joined", "joined"]);
+  cluster.network.run(1_100);
+  expect(again.map(userEventsOf)).toEqual([["user deploy"], ["user deploy"]]);
+});
+
+test.each([
+  ["silent searches for a minute", "a power loss", "searching"],
+  ["stopped is the first after 3 s", "a kill", "first"],
+] as const)("the only seed whose former members are %s", (_, end, state) => {
+  const { cluster, nodes } = startCluster(1, 3);
+  for (const node of nodes) ends[end](cluster, node);
+  const seed = restartWithMemory(cluster, nodes, 0, ["10.0.0.1"]);
+  cluster.network.run(3_001);
+  expect(seed.serf.joining.isLooking).toBe(state === "searching");
+  cluster.network.run(56_000);
+  expect(stateOf(seed)).toBe(state);
+  cluster.network.run(1_000);
+  expect(stateOf(seed)).toBe("first");
+});
+
+test("old events of members without ages run neither on the seed nor on a newcomer that has reached it first", () => {
+  const { cluster, nodes } = startCluster(1, 3, []);
+  for (const node of nodes.slice(1)) omitAges(node);
+  for (let count = 0; count < 20; count++) send(nodes[1]!, "old");
+  cluster.network.run(5_000);
+  ends["a kill"](cluster, nodes[0]!);
+  cluster.network.run(40_000);
+  const [seed, newcomer] = [cluster.start("node-1", {}, "10.0.0.1"), cluster.start("newcomer")];
+  cluster.join(newcomer, seed, false);
+  send(newcomer, "early");
+  cluster.expectSoon(() => countOf(newcomer, "alive") === 4, "the former members reconnect", 300_000);
+  cluster.network.run(1_000);
+  send(nodes[1]!, "new");
+  cluster.network.run(300_000);
+  for (const node of [seed, newcomer]) expect(userEventsOf(node)).toEqual(["user early", "user new"]);
+  expect(seed.host.logger.lines.filter(({ message }) => message.includes("may ignore the user events"))).toHaveLength(
+    1,
+  );
+});
+
+test("after a partition, the first node gets the events that members without ages have sent meanwhile", () => {
+  const { cluster, nodes } = startCluster(1, 3, []);
+  for (const node of nodes.slice(1)) omitAges(node);
+  cluster.network.partition(
+    [nodes[0]!.host],
+    nodes.slice(1).map(({ host }) => host),
+  );
+  cluster.network.run(100_000);
+  send(nodes[1]!, "missed");
+  cluster.network.run(10_000);
+  cluster.network.heal();
+  cluster.expectSoon(() => userEventsOf(nodes[0]!).length === 1, "it gets the event", 300_000);
 });

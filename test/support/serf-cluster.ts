@@ -88,3 +88,11 @@ export function told(node: SimulatedNode): string[] {
       : `${event.kind} ${event.members.map(({ name }) => name).join(",")}`,
   );
 }
+
+/** Makes a node send its events without their ages, as HashiCorp Serf does. */
+export function omitAges({ serf }: SimulatedNode): void {
+  const { events } = serf.inspect();
+  const recent = events.recent.bind(events);
+  events.recent = (digest) =>
+    recent(digest).map(({ time, items }) => ({ time, items: items.map((item) => ({ ...item, ageMs: undefined })) }));
+}

@@ -1,6 +1,7 @@
 /** Makes an agent the only one that uses its data directory. */
 
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, statSync } from "node:fs";
+import { join, resolve, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatDuration } from "../../base/duration.ts";
 import { SerfError } from "../../base/errors.ts";
@@ -34,6 +35,32 @@ export async function claimDataDir(
   throw new SerfError("STATE_FILE_FAILED", `Another running agent uses data_dir ${dataDir}`, {
     hint: "Stop that agent, or give each agent its own -data-dir.",
   });
+}
+
+/**
+ * The image sets `data_dir`, also for a user who cannot enter that volume and keeps the snapshot elsewhere. Such an agent
+ * runs without it. Any other one fails when it reads its state, because the directory may hold its keys.
+ */
+export function withoutClosedDataDir<C extends { readonly dataDir: string; readonly snapshotPath: string }>(
+  config: C,
+  warn: (message: string) => void,
+): C {
+  const { dataDir, snapshotPath } = config;
+  const hasOwnPlace = snapshotPath !== "" && !resolve(snapshotPath).startsWith(resolve(dataDir) + sep);
+  if (dataDir === "" || !hasOwnPlace || mayEnter(dataDir)) return config;
+  warn(
+    `This user cannot enter data_dir ${dataDir}, so keys and plugins are neither read nor saved there. Set -data-dir`,
+  );
+  return { ...config, dataDir: "" };
+}
+
+function mayEnter(folder: string): boolean {
+  try {
+    statSync(join(folder, "keyring"));
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "EACCES";
+  }
 }
 
 /** False only if the directory exists, and this user may not write to it. */

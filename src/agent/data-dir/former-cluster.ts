@@ -1,24 +1,120 @@
+/** What the data directory remembers of the agent's cluster. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { Logger } from "../../base/host.ts";
-import type { Joining } from "../../serf/join/joining.ts";
-import { writeStateFile } from "./state-file.ts";
+import * as v from "valibot";
+import { formatEndpoint } from "../../base/address.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Host, Timer } from "../../base/host.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { readStateFile, writeStateFile } from "./state-file.ts";
+
+/** One that answers is enough. */
+const membersMax = 8;
+/** A seed whose former members are silent for this time works as a cluster of one. They may all be switched off. */
+const patienceMs = 60_000;
+/** The shortest time between two changes of the file. */
+const pauseMs = 1_000;
+
+const members = v.array(v.object({ name: v.string(), address: v.string() }));
+const file = {
+  what: "record of the agent's cluster",
+  schema: v.object({
+    version: v.literal(1),
+    seed: v.optional(v.object({ address: v.string(), seeds: v.array(v.string()), alive: members, failed: members })),
+  }),
+  hint: "",
+};
+type Saved = v.InferOutput<typeof file.schema>;
 
 /**
- * Keeps a file in the data directory once the agent has been in a cluster. The first agent of a cluster often has
- * no seeds itself. After a restart, only this file shows it that members may be looking for it.
+ * Keeps a file once the agent has been in a cluster. The first agent of a cluster often has no seeds itself. After a
+ * restart, only this file shows it that members may be looking for it.
+ *
+ * A seed also saves a few members, because its seeds may lead only to itself, and not all members knock. It uses them
+ * only with the same address and seeds: a copy of the directory, or new seeds, may stand for another cluster.
  */
-export function rememberCluster(dataDir: string, joining: Joining, logger: Logger): void {
-  if (dataDir === "") return;
-  const path = join(dataDir, "joined");
-  if (existsSync(path)) {
-    joining.expectKnocks();
-    return;
+export class FormerCluster {
+  private readonly path: string;
+  private readonly serf: Serf;
+  private readonly host: Host;
+  private saved: Saved | undefined;
+  private pause: Timer | undefined;
+  private hasChanged = false;
+  private hasWarned = false;
+  private isStopped = false;
+
+  /** `seeds`: those of the configuration. Call it right after the node's start. */
+  constructor(dataDir: string, seeds: readonly string[], serf: Serf, host: Host) {
+    this.path = join(dataDir, "joined");
+    this.serf = serf;
+    this.host = host;
+    serf.joining.watch(() => this.review());
+    if (!existsSync(this.path)) return;
+    serf.joining.expectKnocks();
+    this.saved = this.read();
+    const { seed } = this.saved ?? {};
+    if (seed?.address === formatEndpoint(serf.localMember) && keyOf(seed.seeds) === keyOf(seeds))
+      serf.joining.recall({ formerAlive: seed.alive, formerFailed: seed.failed, patienceMs });
   }
-  const stop = joining.watch(() => {
-    if (!joining.hasJoined) return;
-    stop();
-    const problem = writeStateFile(path, { version: 1 });
-    if (problem !== undefined) logger.log("WARN", `agent: Failed to note the join in the data directory: ${problem}`);
-  });
+
+  /** The members may have changed. */
+  review(): void {
+    this.hasChanged = this.pause !== undefined;
+    if (this.hasChanged || this.isStopped || this.serf.joining.status.state !== "joined") return;
+    const content = this.describe();
+    if (JSON.stringify(content) === JSON.stringify(this.saved)) return;
+    const problem = writeStateFile(this.path, content);
+    if (problem === undefined) this.saved = content;
+    else this.warn(`Failed to note the join in the data directory: ${problem}`);
+    this.pause = this.host.timers.after(pauseMs, () => {
+      this.pause = undefined;
+      if (this.hasChanged) this.review();
+    });
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.pause?.cancel();
+  }
+
+  private describe(): Saved {
+    const { joining, localMember, memberlist } = this.serf;
+    if (!memberlist.joiner.hasReachedSelf) return { version: 1 };
+    // The saved ones come first, so that the file rarely changes.
+    const kept = new Set(this.saved?.seed?.alive.map(({ name }) => name));
+    const choose = (status: SerfMember["status"], count: number) =>
+      this.serf
+        .members()
+        .filter((member) => member.status === status && member.name !== localMember.name)
+        .sort((a, b) => Number(kept.has(b.name)) - Number(kept.has(a.name)))
+        .slice(0, count)
+        .map((member) => ({ name: member.name, address: formatEndpoint(member) }));
+    const alive = choose("alive", membersMax);
+    const failed = choose("failed", membersMax - alive.length);
+    return {
+      version: 1,
+      seed: { address: formatEndpoint(localMember), seeds: [...joining.status.seeds], alive, failed },
+    };
+  }
+
+  /** The agent can do without the members, so a damaged file does not stop it. */
+  private read(): Saved | undefined {
+    try {
+      return readStateFile(this.path, file);
+    } catch (error) {
+      this.warn(messageOf(error));
+      return undefined;
+    }
+  }
+
+  private warn(text: string): void {
+    if (!this.hasWarned) this.host.logger.log("WARN", `agent: ${text}`);
+    this.hasWarned = true;
+  }
+}
+
+function keyOf(seeds: readonly string[]): string {
+  return JSON.stringify([...new Set(seeds)].sort());
 }

@@ -89,6 +89,7 @@ export class StateMerger {
       isAnswer: state.isAnswer === true,
     };
     this.deps.names.receiveListing(own && this.asMember(own), source);
+    this.deps.delegates.userData?.notePeers?.(state.nodes);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";
     this.proceed(state);
   }

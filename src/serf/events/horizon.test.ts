@@ -73,6 +73,7 @@ describe("a push/pull", () => {
     ],
     ["with ages after such a restart needs no gossip", { isFirst: true, listing: "living" }, sinceStart, false],
     ["between members skips nothing more", { listing: "living" }, joined, false],
+    ["of a late return skips by time", { listing: "gone", returnTime: 8 }, { ...joined, sinceTime: 8 }, false],
     ["that strangers begin skips nothing more: they may be a lost half", {}, joined, false],
     ["of a member's join to its cluster skips nothing more", { own: member, listing: "gone" }, joined, false],
     ["of a member's join to strangers skips their events", { own: member }, { ...joined, strangers }, true],

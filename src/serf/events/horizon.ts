@@ -84,6 +84,8 @@ export interface Meeting {
   readonly own: Omit<OwnJoin, "replay"> | undefined;
   /** The oldest Lamport time of the events that gossip brought before the first push/pull. */
   readonly earlyTime?: number;
+  /** This node, or one that it had met, finds its former cluster only now. That one's event clock shows this time. */
+  readonly returnTime?: number | undefined;
   readonly startedMs: number;
   readonly nowMs: number;
 }
@@ -102,7 +104,7 @@ export function moveHorizon(
   meeting: Meeting,
   { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
 ): Horizon {
-  const { earlyTime = eventTime, isFirst, listing, nowMs, own, replay, startedMs } = meeting;
+  const { earlyTime = eventTime, isFirst, listing, nowMs, own, replay, returnTime, startedMs } = meeting;
   if (replay) return { ...openHorizon, restoredTime: horizon.restoredTime, sinceTime: horizon.sinceTime };
   const sinceTime = Math.max(horizon.sinceTime, eventTime);
   const lacksAges = events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
@@ -116,6 +118,7 @@ export function moveHorizon(
       ...(listing === "living" && lacksAges && eventTime - earlyTime < backlogTimes && { gossip }),
     };
   }
+  if (returnTime !== undefined) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, returnTime) };
   // A member loses no event of its own cluster by a join.
   if (own === undefined || (listing !== "none" && !own.isNewcomer)) return horizon;
   if (lacksAges) return { ...horizon, sinceTime };

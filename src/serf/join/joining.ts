@@ -9,7 +9,7 @@ import type { OwnJoin } from "../events/horizon.ts";
 import type { Snapshot } from "../snapshots/snapshot.ts";
 import { describeFailures } from "./join-failures.ts";
 import { joinsKnocker } from "./knock-rule.ts";
-import { Rejoiner } from "./rejoiner.ts";
+import { type FormerMembers, Rejoiner } from "./rejoiner.ts";
 import { RetryLoop, type SeedPlan } from "./retry-loop.ts";
 import { SendGate } from "./send-gate.ts";
 
@@ -44,12 +44,15 @@ export class Joining {
   private readonly deps: JoiningDeps;
   private readonly host: Host;
   private readonly loop: RetryLoop;
-  private readonly rejoiner: Rejoiner | undefined;
+  private rejoiner: Rejoiner | undefined;
   private readonly gate: SendGate;
   private readonly running = new Set<OwnJoin>();
   private readonly listeners = new Set<() => void>();
   private current: JoinState = "standalone";
   private sinceMs: number;
+  private hasMet = false;
+  /** The first member that it has met did not know it, and the time for the former ones to answer is not over. */
+  private awaitsFormer = false;
   /** The attempts under way that are not retries and began before the node had joined. */
   private firstAttempts = 0;
   private hasTriedAddresses = false;
@@ -69,13 +72,8 @@ export class Joining {
     this.sinceMs = host.clock.wallMs();
     this.startedMs = host.clock.monotonicMs();
     this.gate = new SendGate(host, () => this.review());
-    // No join intent follows, as after a reconnect: the other members never heard that this node left.
-    const rejoin = (addresses: readonly string[], search: Search, done: () => void) =>
-      this.exchange(addresses, deps.options.replayOnRejoin, () => this.isStopped || done(), search);
-    this.rejoiner = deps.snapshot && new Rejoiner({ ...deps, snapshot: deps.snapshot, join: rejoin }, host);
-    const { rejoiner } = this;
-    const hasJoined = () => this.hasJoined;
-    this.loop = new RetryLoop({ ...deps, rejoiner, hasJoined, join: (...given) => this.attempt(...given) }, host);
+    const state = { rejoiner: () => this.rejoiner, hasJoined: () => this.hasJoined };
+    this.loop = new RetryLoop({ ...deps, ...state, join: (...given) => this.attempt(...given) }, host);
   }
 
   get status(): JoinStatus {
@@ -83,8 +81,14 @@ export class Joining {
     return { state, sinceMs, seeds: this.loop.addresses, attempts, lastFailure };
   }
 
+  /** True once the node has met a member. */
   get hasJoined(): boolean {
-    return this.current === "joined";
+    return this.hasMet;
+  }
+
+  /** True while it has met only members that did not know it, and still tries its former ones. */
+  get isReturning(): boolean {
+    return this.hasMet && this.current !== "joined";
   }
 
   /** True while the node knows of a cluster that it has not met. */
@@ -120,11 +124,16 @@ export class Joining {
 
   /** Tries the members of the snapshot. */
   start(): void {
-    if (this.rejoiner === undefined) return;
-    if (this.deps.snapshot?.hadLeftMembers) this.expectKnocks();
-    this.beginFirst();
-    this.rejoiner.start(() => this.endFirst());
-    if (this.rejoiner.missesAlive) this.loop.start();
+    const { snapshot } = this.deps;
+    if (snapshot === undefined) return;
+    if (snapshot.hadLeftMembers) this.expectKnocks();
+    // No join intent follows, as after a reconnect: the other members never heard that this node left.
+    this.rejoin(snapshot, () => undefined);
+  }
+
+  /** Tries these members too, unless the snapshot had some. Call it right after the start. */
+  recall(former: FormerMembers): void {
+    if (this.rejoiner?.isEmpty !== false) this.rejoin(former, () => this.deps.announce());
   }
 
   /** The node has asked the network for addresses to join. The wait for answers counts as a first attempt. */
@@ -180,7 +189,8 @@ export class Joining {
     // A member that leaves still probes until it shuts down.
     const isFromMember = known !== undefined && known.status !== "failed" && isSameEndpoint(known, sender);
     const knock = { isByName, isFromMember };
-    if (!joinsKnocker({ state: this.current, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
+    const state = this.hasMet ? "joined" : this.current;
+    if (!joinsKnocker({ state, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
     this.nextKnockerMs = nowMs + knockerPauseMs;
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
     // As if that member had begun the push/pull.
@@ -194,11 +204,13 @@ export class Joining {
 
   /** This node has merged the state of another one, whichever of them began the exchange. */
   noteExchange(wasListed = false): void {
-    if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
+    if (this.isReturning) this.review();
+    if (this.hasMet || this.deps.memberlist().aliveCount <= 1) return;
     this.lastFailure = "";
-    if (!this.gate.isOpen) this.gate.closeFor(holdJoinedMs);
     this.deps.met(wasListed);
-    this.enter("joined");
+    this.hasMet = true;
+    if (!wasListed && !this.isStopped) this.awaitFormer();
+    this.review();
     if (!this.isStopped) this.loop.reviewKnocks();
   }
 
@@ -209,6 +221,39 @@ export class Joining {
     this.loop.stop();
     this.gate.open();
     this.review();
+  }
+
+  private rejoin(former: FormerMembers, joined: () => void): void {
+    const join = (addresses: readonly string[], search: Search, done: JoinDone): void => {
+      const finish = (result: JoinResult): void => {
+        if (this.isStopped) return;
+        if (result.joined > 0) joined();
+        done(result);
+        this.review();
+      };
+      this.exchange(addresses, this.deps.options.replayOnRejoin, finish, search);
+    };
+    const rejoiner = new Rejoiner({ ...this.deps, former, join }, this.host);
+    this.rejoiner = rejoiner;
+    this.beginFirst();
+    rejoiner.start(
+      () => this.isReturning,
+      () => this.endFirst(),
+    );
+    if (rejoiner.missesAlive) this.loop.start();
+    if (former.patienceMs !== undefined)
+      this.waits.push(this.host.timers.after(former.patienceMs, () => this.review()));
+  }
+
+  private awaitFormer(): void {
+    const leftMs = this.startedMs + knocksDueMs - this.host.clock.monotonicMs();
+    if (leftMs <= 0 || this.rejoiner?.isTrying !== true) return;
+    const end = () => {
+      this.awaitsFormer = false;
+      this.review();
+    };
+    this.awaitsFormer = true;
+    this.waits.push(this.host.timers.after(leftMs, end));
   }
 
   private attempt(addresses: readonly string[], replay: boolean, isRetry: boolean, done: JoinDone): void {
@@ -229,7 +274,7 @@ export class Joining {
   }
 
   private exchange(addresses: readonly string[], replay: boolean, done: JoinDone, search?: Search): void {
-    const join = { replay, beganMs: this.host.clock.monotonicMs(), isNewcomer: !this.hasJoined };
+    const join = { replay, beganMs: this.host.clock.monotonicMs(), isNewcomer: this.current !== "joined" };
     const finish = (result: JoinResult): void => {
       this.running.delete(join);
       if (result.joined > 0) this.noteExchange();
@@ -282,7 +327,15 @@ export class Joining {
   }
 
   private review(): void {
-    this.enter(judgeJoin(this.facts).state);
+    const { state } = judgeJoin(this.facts);
+    assert(this.current !== "joined" || state === "joined", "a node that has joined stays joined");
+    if (state !== this.current) this.sinceMs = this.host.clock.wallMs();
+    if (state === "joined" && this.current !== "joined") {
+      this.awaitsFormer = false;
+      if (!this.gate.isOpen) this.gate.closeFor(holdJoinedMs);
+    }
+    this.current = state;
+    for (const listener of [...this.listeners]) listener();
   }
 
   private get facts(): JoinFacts {
@@ -292,16 +345,10 @@ export class Joining {
     const seeds = loop.addresses.length === 0 ? "has none" : answered;
     return {
       hasMetMember: hasJoined,
+      isReturning: this.awaitsFormer && rejoiner?.isTrying === true,
       isTrying: firstAttempts > 0 || (this.expectsKnocks && !this.hasTriedAddresses),
-      missesFormer: rejoiner?.missesAlive === true,
+      missesFormer: this.current !== "joined" && rejoiner?.missesAlive === true,
       seeds,
     };
-  }
-
-  private enter(state: JoinState): void {
-    assert(!this.hasJoined || state === "joined", "a node that has joined stays joined");
-    if (state !== this.current) this.sinceMs = this.host.clock.wallMs();
-    this.current = state;
-    for (const listener of [...this.listeners]) listener();
   }
 }

@@ -2,17 +2,26 @@ import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
-import type { Search } from "../../memberlist/sync/joiner.ts";
+import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
-import type { PreviousMember, Snapshot } from "../snapshots/snapshot.ts";
+import type { PreviousMember } from "../snapshots/snapshot.ts";
 import { isClosed } from "./knock-rule.ts";
 
 /** The number of members that a node which is still alone tries in each retry. */
 const triesAloneMax = 8;
 
+/** The members from before a node's start. */
+export interface FormerMembers {
+  readonly formerAlive: readonly PreviousMember[];
+  readonly formerFailed: readonly PreviousMember[];
+  /** If set, the node counts on a member only for this time, and not if its machine refuses the connection. */
+  readonly patienceMs?: number;
+  forget?(name: string): void;
+}
+
 export interface RejoinerDeps extends SerfDeps {
-  readonly snapshot: Snapshot;
-  join(addresses: readonly string[], search: Search, done: () => void): void;
+  readonly former: FormerMembers;
+  join(addresses: readonly string[], search: Search, done: (result: JoinResult) => void): void;
 }
 
 /**
@@ -23,43 +32,62 @@ export class Rejoiner {
   private readonly deps: RejoinerDeps;
   private readonly host: Host;
   private readonly formerNames: ReadonlySet<string>;
-  private readonly wereAlive: ReadonlySet<PreviousMember>;
+  private readonly expected: Set<PreviousMember>;
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
+  private isOnFirstTry = false;
 
   constructor(deps: RejoinerDeps, host: Host) {
     this.deps = deps;
     this.host = host;
     const isOther = ({ name }: PreviousMember) => name !== deps.options.nodeName;
-    const alive = deps.snapshot.formerAlive.filter(isOther);
-    this.wereAlive = new Set(alive);
-    this.missing = [...this.shuffled(alive), ...this.shuffled(deps.snapshot.formerFailed.filter(isOther))];
+    const alive = deps.former.formerAlive.filter(isOther);
+    this.expected = new Set(alive);
+    this.missing = [...this.shuffled(alive), ...this.shuffled(deps.former.formerFailed.filter(isOther))];
     this.formerNames = new Set(this.missing.map(({ name }) => name));
   }
 
-  /** Whether it still tries a member that was alive when this node stopped. */
-  get missesAlive(): boolean {
-    return this.missing.some((member) => this.wereAlive.has(member));
+  get isEmpty(): boolean {
+    return this.formerNames.size === 0;
   }
 
-  /** Calls `tried` once, when a former member has answered or none did, and not after the node has stopped. */
-  start(tried: () => void): void {
-    const { joining, memberlist, snapshot } = this.deps;
+  /** Whether it still counts on a member that was alive when this node stopped. */
+  get missesAlive(): boolean {
+    const { patienceMs = Number.POSITIVE_INFINITY } = this.deps.former;
+    if (this.host.clock.monotonicMs() - this.startedAtMs >= patienceMs) return false;
+    return this.missing.some((member) => this.expected.has(member) && this.isUnknown(member));
+  }
+
+  /** True until the first call of `start` has ended. */
+  get isTrying(): boolean {
+    return this.isOnFirstTry;
+  }
+
+  /**
+   * Calls `tried` once, when a former member has answered or none did, and not after the node has stopped. While
+   * `needsMore` says so, one answer is not enough.
+   */
+  start(needsMore: () => boolean, tried: () => void): void {
+    const { former, joining, memberlist } = this.deps;
     this.startedAtMs = this.host.clock.monotonicMs();
     const [first] = this.missing;
     if (first === undefined) {
       tried();
       return;
     }
+    const tryAll = (targets: readonly PreviousMember[]): void =>
+      this.join(targets, (reached) => {
+        const rest = targets.filter((one) => one !== reached && this.expected.has(one) && this.isUnknown(one));
+        if (reached !== undefined && rest.length > 0 && needsMore()) return tryAll(rest);
+        if (!joining().hasJoined) this.log("WARN", "Failed to re-join any previously known node");
+        this.isOnFirstTry = false;
+        tried();
+      });
     // If this node has another address now, a former member may have got its old one.
     const self = memberlist().localMember;
-    const left = snapshot.formerAlive.find(
-      ({ name, address }) => name === self.name && address !== formatEndpoint(self),
-    );
-    this.join(left ? [...this.missing, { name: first.name, address: left.address }] : this.missing, () => {
-      if (!joining().hasJoined) this.log("WARN", "Failed to re-join any previously known node");
-      tried();
-    });
+    const left = former.formerAlive.find(({ name, address }) => name === self.name && address !== formatEndpoint(self));
+    this.isOnFirstTry = true;
+    tryAll(left ? [...this.missing, { name: first.name, address: left.address }] : this.missing);
   }
 
   /** Tries some of the members that are still missing. */
@@ -73,25 +101,37 @@ export class Rejoiner {
     if (targets.length > 0) this.join(targets, () => undefined);
   }
 
-  private isStillMissing({ name }: PreviousMember, isHopeless: boolean): boolean {
-    const { membership, snapshot } = this.deps;
+  private isUnknown({ name }: PreviousMember): boolean {
+    return this.deps.membership.member(name) === undefined;
+  }
+
+  private isStillMissing(member: PreviousMember, isHopeless: boolean): boolean {
+    const { former, membership } = this.deps;
     // `Upkeep` reconnects to known members that have failed.
-    if (membership.member(name) !== undefined) return false;
-    if (!isHopeless && !membership.hasHeardOfLeave(name)) return true;
+    if (!this.isUnknown(member)) return false;
+    if (!isHopeless && !membership.hasHeardOfLeave(member.name)) return true;
     mark("a node gives up a member of its snapshot");
-    snapshot.forget(name);
+    former.forget?.(member.name);
     return false;
   }
 
-  private join(targets: readonly PreviousMember[], done: () => void): void {
+  private join(targets: readonly PreviousMember[], done: (reached: PreviousMember | undefined) => void): void {
     const describe = (index: number) => `previously known node: ${targets[index]!.name}: ${targets[index]!.address}`;
+    let reached: PreviousMember | undefined;
     const search: Search = {
       accepts: (name) => this.belongsToCluster(name),
       trying: (index) => this.log("INFO", `Attempting re-join to ${describe(index)}`),
-      reached: (index) => this.log("INFO", `Re-joined to ${describe(index)}`),
+      reached: (index) => {
+        reached = targets[index];
+        this.log("INFO", `Re-joined to ${describe(index)}`);
+      },
     };
     const addresses = targets.map(({ name, address }) => (name === "" ? address : `${name}/${address}`));
-    this.deps.join(addresses, search, done);
+    this.deps.join(addresses, search, ({ failures }) => {
+      for (const { address, reason } of this.deps.former.patienceMs === undefined ? [] : failures)
+        if (reason.endsWith("connection refused")) this.expected.delete(targets[addresses.indexOf(address)]!);
+      done(reached);
+    });
   }
 
   private belongsToCluster(name: string): boolean {

@@ -35,7 +35,7 @@ export interface RetryListener {
 }
 
 export interface RetryLoopDeps extends Pick<SerfDeps, "memberlist" | "membership"> {
-  readonly rejoiner: Rejoiner | undefined;
+  rejoiner(): Rejoiner | undefined;
   hasJoined(): boolean;
   join(addresses: readonly string[], replay: boolean, isRetry: boolean, done: (result: JoinResult) => void): void;
 }
@@ -124,8 +124,8 @@ export class RetryLoop {
       if (result === undefined || this.isAnswered) this.wait(this.nextWaitMs());
       else this.conclude(result);
     };
-    const missesFormer = !deps.hasJoined() && deps.rejoiner?.missesAlive === true;
-    if (missesFormer && isRetry) deps.rejoiner?.handleRetry();
+    const missesFormer = !deps.hasJoined() && deps.rejoiner()?.missesAlive === true;
+    if (missesFormer && isRetry) deps.rejoiner()?.handleRetry();
     this.isRunning = addresses.length > 0 || missesFormer;
     if (!this.isRunning) return;
     if (addresses.length === 0) proceed();

@@ -1,6 +1,6 @@
 /** How the operator of a simulated cluster tells its nodes where to join. */
 
-import { isSameEndpoint } from "../base/address.ts";
+import { formatEndpoint, isSameEndpoint } from "../base/address.ts";
 import type { CheckedWorld } from "./checkers/checker.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
@@ -33,6 +33,13 @@ export function giveSeed(
     if (node.isUp && node.seed !== undefined) keep(undefined);
     attempt();
   });
+}
+
+/** Gives a restarted node the members that its former process listed as alive. */
+export function recallMembers(node: SimulatedNode, former: SimulatedNode): void {
+  const alive = former.serf.members().filter(({ name, status }) => status === "alive" && name !== node.name);
+  const formerAlive = alive.slice(0, 8).map((member) => ({ name: member.name, address: formatEndpoint(member) }));
+  node.command(() => node.serf.joining.recall({ formerAlive, formerFailed: [], patienceMs: 60_000 }));
 }
 
 /**

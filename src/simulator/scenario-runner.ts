@@ -5,6 +5,7 @@ import type { CheckerFactory } from "./checkers/checker.ts";
 import type { Deliveries } from "./checkers/deliveries.ts";
 import { allCheckers } from "./checkers/index.ts";
 import { afflictHost } from "./host-faults.ts";
+import { recallMembers } from "./joins.ts";
 import { rotateKey } from "./key-rotation.ts";
 import { fairConditions } from "./link-conditions.ts";
 import type { TrafficCounts } from "./links.ts";
@@ -290,7 +291,8 @@ export class ScenarioRun {
     if (isNew) simulation.network.moveDisk(node.host, place);
     const next = this.start(node.name, place, node.tags);
     if (next === undefined) return;
-    if (seeds === "own") simulation.join(next, () => next);
+    if (seeds === "remembered") recallMembers(next, node);
+    if (typeof seeds === "string") simulation.join(next, () => next);
     else if (seeds ?? (isNew || !namesOthers(next.formerSnapshot, node.name))) simulation.join(next);
   }
 

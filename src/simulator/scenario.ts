@@ -94,9 +94,10 @@ const step = v.variant("kind", [
     address: v.optional(v.picklist(["same", "new"]), "same"),
     /**
      * False for a node without seeds: it joins only through its snapshot, or waits for the others. With "own", its only
-     * seed is its own address. By default, it gets a seed only if it needs one.
+     * seed is its own address. With "remembered", it also tries former members, as a seed with a data directory does. By
+     * default, it gets a seed only if it needs one.
      */
-    seeds: v.optional(v.union([v.boolean(), v.literal("own")])),
+    seeds: v.optional(v.union([v.boolean(), v.picklist(["own", "remembered"])])),
   }),
   /** Gives running nodes new addresses. */
   v.strictObject({ kind: v.literal("move"), nodes }),

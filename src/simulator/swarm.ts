@@ -279,7 +279,7 @@ const faults: Readonly<Record<string, Draw>> = {
           kind: "restart",
           nodes,
           storage: swarm.pick(["kept", "lost"] as const),
-          seeds: swarm.pick([false, "own"] as const),
+          seeds: swarm.pick([false, "own", "remembered"] as const),
         },
         { kind: "event", node: "n1" },
         { kind: "wait", ms: swarm.between(4_000, 20_000) },

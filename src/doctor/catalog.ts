@@ -1,6 +1,7 @@
 /** Every kind of finding with its remedy, in the order of the output. */
 
 import type { Finding } from "./finding.ts";
+import { groupNames, listNames } from "./names.ts";
 
 const kind = (severity: Finding["severity"]) => (title: string, remedy: string) => ({ severity, title, remedy });
 const problem = kind("problem");
@@ -12,13 +13,37 @@ export const catalog = {
     "RPC clients can run any command on a member",
     "Set rpc_auth. Or use serf-ts 0.4.0 or later, without plugin_access=anyone.",
   ),
+  "agent-isolated": problem(
+    "This agent is cut off from its cluster",
+    "Check the cable, interface, routes and firewall of this machine. Then run serf doctor on another member. If the others are gone for good, run serf force-leave NAME.",
+  ),
   "not-joined": problem(
     "An agent is not in its cluster",
     "Check its name, and the addresses of -join and -retry-join.",
   ),
+  "cluster-split": problem(
+    "The cluster has split, or a seed belongs to another cluster",
+    "If both parts belong together, run serf join ADDRESS, and give all agents the same -retry-join. Otherwise remove the address from the seeds.",
+  ),
+  "address-shared": problem(
+    "Members advertise the same address",
+    "Give each machine its own address, and set it with -advertise. If a node was renamed, run serf force-leave with its old name.",
+  ),
+  "address-reused": problem(
+    "Another node has the address of a member",
+    "If the member is gone for good, run serf force-leave NAME. If it runs, give it an address of its own, and set that with -advertise.",
+  ),
   "address-unreachable": problem(
     "An advertised address cannot be reached",
-    "If the agent runs, set its -advertise to an address that all members reach, and open the port for UDP and TCP.",
+    "Check that its host runs, and the network at both ends. If the agent runs, set its -advertise to an address that all members reach, and open the port for UDP and TCP.",
+  ),
+  "agent-absent": problem(
+    "A member's port accepts connections, but no agent answers",
+    "Start the agent, and check where the proxy or port mapping leads. If the agent runs, check its load and its UDP port.",
+  ),
+  "packet-loss": problem(
+    "Packets are lost",
+    "Check the cable, the interface's error counters (ip -s link), rate limits of firewalls, and full receive buffers (netstat -su).",
   ),
   "udp-blocked": problem(
     "UDP is blocked",
@@ -31,7 +56,7 @@ export const catalog = {
   ),
   "member-rejects": problem(
     "The node at a member's address rejects others",
-    "Check that it has the cluster's keys and label, and that no other node advertises this address.",
+    "Check which program listens at this address. If it is the member's agent, compare its keys and -label with the cluster's.",
   ),
   "member-failed": problem(
     "A member has failed",
@@ -39,7 +64,7 @@ export const catalog = {
   ),
   "member-missing": problem(
     "A member is missing",
-    "Start its agent. If it is gone for good, remove it in the dashboard.",
+    "Start its agent. If it runs, check the network, and run serf join with its address. If it is gone for good, run serf force-leave NAME, or remove it in the dashboard.",
   ),
   "no-answer": problem("A live member did not answer", "Check that UDP and TCP reach it, and run serf doctor there."),
   "seed-silent": problem(
@@ -48,8 +73,8 @@ export const catalog = {
   ),
   "seed-key": problem("A seed has another key, or is not a Serf agent", "Check the port, and give both the same keys."),
   "seed-label": problem(
-    "A seed has another label, or takes no connections",
-    "Check the port, and give both the same -label.",
+    "A seed has another label, or no agent is behind its port",
+    "Check which program listens at this address. If it is the seed's agent, give both the same -label.",
   ),
   "keyrings-differ": problem(
     "Keyrings differ",
@@ -92,9 +117,28 @@ export const catalog = {
     "Seeds, keys, member lists, load, handlers and plugins of some members",
     "Read their logs. Only current serf-ts agents that TCP reaches can report their state.",
   ),
+  "members-older": unexamined(
+    "Packet loss, splits, missing members and the choice of address, as some members see them",
+    "Upgrade these members, and the agent that you ask, to serf-ts 0.4.0 or later.",
+  ),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
-  "seeds-skipped": unexamined("Some seeds", "Remove addresses that are not members from the seeds."),
+  "seeds-skipped": unexamined(
+    "Some seeds",
+    "Run serf doctor again. Remove addresses that are not members from the seeds.",
+  ),
+  "agent-alone": note(
+    "An agent has not returned to its former cluster",
+    "If it belongs there, run serf join with the address of a member, and start it with -retry-join.",
+  ),
+  "seed-retired": note(
+    "A seed has left, and runs outside the cluster",
+    "Remove its address from the seeds. If it belongs to the cluster, run serf join ADDRESS.",
+  ),
+  "member-remembered": note(
+    "Some members remember one that is not in the cluster",
+    "If it should run, start its agent, and check its network. Otherwise run serf force-leave NAME.",
+  ),
   maintenance: note("Members are in maintenance", "When the work is done, run serf maint -disable there."),
   "no-encryption": note(
     "Traffic is not encrypted",
@@ -117,4 +161,9 @@ export interface Symptom {
   readonly id: FindingId;
   readonly members: readonly string[];
   readonly evidence: string;
+}
+
+/** One line for all members that have the same text. */
+export function grouped(id: FindingId, pairs: readonly (readonly [text: string, name: string])[]): Symptom[] {
+  return groupNames(pairs).map(([text, members]) => ({ id, members, evidence: `${listNames(members)}: ${text}` }));
 }

@@ -46,14 +46,14 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   const keyCounts = stats["encrypted"] === "true" && lacksKeys && allAnswer ? await countKeys(client) : undefined;
   // A member that has left meanwhile is not a problem.
   const listed = new Set(before.map(({ name }) => name));
-  const members = (await client.members()).filter(
-    (one) => listed.has(one.name) && (isPresent(one) || one.name === agent),
-  );
+  const after = await client.members();
+  const members = after.filter((one) => listed.has(one.name) && (isPresent(one) || one.name === agent));
   const stayed = new Set(members.map(({ name }) => name));
   return {
     agent,
     stats,
     members,
+    others: after.filter(({ name }) => !stayed.has(name)),
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,

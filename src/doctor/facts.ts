@@ -1,4 +1,4 @@
-import type { Examination, SelfReport } from "../rpc/examination.ts";
+import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
 import type { AgentMember } from "../rpc/views.ts";
 
 /** Everything that the doctor has collected. Findings are pure functions of it. */
@@ -8,6 +8,8 @@ export interface Facts {
   readonly stats: Readonly<Record<string, string>>;
   /** The members that are alive or failed. */
   readonly members: readonly AgentMember[];
+  /** All other members that the agent lists: those that have left, and those that joined during the examination. */
+  readonly others?: readonly AgentMember[];
   /** The members that the caller expects, and the agent does not list. */
   readonly missing?: readonly string[];
   /** Empty if the agent does not have the RPC command `examine`. */
@@ -20,4 +22,9 @@ export interface Facts {
 
 export function reportsOf({ examinations }: Facts): (SelfReport & { readonly name: string })[] {
   return examinations.flatMap(({ name, report }) => (report === undefined ? [] : { ...report, name }));
+}
+
+/** Not even the host has answered. */
+export function isUnanswered(path: PathFacts | undefined): boolean {
+  return path?.tcp === "unreachable" && !path.udp;
 }

@@ -5,7 +5,17 @@ import { judge } from "./judge.ts";
 
 const names = ["a", "b", "c", "d"];
 const versions = { delegateCurrent: 5 } as AgentMember["versions"];
-const healthy = { version: "1.0.0", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [] };
+const surroundings = { outsideSeeds: [], hasMemberSeed: false, failed: [], unmet: [], isLeftAlone: false };
+const healthy = {
+  version: "1.0.0",
+  keys: ["k"],
+  healthScore: 0,
+  queued: 0,
+  faults: [],
+  flaps: [],
+  overTcp: [],
+  surroundings,
+};
 
 /** Four members that test all paths. The doctor asks "a". */
 function findingsWith(

@@ -1,13 +1,16 @@
-import { catalog } from "./catalog.ts";
+import { absenceSymptoms } from "./absence-symptoms.ts";
+import { addressSymptoms } from "./address-symptoms.ts";
+import { catalog, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
+import { explainByIsolation } from "./isolation.ts";
 import { memberSymptoms } from "./member-symptoms.ts";
 import { sortNames } from "./names.ts";
 import { networkSymptoms } from "./network-symptoms.ts";
 
 /** A pure function from the facts to the findings. */
 export function judge(facts: Facts): Diagnosis {
-  const symptoms = [...networkSymptoms(facts), ...memberSymptoms(facts)];
+  const symptoms = explainByIsolation(facts, findSymptoms);
   const findings = Object.entries(catalog).flatMap(([id, { severity, title, remedy }]): Finding[] => {
     const found = symptoms.filter((symptom) => symptom.id === id);
     if (found.length === 0) return [];
@@ -19,6 +22,15 @@ export function judge(facts: Facts): Diagnosis {
   const { verdict, result } = conclude(findings);
   const summary = `${result} Members examined in full: ${examinedCount} of ${memberCount}.`;
   return { agent: facts.agent, verdict, summary, memberCount, examinedCount, findings };
+}
+
+/** Each step leaves out what a former one has explained. */
+function findSymptoms(facts: Facts): Symptom[] {
+  const membersOf = (symptoms: readonly Symptom[]) => new Set(symptoms.flatMap(({ members }) => members));
+  const addresses = addressSymptoms(facts);
+  const network = [...addresses, ...networkSymptoms(facts, membersOf(addresses))];
+  const missesAcks = membersOf(network.filter(({ id }) => id === "packet-loss" || id.startsWith("address-")));
+  return [...network, ...absenceSymptoms(facts), ...memberSymptoms(facts, missesAcks)];
 }
 
 function conclude(findings: readonly Finding[]): { readonly verdict: Diagnosis["verdict"]; readonly result: string } {

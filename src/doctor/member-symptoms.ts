@@ -1,8 +1,7 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { formatEndpoint } from "../base/address.ts";
 import { isServing, maintenanceOf, servicesOf } from "../base/services.ts";
-import { catalog, type FindingId, type Symptom } from "./catalog.ts";
+import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
 
@@ -12,40 +11,10 @@ const queuedMin = 1_024;
 /** One return is an ordinary restart. */
 const flapsMin = 2;
 
-export function memberSymptoms(facts: Facts): Symptom[] {
-  return [failed, forgotten, maintenance, faults, unguarded, keys, lists, flaps, load, checks, versions, gaps].flatMap(
-    (find) => find(facts),
-  );
-}
-
-/** One line for all members that have the same text. */
-function grouped(id: FindingId, pairs: readonly (readonly [text: string, name: string])[]): Symptom[] {
-  return groupNames(pairs).map(([text, members]) => ({ id, members, evidence: `${listNames(members)}: ${text}` }));
-}
-
-function failed({ members, examinations }: Facts): Symptom[] {
-  const paths = new Map(examinations.map(({ name, path }) => [name, path]));
-  return members
-    .filter(({ status }) => status === "failed")
-    .map((member) => {
-      const path = paths.get(member.name);
-      const state =
-        path?.tcp === "ok"
-          ? "listed as failed, but it answers. Run serf join with its address"
-          : (path?.detail ?? "listed as failed");
-      return {
-        id: "member-failed",
-        members: [member.name],
-        evidence: `${member.name} (${formatEndpoint(member)}): ${state}`,
-      };
-    });
-}
-
-function forgotten({ agent, missing = [] }: Facts): Symptom[] {
-  return grouped(
-    "member-missing",
-    missing.map((name) => [`not met by ${agent} since its restart`, name]),
-  );
+/** The network explains the health scores of the members in `missesAcks`. */
+export function memberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
+  const finders = [maintenance, faults, unguarded, keys, lists, flaps, checks, versions, gaps];
+  return [...finders.flatMap((find) => find(facts)), ...load(facts, missesAcks)];
 }
 
 /** Explains why services are unavailable although no check is reported. */
@@ -130,7 +99,7 @@ function flaps(facts: Facts): Symptom[] {
   );
 }
 
-function load(facts: Facts): Symptom[] {
+function load(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
   const { health_score, event_queue, query_queue } = facts.stats;
   const own = {
     name: facts.agent,
@@ -140,7 +109,7 @@ function load(facts: Facts): Symptom[] {
   // A node without other members keeps the score of its last probes.
   if (facts.members.filter(({ status }) => status === "alive").length < 2) return [];
   const pairs = (facts.examinations.length > 0 ? reportsOf(facts) : [own]).flatMap(({ name, healthScore, queued }) => [
-    ...(healthScore >= healthScoreMin
+    ...(healthScore >= healthScoreMin && !missesAcks.has(name)
       ? [[`misses answers to its probes (health score ${healthScore}, 0 is best)`, name] as const]
       : []),
     ...(queued >= queuedMin ? [[`${queued} events and queries wait to be sent`, name] as const] : []),
@@ -198,6 +167,12 @@ function gaps({ agent, examinations, members, silent }: Facts): Symptom[] {
     ...grouped(
       "members-unexamined",
       missing.map(({ name, failure }) => [failure?.detail ?? "not reached over TCP", name]),
+    ),
+    ...grouped(
+      "members-older",
+      examinations.flatMap(({ name, report }) =>
+        report && !report.surroundings ? [["runs serf-ts 0.3.0, or was asked by such an agent", name] as const] : [],
+      ),
     ),
     ...(examinations.length < members.length ? [{ id: "sampled", members: [], evidence: sample } as const] : []),
   ];

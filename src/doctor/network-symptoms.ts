@@ -2,6 +2,7 @@
 
 import { formatEndpoint } from "../base/address.ts";
 import type { PathFacts } from "../rpc/examination.ts";
+import { closedText } from "./address-symptoms.ts";
 import type { FindingId, Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
@@ -14,12 +15,17 @@ interface Break {
   readonly from: string;
   readonly to: string;
   readonly what: string;
+  readonly mayBeLoss?: boolean;
 }
 
 /** The cause of these can be at either end. */
 const twoSided: readonly FindingId[] = ["udp-blocked", "tcp-blocked", "large-packets-dropped"];
 
-export function networkSymptoms(facts: Facts): Symptom[] {
+/** Of 50 pings. A network that loses 1 % of its packets reaches this on one measured path in 2,000. */
+const lostShareMin = 0.12;
+
+/** The addresses of the members in `displaced` lead to something else. That explains all but a lack of any answer. */
+export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): Symptom[] {
   const reports = reportsOf(facts);
   const alive = new Map(facts.members.filter(({ status }) => status === "alive").map((one) => [one.name, one]));
   const paths: Path[] = [
@@ -33,24 +39,49 @@ export function networkSymptoms(facts: Facts): Symptom[] {
   const streams = reports.flatMap(({ name: from, overTcp }) =>
     overTcp
       .filter((to) => alive.has(to) && !known.has(pairKey(from, to)))
-      .map((to): Break => ({ id: "udp-blocked", from, to, what: "packets go over TCP instead" })),
+      .map((to): Break => ({ id: "udp-blocked", from, to, what: "packets go over TCP instead", mayBeLoss: true })),
   );
   // Acks go to the advertised address. If that is wrong, UDP fails without being blocked.
   const reached = new Set(paths.filter(({ tcp }) => tcp === "ok").map(({ to }) => to));
   const lost = new Set(
     tested.filter(({ id, to }) => id === "address-unreachable" && !reached.has(to)).map(({ to }) => to),
   );
-  const breaks = [...tested, ...streams].filter(
-    ({ id, from, to }) => id !== "udp-blocked" || !(lost.has(from) || lost.has(to)),
-  );
   const place = (name: string) => (alive.has(name) ? `${name} (${formatEndpoint(alive.get(name)!)})` : name);
-  return [...new Set(breaks.map(({ id }) => id))].flatMap((id) =>
-    summarize(
-      id,
-      breaks.filter((one) => one.id === id),
-      place,
-    ),
+  const losses = lossSymptoms(paths, place);
+  const lossy = new Set(losses.flatMap(({ members }) => members));
+  const touches = (names: ReadonlySet<string>, { from, to }: Break) => names.has(from) || names.has(to);
+  // Packet loss also delays connections, and makes members use streams. A firewall would stop all connections.
+  const fitsLoss = (one: Break) =>
+    one.mayBeLoss && touches(lossy, one) && (one.id !== "tcp-blocked" || reached.has(one.to));
+  const breaks = [...tested, ...streams]
+    .filter((one) => one.id !== "udp-blocked" || !(touches(lost, one) || touches(displaced, one)))
+    .filter(({ id, to }) => id === "address-unreachable" || !displaced.has(to))
+    .filter((one) => !fitsLoss(one))
+    .map((one) =>
+      one.mayBeLoss && touches(lossy, one) ? { ...one, what: `${one.what}. Packet loss can also cause this` } : one,
+    );
+  const ofKind = (id: FindingId) => breaks.filter((one) => one.id === id);
+  return [...losses, ...[...new Set(breaks.map(({ id }) => id))].flatMap((id) => summarize(id, ofKind(id), place))];
+}
+
+/** A lost ping and a lost ack look the same, so the end with more such paths is named. */
+function lossSymptoms(paths: readonly Path[], place: (name: string) => string): Symptom[] {
+  const lossy = paths.flatMap(({ from, to, loss }) =>
+    loss && loss.lost >= lostShareMin * loss.sent ? { from, to, ...loss } : [],
   );
+  const counts = countPartners(lossy);
+  const blamed = lossy.map((path) => {
+    const [name, other] = [path.from, path.to].sort((a, b) => counts.get(b)! - counts.get(a)! || (a < b ? -1 : 1));
+    return { ...path, name: name!, other: other! };
+  });
+  return groupNames(blamed.map(({ name, other }) => [name, other])).map(([name, others]) => {
+    const sum = (field: "sent" | "lost") => blamed.reduce((all, one) => all + (one.name === name ? one[field] : 0), 0);
+    const tied = others.filter((other) => counts.get(other) === counts.get(name));
+    const result = `${sum("lost")} of ${sum("sent")} UDP pings get no answer`;
+    const ends = tied.length > 0 ? ". The cause can be at either end, or between them" : "";
+    const evidence = `Between ${place(name)} and ${listNames(others)}: ${result}${ends}`;
+    return { id: "packet-loss", members: [name, ...tied], evidence };
+  });
 }
 
 function judgePath(path: Path, reverse: Path | undefined): Break[] {
@@ -70,28 +101,28 @@ function judgePath(path: Path, reverse: Path | undefined): Break[] {
   return breaks;
 }
 
-function judgeTcp({ tcp, udp, detail }: Path): Pick<Break, "id" | "what"> {
-  if (tcp === "silent")
-    return { id: "overloaded", what: "the host accepts connections, but the agent does not answer" };
+function judgeTcp({ tcp, udp, detail }: Path): Omit<Break, "from" | "to"> {
+  if (tcp === "silent") {
+    const causes = udp ? "" : ". It is overloaded or stopped, or it is down behind a proxy";
+    return {
+      id: "overloaded",
+      what: `the host accepts connections, but the agent does not answer${causes}`,
+      mayBeLoss: udp,
+    };
+  }
   if (tcp === "closed" && udp)
     return { id: "overloaded", what: "the agent answers over UDP, but closes new connections" };
-  if (tcp === "closed" || tcp === "rejected") return { id: "member-rejects", what: detail };
+  if (tcp === "closed") return { id: "member-rejects", what: closedText };
+  if (tcp === "rejected") return { id: "member-rejects", what: detail };
   const connections = `TCP connections ${tcp === "refused" ? "are refused" : "get no answer"}`;
   return udp
-    ? { id: "tcp-blocked", what: `${connections}, but UDP works` }
+    ? { id: "tcp-blocked", what: `${connections}, but UDP works`, mayBeLoss: tcp === "unreachable" }
     : { id: "address-unreachable", what: `${connections}, and UDP pings get no answer` };
 }
 
 /** Attributes each break to the end that has more of them, so that one firewall concerns one member and not all. */
 function summarize(id: FindingId, breaks: readonly Break[], place: (name: string) => string): Symptom[] {
-  const ends = breaks.flatMap(
-    ({ from, to }) =>
-      [
-        [from, to],
-        [to, from],
-      ] as const,
-  );
-  const counts = new Map(groupNames(ends).map(([name, others]) => [name, new Set(others).size]));
+  const counts = countPartners(breaks);
   const isAtSender = ({ from, to }: Break) => twoSided.includes(id) && counts.get(from)! > counts.get(to)!;
   // If both ends have as many breaks, the tests cannot tell them apart.
   const isTied = (name: string, other: string) => twoSided.includes(id) && counts.get(name) === counts.get(other);
@@ -108,6 +139,12 @@ function summarize(id: FindingId, breaks: readonly Break[], place: (name: string
       evidence: `From ${from} to ${to}: ${what}`,
     };
   });
+}
+
+/** For each member, the number of others with which it has such a path. */
+function countPartners(paths: readonly Pick<Break, "from" | "to">[]): Map<string, number> {
+  const ends = paths.flatMap(({ from, to }) => [[from, to] as const, [to, from] as const]);
+  return new Map(groupNames(ends).map(([name, others]) => [name, new Set(others).size]));
 }
 
 function pairKey(from: string, to: string): string {

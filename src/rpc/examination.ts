@@ -23,6 +23,48 @@ export interface PathFacts {
   readonly sizeLimit?: { readonly lostBytes: number; readonly passedBytes: number };
   /** If the other member tested at the same time: whether its UDP pings arrived. */
   readonly heard?: boolean;
+  /** If a small ping was lost: the result of a further series. Late answers do not count as lost. */
+  readonly loss?: { readonly sent: number; readonly lost: number };
+}
+
+/**
+ * What is at an address that closes connections without an answer.
+ * - `node`: a node with the same keys and label. `name` is empty if it advertises another address.
+ * - `hangs-up`: it closes before it has got a byte, so no label can be the reason.
+ */
+export type Occupant = { readonly kind: "node"; readonly name: string } | { readonly kind: "hangs-up" };
+
+/** The live members in the list of a seed whose address no live member advertises. */
+export interface SeedList {
+  readonly address: string;
+  /** The number of those that the member with this seed also lists. Absent if the seed's list was not read. */
+  readonly shared?: number;
+  /** The names of the others, at most `namesMax`. */
+  readonly others: readonly string[];
+}
+
+/** The limit on the names in one list of a report. */
+export const namesMax = 100;
+
+export interface NamedAddress {
+  readonly name: string;
+  /** "10.0.0.1:7946" */
+  readonly address: string;
+}
+
+/** What an agent knows of its network, and of nodes that are not live members. */
+export interface Surroundings {
+  /** The addresses of seeds that answer, although no live member advertises them. */
+  readonly outsideSeeds: readonly string[];
+  /** Whether one of its seeds is a live member. */
+  readonly hasMemberSeed: boolean;
+  readonly failed: readonly NamedAddress[];
+  /** The members of its snapshot of which it has not heard since its start. */
+  readonly unmet: readonly NamedAddress[];
+  /** It was in a cluster before its start, has met no member since, and looks for none. */
+  readonly isLeftAlone: boolean;
+  /** Why its machine has no network, if it can see that. */
+  readonly offline?: string;
 }
 
 /** Something on one member that does not work. */
@@ -47,6 +89,8 @@ export interface SelfReport {
   /** The members whose packets go over TCP. */
   readonly overTcp: readonly string[];
   readonly paths: readonly PathFacts[];
+  /** Absent if the member or the asked agent runs serf-ts 0.3.0. */
+  readonly surroundings?: Surroundings;
 }
 
 /** The facts about one member. */
@@ -54,7 +98,11 @@ export interface Examination {
   readonly name: string;
   /** From the asked agent to the member. Absent for the agent itself, and for a member that has left. */
   readonly path?: PathFacts;
+  /** If the connection was closed, and further tests have shown more. */
+  readonly occupant?: Occupant;
   readonly report?: SelfReport;
+  /** For its `outsideSeeds`, except those that another member has examined. */
+  readonly seeds?: readonly SeedList[];
   /** Why there is no report although TCP works. "older" includes HashiCorp Serf. Only "failed" is a fault. */
   readonly failure?: { readonly kind: "older" | "declined" | "failed"; readonly detail: string };
   /** The members that only the asked agent lists as alive, and those that only this member does. */

@@ -1,6 +1,7 @@
 /** `serf doctor` with agents in this process. Faults of the network are in test/interop/doctor.test.ts. */
 
 import { chmod, rm, writeFile } from "node:fs/promises";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import type { Agent } from "../../src/agent/agent.ts";
@@ -37,6 +38,19 @@ async function startPair(options: Partial<AgentOptions> = {}, ofFirst: Partial<A
   const b = await start("b", { startJoin: [addressOf(a)], ...options });
   await waitFor(() => countAlive(a) === 2, { what: "b to join" });
   return { a, b, rpc: a.rpcAddress };
+}
+
+/** Accepts every connection, and closes it if nothing listens at `port`. */
+async function startProxy(port: number): Promise<string> {
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    const upstream = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+    client.on("error", () => upstream.destroy()).pipe(upstream);
+    upstream.on("error", () => client.destroy()).pipe(client);
+  });
+  const own = await sandbox.port();
+  await new Promise<void>((done) => server.listen(own, "127.0.0.1", done));
+  sandbox.onClose(async () => void server.close());
+  return `127.0.0.1:${own}`;
 }
 
 describe("serf doctor", { timeout: 60_000 }, () => {
@@ -208,5 +222,121 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     const { stdout } = await commandHere(["doctor", `-rpc-addr=${a.rpcAddress}`]);
     expect(stdout).toContain("Members:  x\\x1b[2J");
     expect(stdout).not.toContain("\x1b");
+  });
+});
+
+describe("serf doctor names the cause", { timeout: 60_000 }, () => {
+  const quick = { probeIntervalMs: 100, probeTimeoutMs: 50, suspicionMult: 1 };
+  const patient = { fastFailure: false, suspicionMult: 100 };
+  const statusOf = (agent: Agent, name: string) => agent.members().find((member) => member.name === name)?.status;
+
+  test("-strict ends with 1 if the examination is incomplete, and not because of a note", async () => {
+    const { rpc } = await startPair({ encryptKey: "" }, { encryptKey: "" });
+    expect(await runDoctor(rpc, "-strict")).toMatchObject({ code: 0, ids: ["no-encryption"] });
+    expect(await runDoctor(rpc, "-strict", "-sample=1")).toMatchObject({ code: 1, verdict: "incomplete" });
+    expect(await runDoctor(rpc, "-sample=1")).toMatchObject({ code: 0, verdict: "incomplete" });
+  });
+
+  /** The seed leaves, and starts again without seeds of its own. "b" has the other seeds that `more` returns. */
+  async function loseSeed(more: (a: Agent) => string[]) {
+    const options = { bind: `127.0.0.1:${await sandbox.port()}`, dataDir: await sandbox.folder() };
+    const seed = await start("seed", options);
+    const a = await start("a");
+    await a.join([options.bind]);
+    await start("b", { startJoin: [options.bind, ...more(a)] });
+    await waitFor(() => countAlive(a) === 3, { what: "b to join" });
+    await seed.leave();
+    await seed.ended;
+    await waitFor(() => statusOf(a, "seed") === "left", { what: "the seed to leave" });
+    return { a, seed: await start("seed", options) };
+  }
+
+  test("a split is found from both sides, the doctor joins nothing, and its remedy works", async () => {
+    const { a, seed } = await loseSeed(() => []);
+    const evidence = `${addressOf(seed)}, a seed of b, lists seed as alive, and no member of this cluster`;
+    expect((await expectFinding(a.rpcAddress, "cluster-split", ["b"], evidence)).ids).toEqual(["cluster-split"]);
+    expect(await expectFinding(seed.rpcAddress, "agent-alone", ["seed"], "has split")).toMatchObject({ code: 0 });
+    expect([countAlive(a), countAlive(seed)]).toEqual([2, 1]);
+    await a.join([addressOf(seed)]);
+    await waitFor(async () => (await runDoctor(a.rpcAddress)).ids.length === 0, { what: "the parts to merge" });
+  });
+
+  test("a seed that has left on purpose is only a note while another seed is a member", async () => {
+    const { a } = await loseSeed((other) => [addressOf(other)]);
+    expect(await runDoctor(a.rpcAddress, "-strict")).toMatchObject({ code: 0, ids: ["seed-retired"] });
+  });
+
+  test("a seed behind a load balancer is not a split, and without its agent it has no wrong label", async () => {
+    const a = await start("a");
+    const seed = await startProxy(a.bound.port);
+    const b = await start("b", { startJoin: [seed] });
+    for (const { rpcAddress } of [a, b]) expect((await runDoctor(rpcAddress)).findings).toEqual([]);
+    await a.shutdown();
+    expect((await expectFinding(b.rpcAddress, "seed-silent", ["b"], "proxy")).ids).not.toContain("seed-label");
+  });
+
+  test("a cluster that came back in part misses the rest, until that is removed", async () => {
+    const folder = await sandbox.folder();
+    const optionsOf = async (name: string) => ({
+      bind: `127.0.0.1:${await sandbox.port()}`,
+      snapshotPath: join(folder, name),
+    });
+    const [ofA, ofB] = [await optionsOf("a"), await optionsOf("b")];
+    const before = [await start("a", ofA), await start("b", ofB), await start("c")];
+    await before[2]!.join([ofA.bind, ofB.bind]);
+    await waitFor(() => before.every((agent) => countAlive(agent) === 3), { what: "all to join" });
+    await Promise.all(before.map((agent) => agent.shutdown()));
+    const [a] = [await start("a", ofA), await start("b", ofB)];
+    const { ids } = await expectFinding(a.rpcAddress, "member-missing", ["c"], "not met by a, b since the restart");
+    expect(ids).toEqual(["member-missing"]);
+    await a.forceLeave("c");
+    await waitFor(async () => (await runDoctor(a.rpcAddress)).ids.length === 0, { what: "c to be forgotten" });
+  });
+
+  test("a member that left while another was down is not missing", async () => {
+    const ofB = { bind: `127.0.0.1:${await sandbox.port()}`, snapshotPath: join(await sandbox.folder(), "b") };
+    const { a, b, rpc } = await startPair(ofB, quick);
+    const c = await start("c", { startJoin: [addressOf(a), ofB.bind] });
+    await waitFor(() => countAlive(b) === 3, { what: "c to join" });
+    await b.shutdown();
+    await c.leave();
+    await waitFor(() => statusOf(a, "c") === "left", { what: "c to leave" });
+    await start("b", ofB);
+    await waitFor(() => countAlive(a) === 2, { what: "b to return" });
+    expect((await runDoctor(rpc)).findings).toEqual([]);
+  });
+
+  test("an agent that joined after a failure reports it, too", async () => {
+    const { a, b } = await startPair({}, quick);
+    await b.shutdown();
+    await waitFor(() => statusOf(a, "b") === "failed", { what: "b to fail" });
+    const c = await start("c", { startJoin: [addressOf(a)] });
+    await expectFinding(c.rpcAddress, "member-failed", ["b"], "listed as failed by a");
+  });
+
+  test.each([
+    ["alive", patient, ["address-reused", "members-unexamined"]],
+    ["failed", quick, ["address-reused", "member-failed"]],
+  ])("the address of a member that is listed as %s is found reused", async (status, ofFirst, ids) => {
+    const bind = `127.0.0.1:${await sandbox.port()}`;
+    const { a, b, rpc } = await startPair({ bind }, ofFirst);
+    await b.shutdown();
+    await waitFor(() => statusOf(a, "b") === status, { what: `b to be ${status}` });
+    const stranger = await start("stranger", { bind });
+    const result = await expectFinding(rpc, "address-reused", ["b"], "stranger has this address");
+    expect(result.ids).toEqual(ids);
+    expect(JSON.stringify(result)).not.toContain("label");
+    expect(stranger.members()).toHaveLength(1);
+  });
+
+  test("a dead agent behind a proxy is told apart from a node with another label", async () => {
+    const port = await sandbox.port();
+    const bind = `127.0.0.1:${port}`;
+    const { b, rpc } = await startPair({ bind, advertise: await startProxy(port) }, patient);
+    await b.shutdown();
+    const result = await expectFinding(rpc, "agent-absent", ["b"], "The agent is down behind a proxy");
+    expect(JSON.stringify(result)).not.toContain("label");
+    await start("b", { bind, label: "blue" });
+    expect((await expectFinding(rpc, "member-rejects", ["b"], "its label differs")).ids).not.toContain("agent-absent");
   });
 });

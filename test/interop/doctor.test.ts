@@ -5,7 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
+import { type Agent, type AgentOptions, waitForView } from "../support/agent.ts";
 import { commandHere } from "../support/command-here.ts";
 import { expectFinding, runDoctor } from "../support/doctor.ts";
 import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/netns.ts";
@@ -75,6 +75,14 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
     await expectFinding(rpc("a"), "large-packets-dropped", ["c"], "1400 bytes are lost, those of 1200 bytes arrive");
   });
 
+  test("packet loss is found at the member that has it, and not taken for a firewall", async () => {
+    await dropAtC("input", "ip protocol { udp, tcp } numgen random mod 100 < 30");
+    for (const name of ["a", "c"]) {
+      const { ids } = await expectFinding(rpc(name), "packet-loss", ["c"], "Between c (10.77.0.3:7946) and a, b");
+      expect(ids).not.toContain("udp-blocked");
+    }
+  });
+
   test("an agent that gets no processor time is overloaded, not blocked", async () => {
     agents[2]!.process.signal("SIGSTOP");
     try {
@@ -104,6 +112,75 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
       ["a", "e"].map((name) => expectFinding(rpc(name), "address-unreachable", ["e"], "to e (10.77.0.99:7946)")),
     );
     expect(results.flatMap(({ ids }) => ids)).not.toContain("udp-blocked");
+  });
+});
+
+describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty networks", { timeout: 90_000 }, () => {
+  const sandbox = useSandbox();
+  const ip = ({ namespace }: NetworkHost, line: string) =>
+    promisify(execFile)(requirePeer("ip")!, ["-n", namespace, ...line.split(" ")]);
+
+  async function createCluster(env: Record<string, string> = {}) {
+    const [folder, network] = [await sandbox.folder(), await sandbox.network()];
+    const rpc = (name: string) => `unix://${folder}/${name}`;
+    const agents: Agent[] = [];
+    const start = async (name: string, host: NetworkHost, more: Partial<AgentOptions> = {}) => {
+      const args = [`-rpc-addr=${rpc(name)}`, ...(more.args ?? [])];
+      agents.push(
+        await sandbox.startAgent({ kind: "ours", name, host, key, env, join: agents.slice(0, 1), ...more, args }),
+      );
+    };
+    return { network, rpc, start, stop: () => Promise.all(agents.map((agent) => agent.kill())) };
+  }
+
+  test("an agent whose cable is out blames itself, and a split network is named with its other causes", async () => {
+    const { network, rpc, start, stop } = await createCluster();
+    const [a, b, c] = (await network.addHosts(3)) as [NetworkHost, NetworkHost, NetworkHost];
+    await start("a", a);
+    await start("b", b);
+    await start("c", c);
+    await vi.waitFor(async () => expect((await runDoctor(rpc("c"))).findings).toEqual([]), soon);
+    await network.cut([a, b], [c]);
+    const [cutOff] = await Promise.all([
+      expectFinding(
+        rpc("c"),
+        "agent-isolated",
+        ["c"],
+        "a, b: either its own network is cut, or all their hosts are down",
+      ),
+      expectFinding(rpc("a"), "member-failed", ["c"], "c: either the host is down, or the network between it and a"),
+    ]);
+    expect(cutOff.ids).toEqual(["agent-isolated"]);
+    await network.unplug(c);
+    const { ids } = await expectFinding(rpc("c"), "agent-isolated", ["c"], "no connected interface has its address");
+    expect(ids).toEqual(["agent-isolated"]);
+    await stop();
+  });
+
+  test("two machines with the same address are found from all sides, and no label is advised", async () => {
+    const { network, rpc, start, stop } = await createCluster(env);
+    const [a, b, c] = (await network.addHosts(3)) as [NetworkHost, NetworkHost, NetworkHost];
+    await start("a", a);
+    await ip(b, "address add 10.77.0.15/24 dev eth0");
+    await ip(c, "address add 10.77.0.15/24 dev eth0");
+    const shared = { listen: ["-advertise=10.77.0.15"] };
+    await start("b", b, shared);
+    await start("c", c, shared);
+    const results = await Promise.all(
+      ["a", "b", "c"].map((name) =>
+        expectFinding(rpc(name), "address-shared", ["b", "c"], "b, c advertise 10.77.0.15"),
+      ),
+    );
+    expect(JSON.stringify(results)).not.toMatch(/label|udp-blocked|overloaded/);
+    await stop();
+  });
+
+  test("late, reordered and doubled packets are not lost", async () => {
+    const { network, rpc, start, stop } = await createCluster(env);
+    for (const name of ["a", "b"]) await start(name, await network.addHost(), { profile: "lan" });
+    await network.disturb([{ delayMs: 130, jitterMs: 40, duplicatePercent: 10 }]);
+    expect((await runDoctor(rpc("a"))).findings).toEqual([]);
+    await stop();
   });
 });
 

@@ -6,7 +6,8 @@ import { commandHere } from "./command-here.ts";
 export async function runDoctor(rpcAddress: string, ...args: readonly string[]) {
   const { code, stdout } = await commandHere(["doctor", "-format=json", `-rpc-addr=${rpcAddress}`, ...args]);
   const { verdict, findings }: Diagnosis = JSON.parse(stdout);
-  expect(code).toBe(findings.some(({ severity }) => severity === "problem") ? 1 : 0);
+  const counted = args.includes("-strict") ? ["problem", "unexamined"] : ["problem"];
+  expect(code).toBe(findings.some(({ severity }) => counted.includes(severity)) ? 1 : 0);
   return { code, verdict, findings, ids: findings.map(({ id }) => id) };
 }
 

@@ -144,6 +144,11 @@ export class HostNetwork {
     );
   }
 
+  /** Pulls the host's cable: its interface stays up, without a carrier. */
+  async unplug(host: NetworkHost): Promise<void> {
+    await run("ip", ["-n", this.switchNamespace, "link", "set", host.port, "down"]);
+  }
+
   async addHosts(count: number): Promise<readonly NetworkHost[]> {
     const added: NetworkHost[] = [];
     for (let n = 0; n < count; n++) added.push(await this.addHost());

@@ -3,11 +3,15 @@ import { utf8Encode } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "../../memberlist/calls/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
-import { type Examination, examinedMax, type PathFacts } from "../../rpc/examination.ts";
+import { type Examination, examinedMax, type PathFacts, type SeedList } from "../../rpc/examination.ts";
 import type { Serf } from "../../serf/serf.ts";
-import { type Answer, decodeAnswer, decodeRequest, peersMax, type Request } from "./messages.ts";
+import type { ExaminedParts } from "./examined-parts.ts";
+import { LossTests } from "./loss-tests.ts";
+import { type Answer, decodeAnswer, decodeRequest, peersMax, type Request, seedsMax } from "./messages.ts";
 import { stepLimitMs, testTcp, testUdp } from "./network-tests.ts";
-import { type ExaminedParts, fingerprint, reportSelf } from "./self-report.ts";
+import { findOccupant } from "./occupant.ts";
+import { readSeedLists } from "./seed-tests.ts";
+import { fingerprint, reportSelf } from "./self-report.ts";
 
 const service = "doctor";
 const answersMax = 16;
@@ -22,6 +26,16 @@ const settleMs = 1_000;
  * members, the examination itself would overload a busy agent.
  */
 const startGapMs = 3;
+/** The limits on the paths whose loss is measured. In a network that loses packets everywhere, a few show it. */
+const lossyPathsMax = { asker: 8, member: 2 };
+/** The limit on the addresses whose occupants one examination looks for. Each can cost a whole member list. */
+const occupantsMax = 16;
+
+/** What the members of one examination share. */
+interface Allowance {
+  readonly loss: LossTests;
+  occupants: number;
+}
 
 type Failure = NonNullable<Examination["failure"]>;
 
@@ -46,32 +60,41 @@ export class Examiner {
   }
 
   /** Examines these members at the same time. Each also tests its paths to those that follow it in the list. */
-  examine(names: readonly string[]): Promise<Examination[]> {
+  async examine(names: readonly string[]): Promise<Examination[]> {
     if (names.length > examinedMax)
       throw new SerfError("INVALID_OPTION", `at most ${examinedMax} members can be examined at once`);
     const self = this.serf.options.nodeName;
     const others = names.filter((name) => name !== self && this.serf.member(name)?.status === "alive");
     const digest = digestOf(this.alive());
+    const allowance = { loss: new LossTests(this.memberlist, lossyPathsMax.asker), occupants: occupantsMax };
     const examineOne = async (name: string): Promise<Examination> => {
       if (name === self) return { name, report: { ...(await reportSelf(this.parts, true)), paths: [] } };
       const at = others.indexOf(name);
       const peers = [...others.slice(at + 1), ...others.slice(0, Math.max(0, at))].slice(0, peersMax);
       const member = this.find(name);
-      return member === undefined ? { name } : this.examineMember(member, { digest, peers });
+      return member === undefined ? { name } : this.examineMember(member, { digest, peers }, allowance);
     };
     let turn = Promise.resolve();
-    return Promise.all(
+    const examinations = await Promise.all(
       names.map((name) => {
         turn = turn.then(() => sleep(startGapMs));
         return turn.then(() => examineOne(name));
       }),
     );
+    return this.followSeeds(examinations);
   }
 
-  private async examineMember(member: ChannelPeer, request: Request): Promise<Examination> {
+  private async examineMember(member: ChannelPeer, request: Request, allowance: Allowance): Promise<Examination> {
     const { name } = member;
     const tcp = await testTcp(this.memberlist, member);
-    if (tcp.tcp !== "ok") return { name, path: { to: name, ...tcp, ...(await testUdp(this.memberlist, member)) } };
+    if (tcp.tcp !== "ok") {
+      const [udp, occupant] = await Promise.all([
+        testUdp(this.memberlist, member),
+        tcp.tcp === "closed" && allowance.occupants-- > 0 ? findOccupant(this.parts, member) : undefined,
+      ]);
+      const path = { to: name, ...tcp, ...udp, ...(await allowance.loss.test(member, udp)) };
+      return { name, path, ...(occupant && { occupant }) };
+    }
     const stopListening = this.listenTo(name);
     let isAnswered = false;
     const asked = this.ask(member, request).finally(() => {
@@ -80,12 +103,40 @@ export class Examiner {
     let udp = await testUdp(this.memberlist, member);
     // The member can tell that pings do not arrive only if some are sent while it listens.
     while (!udp.udp && !isAnswered) udp = await Promise.race([testUdp(this.memberlist, member), asked.then(() => udp)]);
-    const answer = await asked;
-    const path = { to: name, ...tcp, ...udp, heard: stopListening() };
+    const [answer, loss] = await Promise.all([asked, allowance.loss.test(member, udp)]);
+    const path = { to: name, ...tcp, ...udp, ...loss, heard: stopListening() };
     if ("kind" in answer) return { name, path, failure: answer };
     const { report, alive } = answer;
     if (report === undefined) return { name, path, failure: { kind: "failed", detail: "its answer has no report" } };
     return { name, path, report, ...(alive && { difference: await this.findDifference(member, alive) }) };
+  }
+
+  /** Many members have the same seeds, and a seed's list can be large. So only one of them reads it. */
+  private followSeeds(examinations: readonly Examination[]): Promise<Examination[]> {
+    const taken = new Set<string>();
+    return Promise.all(
+      examinations.map(async (examination) => {
+        const own = (examination.report?.surroundings?.outsideSeeds ?? []).filter((address) => !taken.has(address));
+        if (own.length === 0) return examination;
+        const allowed = own.slice(0, Math.max(0, seedsMax - taken.size));
+        for (const address of own) taken.add(address);
+        const first = await this.askForSeeds(examination.name, allowed);
+        // A seed that has just started may be about to join.
+        const apart = first.filter(({ shared }) => shared === 0).map(({ address }) => address);
+        if (apart.length > 0) await sleep(settleMs, undefined, { ref: false });
+        const lists = [...(await this.askForSeeds(examination.name, apart)), ...first.filter(({ shared }) => shared)];
+        const seeds = own.map((address) => lists.find((list) => list.address === address) ?? { address, others: [] });
+        return { ...examination, seeds };
+      }),
+    );
+  }
+
+  private async askForSeeds(name: string, seeds: readonly string[]): Promise<readonly SeedList[]> {
+    const member = this.find(name);
+    if (member === undefined || seeds.length === 0) return [];
+    if (name === this.serf.options.nodeName) return readSeedLists(this.parts, seeds);
+    const answer = await this.ask(member, { digest: digestOf(this.alive()), seeds });
+    return "kind" in answer ? [] : (answer.seeds ?? []);
   }
 
   private async findDifference(member: ChannelPeer, theirs: readonly string[]) {
@@ -141,25 +192,27 @@ export class Examiner {
     return { received: (bytes) => void received(bytes), closed: () => clearTimeout(timer) };
   }
 
-  private async answer(asker: string, { digest, peers }: Request): Promise<Answer> {
+  private async answer(asker: string, { digest, peers, seeds }: Request): Promise<Answer> {
     const alive = this.alive();
     const list = digestOf(alive) === digest ? {} : { alive };
+    if (seeds !== undefined) return { seeds: await readSeedLists(this.parts, seeds) };
     if (peers === undefined) return list;
+    const loss = new LossTests(this.memberlist, lossyPathsMax.member);
     const [report, ...paths] = await Promise.all([
       reportSelf(this.parts, this.serf.encrypted),
       ...[asker, ...peers]
         .flatMap((name) => this.find(name) ?? [])
-        .map((member) => this.testPath(member, member.name === asker)),
+        .map((member) => this.testPath(member, member.name === asker, loss)),
     ]);
     return { ...list, report: { ...report, paths } };
   }
 
-  private async testPath(member: ChannelPeer, isTestingToo: boolean): Promise<PathFacts> {
+  private async testPath(member: ChannelPeer, isTestingToo: boolean, loss: LossTests): Promise<PathFacts> {
     const stopListening = this.listenTo(member.name);
     const tcp = await testTcp(this.memberlist, member);
     const udp = await testUdp(this.memberlist, member);
     const heard = stopListening();
-    return { to: member.name, ...tcp, ...udp, ...(isTestingToo && { heard }) };
+    return { to: member.name, ...tcp, ...udp, ...(await loss.test(member, udp)), ...(isTestingToo && { heard }) };
   }
 
   /** Returns a function that stops, and returns whether a UDP ping of that member arrived. */

@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import { messageOf } from "../../base/errors.ts";
-import type { Host } from "../../base/host.ts";
 import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { version } from "../../base/version.ts";
 import type { Fault, SelfReport } from "../../rpc/examination.ts";
@@ -12,25 +11,13 @@ import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { opensPluginsToStrangers } from "../rpc/client-identity.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
-import type { ScriptRunner } from "../scripts/script-runner.ts";
-import type { AgentHealth } from "../services/health.ts";
 import { restoreKeys } from "../state-files.ts";
+import type { ExaminedParts } from "./examined-parts.ts";
 import { findHandlerFaults } from "./handler-faults.ts";
-import { testSeeds } from "./network-tests.ts";
+import { testSeeds } from "./seed-tests.ts";
+import { describeSurroundings } from "./surroundings.ts";
 
 const flapWindowMs = 600_000;
-
-export interface ExaminedParts {
-  readonly agent: {
-    readonly serf: Serf;
-    readonly rpcAddress: string;
-    readonly health: AgentHealth;
-    readonly plugins: AgentPlugins | undefined;
-  };
-  readonly host: Host;
-  readonly scripts: ScriptRunner;
-  config(): AgentConfig;
-}
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
 export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
@@ -50,19 +37,20 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
       .filter(({ count }) => count > 0),
     overTcp: memberlist.tcpFallback.members(),
   };
+  const seeds = testSeeds(parts);
   const faults = await Promise.all([
     joinFaults(serf),
     keyFaults(keys, config),
     rpcFaults(rpcAddress, config),
     accessFaults(parts.agent, config),
-    testSeeds(memberlist, parts.host, [...config.startJoin, ...config.retryJoin]),
+    seeds.then(({ faults }) => faults),
     findHandlerFaults(
       config.eventScripts.map(({ script }) => script),
       parts.scripts,
     ),
     checkAndPluginFaults(parts.agent, isTrusted),
   ]);
-  return { ...state, faults: faults.flat() };
+  return { ...state, faults: faults.flat(), surroundings: describeSurroundings(parts, await seeds) };
 }
 
 export function fingerprint(content: Uint8Array | string): string {

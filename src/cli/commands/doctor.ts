@@ -1,4 +1,4 @@
-import { choice, integer } from "../../base/options.ts";
+import { boolean, choice, integer } from "../../base/options.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { diagnose, sampleSizeDefault } from "../../doctor/doctor.ts";
 import type { Diagnosis, Finding } from "../../doctor/finding.ts";
@@ -23,7 +23,7 @@ export const doctorCommand = defineCommand({
   synopsis: "Find problems of the agent and its cluster",
   description: [
     "Examine the network, seeds, keys, members, handlers, plugins and checks, and print each problem with its remedy.",
-    "Exits with code 1 if it finds a problem. Notes and parts that it could not examine do not count.",
+    "Exits with code 1 if it finds a problem. Notes do not count. Parts that it could not examine count only with -strict.",
   ],
   example: "doctor -format=json",
   options: {
@@ -34,6 +34,12 @@ export const doctorCommand = defineCommand({
       doc: "Examine at most this many members. 0 examines all.",
       flag: "sample",
       valueName: "number",
+    },
+    strict: {
+      type: boolean(),
+      default: false,
+      doc: "Also exit with code 1 if the examination is incomplete.",
+      flag: "strict",
     },
     ...rpcOptions,
   },
@@ -48,7 +54,7 @@ export const doctorCommand = defineCommand({
       // `print` would escape the colours.
       else if (takesColour(terminal)) terminal.screen?.write(`${renderText(diagnosis, true)}\n`);
       else terminal.print(renderText(diagnosis, false));
-      return diagnosis.verdict === "problems" ? 1 : 0;
+      return diagnosis.verdict === "problems" || (options.strict && diagnosis.verdict === "incomplete") ? 1 : 0;
     });
   },
 });

@@ -66,12 +66,17 @@ export class PathTests {
     return running;
   }
 
-  testTcp({ address, name, port }: Target, limitMs: number, done: (outcome: StreamOutcome) => void): void {
+  testTcp(target: Target, limitMs: number, done: (outcome: StreamOutcome) => void): void {
+    this.ask(target, encodePing(this.deps, streamSequence, target.name), limitMs, done);
+  }
+
+  /** Sends one message over a stream. This node does nothing with the answer. */
+  ask({ address, port }: Endpoint, message: Uint8Array, limitMs: number, done: (outcome: StreamOutcome) => void): void {
     if (this.isStopped) return;
     const running = this.track(() => conversation.abandon());
     const conversation = new StreamConversation(this.deps, {
       to: { address, port },
-      compose: () => encodePing(this.deps, streamSequence, name),
+      compose: () => message,
       answered: true,
       limitMs,
       done: (outcome) => {

@@ -41,10 +41,11 @@ type JoinDone = (result: JoinResult) => void;
  * the members nor their Lamport clocks, so its messages wait here.
  */
 export class Joining {
+  /** @internal */
+  readonly rejoiner: Rejoiner | undefined;
   private readonly deps: JoiningDeps;
   private readonly host: Host;
   private readonly loop: RetryLoop;
-  private readonly rejoiner: Rejoiner | undefined;
   private readonly gate: SendGate;
   private readonly running = new Set<OwnJoin>();
   private readonly listeners = new Set<() => void>();

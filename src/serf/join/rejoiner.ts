@@ -42,6 +42,14 @@ export class Rejoiner {
     return this.missing.some((member) => this.wereAlive.has(member));
   }
 
+  /** The former members of which this node has not heard since its start. */
+  get unmet(): readonly PreviousMember[] {
+    const { membership } = this.deps;
+    return this.missing.filter(
+      ({ name }) => membership.member(name) === undefined && !membership.hasHeardOfLeave(name),
+    );
+  }
+
   /** Calls `tried` once, when a former member has answered or none did, and not after the node has stopped. */
   start(tried: () => void): void {
     const { joining, memberlist, snapshot } = this.deps;

@@ -1,0 +1,118 @@
+/** Judges the nodes that should be live members, and are not: failed, forgotten, or in a cluster of their own. */
+
+import { formatEndpoint } from "../base/address.ts";
+import type { Examination, NamedAddress } from "../rpc/examination.ts";
+import { closedText } from "./address-symptoms.ts";
+import { grouped, type Symptom } from "./catalog.ts";
+import { type Facts, isUnanswered, reportsOf } from "./facts.ts";
+import { groupNames, listNames } from "./names.ts";
+
+export function absenceSymptoms(facts: Facts): Symptom[] {
+  return [failed, failedElsewhere, forgotten, unmet, splits, alone].flatMap((find) => find(facts));
+}
+
+function failed({ agent, members, examinations }: Facts): Symptom[] {
+  const byName = new Map(examinations.map((examination) => [examination.name, examination]));
+  const all = members.filter(({ status }) => status === "failed");
+  const lines = all.map(
+    (member): Symptom => ({
+      id: "member-failed",
+      members: [member.name],
+      evidence: `${member.name} (${formatEndpoint(member)}): ${describeFailed(byName.get(member.name))}`,
+    }),
+  );
+  // Without tests, only the list shows that the agent may be the cause.
+  const isAlone = examinations.length === 0 && all.length === members.length - 1;
+  const causes = `the host is down, or the network between it and ${agent} is cut at either end, and the cluster has split`;
+  const silent = all.filter(({ name }) => isAlone || isUnanswered(byName.get(name)?.path));
+  const text = isAlone ? `either the agent is down, or the network of ${agent} is cut` : `either ${causes}`;
+  return [
+    ...grouped(
+      "member-failed",
+      silent.map(({ name }) => [text, name]),
+    ),
+    ...lines,
+  ];
+}
+
+function describeFailed({ path, occupant }: Partial<Examination> = {}): string {
+  if (path === undefined) return "listed as failed";
+  if (path.tcp === "ok") return "listed as failed, but it answers. Run serf join with its address";
+  if (occupant !== undefined) return "listed as failed, and something else answers at its address";
+  if (path.tcp === "silent") return "the host accepts connections, but the agent is stopped, or down behind a proxy";
+  return path.tcp === "closed" ? closedText : path.detail;
+}
+
+/** The members of the reports that the asked agent does not list at all, each with those that have named it. */
+function unlisted(facts: Facts, list: "failed" | "unmet"): [NamedAddress, string[]][] {
+  const listed = new Set([...facts.members, ...(facts.others ?? [])].map(({ name }) => name));
+  const named = reportsOf(facts).flatMap(({ name: witness, surroundings }) =>
+    (surroundings?.[list] ?? []).filter(({ name }) => !listed.has(name)).map((member) => ({ member, witness })),
+  );
+  const byName = new Map(named.map(({ member }) => [member.name, member]));
+  return groupNames(named.map(({ member, witness }) => [member.name, witness])).map(([name, witnesses]) => [
+    byName.get(name)!,
+    witnesses,
+  ]);
+}
+
+/** An agent does not learn of the members that failed before it joined. */
+function failedElsewhere(facts: Facts): Symptom[] {
+  return unlisted(facts, "failed").map(([{ name, address }, witnesses]) => ({
+    id: "member-failed",
+    members: [name],
+    evidence: `${name} (${address}): listed as failed by ${listNames(witnesses)}`,
+  }));
+}
+
+function forgotten({ agent, missing = [] }: Facts): Symptom[] {
+  return grouped(
+    "member-missing",
+    missing.map((name) => [`not met by ${agent} since its restart`, name]),
+  );
+}
+
+/** The snapshot of a node that was down for long has members that have left since. So a minority makes only a note. */
+function unmet(facts: Facts): Symptom[] {
+  const alive = new Set(facts.members.flatMap(({ name, status }) => (status === "alive" ? name : [])));
+  const voters = facts.examinations.filter(({ name }) => alive.has(name)).length;
+  const knownFailed = new Set(unlisted(facts, "failed").map(([{ name }]) => name));
+  return unlisted(facts, "unmet")
+    .filter(([{ name }]) => !knownFailed.has(name))
+    .map(([{ name, address }, witnesses]) => {
+      const isCommon = 2 * witnesses.length > voters;
+      const causes = `It is down${isCommon ? "" : ", has left meanwhile"}, or runs in another part of a split cluster`;
+      return {
+        id: isCommon ? "member-missing" : "member-remembered",
+        members: [name],
+        evidence: `${name} (${address}): not met by ${listNames(witnesses)} since the restart. ${causes}`,
+      };
+    });
+}
+
+function splits(facts: Facts): Symptom[] {
+  const reports = reportsOf(facts);
+  const left = new Set(facts.others?.filter(({ status }) => status === "left").map(formatEndpoint));
+  return facts.examinations
+    .flatMap(({ seeds = [] }) => seeds)
+    .flatMap(({ address, shared, others }): Symptom[] => {
+      const users = reports.filter(({ surroundings }) => surroundings?.outsideSeeds.includes(address));
+      const members = users.map(({ name }) => name);
+      const seed = `${address}, a seed of ${listNames(members)},`;
+      if (shared === undefined)
+        return [{ id: "seeds-skipped", members, evidence: `${seed} answers, but its member list was not read` }];
+      // A seed without any live member is leaving.
+      if (shared > 0 || others.length === 0) return [];
+      const isRetired = left.has(address) && users.every(({ surroundings }) => surroundings?.hasMemberSeed);
+      const evidence = `${seed} lists ${listNames(others)} as alive, and no member of this cluster`;
+      return [{ id: isRetired ? "seed-retired" : "cluster-split", members, evidence }];
+    });
+}
+
+function alone(facts: Facts): Symptom[] {
+  const text = "was in a cluster before its start. Either it has left on purpose, or the cluster has split";
+  return grouped(
+    "agent-alone",
+    reportsOf(facts).flatMap(({ name, surroundings }) => (surroundings?.isLeftAlone ? [[text, name] as const] : [])),
+  );
+}

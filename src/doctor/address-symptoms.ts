@@ -1,0 +1,53 @@
+/** Judges whether the address of each member leads to that member. */
+
+import { formatEndpoint } from "../base/address.ts";
+import type { Examination } from "../rpc/examination.ts";
+import type { AgentMember } from "../rpc/views.ts";
+import type { Symptom } from "./catalog.ts";
+import { type Facts, reportsOf } from "./facts.ts";
+import { groupNames, listNames } from "./names.ts";
+
+/** For a closed connection of which no further test has shown the cause. */
+export const closedText =
+  "connections are closed without an answer. The agent is down behind a proxy, another node or program has its address, or its label differs";
+const hangsUpText =
+  "connections are closed before a byte is sent. The agent is down behind a proxy, or it is overloaded and its UDP is blocked";
+
+export function addressSymptoms(facts: Facts): Symptom[] {
+  const alive = facts.members.filter(({ status }) => status === "alive");
+  const holders = new Map(groupNames(alive.map((member) => [formatEndpoint(member), member.name])));
+  const examinations = new Map(facts.examinations.map((examination) => [examination.name, examination]));
+  const shared = [...holders]
+    .filter(([, names]) => names.length > 1)
+    .map(([address, members]): Symptom => {
+      const causes = "Several machines have this address, or a node has just restarted with another name";
+      return { id: "address-shared", members, evidence: `${listNames(members)} advertise ${address}. ${causes}` };
+    });
+  const flapping = new Set(reportsOf(facts).flatMap(({ flaps }) => flaps.map(({ name }) => name)));
+  const single = facts.members.flatMap((member) => {
+    const others = (holders.get(formatEndpoint(member)) ?? []).filter((name) => name !== member.name);
+    if (member.status === "alive" && others.length > 0) return [];
+    return judgeOccupant(member, examinations.get(member.name), others, flapping.has(member.name));
+  });
+  return [...shared, ...single];
+}
+
+function judgeOccupant(
+  member: AgentMember,
+  { occupant, path }: Partial<Examination> = {},
+  holders: readonly string[],
+  hasReturned: boolean,
+): Symptom[] {
+  const members = [member.name];
+  const place = `${member.name} (${formatEndpoint(member)})`;
+  // An agent that answers over UDP has its address.
+  if (path?.udp && holders.length === 0) return [];
+  if (occupant?.kind === "hangs-up" && holders.length === 0)
+    return [{ id: "agent-absent", members, evidence: `${place}: ${hangsUpText}` }];
+  if (occupant === undefined && holders.length === 0) return [];
+  const named = occupant?.kind === "node" ? occupant.name : "";
+  const other = holders.length > 0 ? listNames(holders) : named || "another node";
+  const causes = `${member.name} is gone and its address was reused, or two machines have this address`;
+  const hint = hasReturned ? `. ${member.name} has come back before, which suggests two machines` : "";
+  return [{ id: "address-reused", members, evidence: `${place}: ${other} has this address. Either ${causes}${hint}` }];
+}

@@ -1,0 +1,40 @@
+/** Notices that the asked agent is the one that is cut off. Its view of the other members then says nothing about them. */
+
+import type { FindingId, Symptom } from "./catalog.ts";
+import { type Facts, isUnanswered, reportsOf } from "./facts.ts";
+import { listNames } from "./names.ts";
+
+const consequences: readonly FindingId[] = ["seed-silent", "flapping", "member-missing", "member-remembered"];
+/** A seed that refuses a connection can be reached. */
+const noWay = /network is unreachable|no route to host|timeout|timed out/;
+
+/** Returns the symptoms that `find` sees. If the agent is cut off, one symptom replaces those that follow from that. */
+export function explainByIsolation(facts: Facts, find: (facts: Facts) => Symptom[]): Symptom[] {
+  const { agent, examinations, members } = facts;
+  const own = reportsOf(facts).find(({ name }) => name === agent);
+  const offline = own?.surroundings?.offline;
+  const ownAddress = members.find(({ name }) => name === agent)?.address;
+  const paths = new Map(examinations.map(({ name, path }) => [name, path]));
+  const remote = members.filter(({ address }) => address !== ownAddress && !/^(127\.|::1$)/.test(address));
+  const tested = remote.filter(({ name }) => paths.get(name) !== undefined);
+  const unreached = tested.filter(({ name }) => isUnanswered(paths.get(name)));
+  const lacksSeed = own?.faults.some(({ kind, detail }) => kind === "seed-silent" && noWay.test(detail));
+  // If only one machine is silent, it is as likely to be the cause as this one.
+  const reachesNone = unreached.length === tested.length && new Set(tested.map(({ address }) => address)).size > 1;
+  if (offline === undefined ? !reachesNone : unreached.length === 0 && !(lacksSeed && tested.length === 0))
+    return find(facts);
+
+  const hidden = new Set((unreached.length === tested.length ? remote : unreached).map(({ name }) => name));
+  const rest = find({
+    ...facts,
+    members: members.filter(({ name }) => !hidden.has(name)),
+    others: [...(facts.others ?? []), ...members.filter(({ name }) => hidden.has(name))],
+    examinations: examinations.filter(({ name }) => !hidden.has(name)),
+  });
+  const silent = unreached.length > 0 ? listNames(unreached.map(({ name }) => name)) : "its seeds";
+  const cause = offline ?? "either its own network is cut, or all their hosts are down";
+  return [
+    { id: "agent-isolated", members: [agent], evidence: `${agent} gets no answer from ${silent}: ${cause}` },
+    ...rest.filter(({ id }) => !consequences.includes(id)),
+  ];
+}

@@ -16,8 +16,8 @@ import type { Host, Logger, Metrics } from "./base/host.ts";
 import { type Given, withoutUndefined } from "./base/without-undefined.ts";
 import { toTags } from "./embed/arguments.ts";
 import { SerfNode } from "./embed/serf-node.ts";
-import { chooseAdvertisedAddress } from "./host/advertised-address.ts";
 import { guardMetrics, type MethodLogger } from "./host/loggers.ts";
+import { chooseFirstAddress } from "./host/machine-addresses.ts";
 import { chooseName } from "./host/machine-name.ts";
 import { createMachineHost } from "./host/node-host.ts";
 import type { SerfOptions } from "./serf/options.ts";
@@ -142,5 +142,5 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
 
 /** Other members cannot connect to an address that means all addresses, so one is chosen. */
 function withAddress(given: SerfOptions["memberlist"] | undefined, { address, port }: Endpoint) {
-  return { advertise: { address: chooseAdvertisedAddress(address), port }, ...given };
+  return { advertise: { address: chooseFirstAddress(address), port }, ...given };
 }

@@ -2,8 +2,9 @@ import { promises as dns } from "node:dns";
 import { canonicalIp, type Endpoint, memberPortDefault } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import type { AddressSource } from "../host/address-watch.ts";
-import { chooseAdvertisedAddress, isAnyAddress } from "../host/advertised-address.ts";
+import { isAnyAddress } from "../host/advertised-address.ts";
 import { chooseInterfaceAddress } from "../host/interface-address.ts";
+import { chooseFirstAddress } from "../host/machine-addresses.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
 
 /** The addresses of an agent: where it listens, and what it advertises to other members. */
@@ -45,7 +46,7 @@ export function decideAdvertised(
 ): Endpoint {
   const { address, port } = advertise ?? { address: bind.address, port: 0 };
   return {
-    address: chooseAdvertisedAddress(isAnyAddress(address) ? listensOn : address),
+    address: chooseFirstAddress(isAnyAddress(address) ? listensOn : address),
     port: port === 0 ? boundPort : port,
   };
 }

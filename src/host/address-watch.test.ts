@@ -1,96 +1,178 @@
 import { expect, test } from "vitest";
+import { machineOf } from "../../test/support/machines.ts";
 import type { Endpoint } from "../base/address.ts";
 import { SimulatedNetwork } from "../simulator/index.ts";
 import { AddressWatch } from "./address-watch.ts";
 
-type Machine = Readonly<Record<string, readonly string[]>>;
-
-/** A node at `address`, on a machine that has no default route. */
-function watch(address: string, first: Machine, { size = 3, listensOn = "::", isConfigured = false } = {}) {
+function watch(address: string, first: string, { size = 3, listensOn = "::", isConfigured = false, ...source } = {}) {
   const network = new SimulatedNetwork({ seed: 1 });
   const { clock, logger, timers } = network.createHost({ address: "10.0.0.1" });
   let machine = first;
-  const entry = (one: string) =>
-    ({ address: one, family: one.includes(":") ? "IPv6" : "IPv4", internal: one === "127.0.0.1" }) as const;
+  const moves: string[] = [];
   const node = {
     localMember: { address, port: 7946 },
     membership: { size },
+    memberlist: {
+      reach: { isUnreached: false },
+      names: { own: { holder: undefined as (Endpoint & { state: string }) | undefined } },
+    },
     move(to: Endpoint) {
       this.localMember = to;
+      moves.push(to.address);
     },
   };
+  const listening = { address: listensOn, port: 7946 };
   const watcher = new AddressWatch(
     node,
-    { isConfigured },
+    { isConfigured, ...source },
     {
       clock,
       logger,
       timers,
-      listening: () => ({ address: listensOn, port: 7946 }),
-      rebind: () => Promise.reject(new Error("unexpected")),
-      interfaces: () =>
-        Object.fromEntries(
-          Object.entries({ lo: ["127.0.0.1"], ...machine }).map(([name, list]) => [name, list.map(entry)]),
-        ),
-      defaultInterface: () => undefined,
+      listening: () => listening,
+      rebind: async (to) => void Object.assign(listening, { address: to }),
+      readMachine: () => machineOf(machine),
     },
   );
   watcher.start();
-  const addressWith = (next: Machine, afterMs = 10_000) => {
+  const addressWith = (next: string, afterMs = 14_000) => {
     machine = next;
     network.run(afterMs);
     return node.localMember.address;
   };
   const warnings = () => logger.lines.filter(({ level }) => level === "WARN").map(({ message }) => message);
-  return { watcher, node, addressWith, warnings };
+  return { watcher, node, addressWith, warnings, moves };
 }
 
-const docker0 = ["172.17.0.1"];
+const docker0 = "docker0 172.17.0.1/16";
+const eth0 = "eth0 10.0.0.2/24";
 const remote = { address: "10.0.0.9", port: 7946 };
 
 test("a lone node takes better addresses while its machine boots", () => {
-  const { addressWith } = watch("127.0.0.1", {}, { size: 1 });
-  expect(addressWith({ docker0 })).toBe("172.17.0.1");
-  expect(addressWith({ docker0, eth0: ["fd00::2"] })).toBe("fd00::2");
-  expect(addressWith({ docker0, eth0: ["fd00::2", "10.0.0.2"] })).toBe("10.0.0.2");
-  expect(addressWith({})).toBe("127.0.0.1");
+  const { addressWith } = watch("127.0.0.1", "", { size: 1 });
+  expect(addressWith(docker0, 2_000)).toBe("172.17.0.1");
+  expect(addressWith(`${docker0}; eth0 fd00::2/64`, 2_000)).toBe("fd00::2");
+  expect(addressWith(`${docker0}; eth0 fd00::2/64 10.0.0.2/24`, 2_000)).toBe("10.0.0.2");
+  expect(addressWith("")).toBe("127.0.0.1");
 });
 
 test("a lone node does not move to a bridge that comes later", () => {
-  const eth0 = ["203.0.113.5"];
-  expect(watch("203.0.113.5", { eth0 }, { size: 1 }).addressWith({ docker0, eth0 })).toBe("203.0.113.5");
+  const wan = "eth0 203.0.113.5/24";
+  expect(watch("203.0.113.5", wan, { size: 1 }).addressWith(`${docker0}; ${wan}`)).toBe("203.0.113.5");
+});
+
+test("a lone node takes the address of a late VPN when it connects to a seed through it", () => {
+  const wan = "*eth0 203.0.113.5/24";
+  const { addressWith, watcher, node } = watch("203.0.113.5", wan, { size: 1 });
+  expect(addressWith(`${wan}; wg0 10.0.0.3/24`)).toBe("203.0.113.5");
+  watcher.screen(remote, "incoming");
+  expect(node.localMember.address).toBe("203.0.113.5");
+  watcher.screen(remote, "outgoing", "10.0.0.3");
+  expect(node.localMember.address).toBe("10.0.0.3");
 });
 
 test("a member keeps its address while the machine has it", () => {
-  expect(watch("fd00::2", { eth0: ["fd00::2"] }).addressWith({ eth0: ["10.0.0.2", "fd00::2"] })).toBe("fd00::2");
+  expect(watch("fd00::2", "eth0 fd00::2/64").addressWith(`${eth0} fd00::2/64`)).toBe("fd00::2");
 });
 
 test("a member that has lost its address warns once, and waits for one of the same kind", () => {
-  const { addressWith, warnings } = watch("10.0.0.2", { eth0: ["10.0.0.2"] });
-  expect(addressWith({ docker0, eth0: ["fd00::2"], wan0: ["203.0.113.5"] })).toBe("10.0.0.2");
+  const { addressWith, warnings } = watch("10.0.0.2", eth0);
+  expect(addressWith(`${docker0}; eth0 fd00::2/64; wan0 203.0.113.5/24`)).toBe("10.0.0.2");
   expect(warnings()).toEqual([expect.stringContaining("10.0.0.2. Waiting for an address")]);
-  expect(addressWith({ wlan0: ["10.1.0.2"] })).toBe("10.1.0.2");
-  expect(addressWith({ wlan0: ["10.1.0.2"], eth0: ["10.0.0.77"] })).toBe("10.0.0.77");
+  expect(addressWith("wlan0 10.1.0.2/24")).toBe("10.1.0.2");
+  expect(addressWith("wlan0 10.1.0.2/24; eth0 10.0.0.77/24")).toBe("10.0.0.77");
+});
+
+test("a member takes a new lease at its next look", () => {
+  expect(watch("10.0.0.2", eth0).addressWith("eth0 10.0.0.77/24", 2_000)).toBe("10.0.0.77");
+});
+
+const substitutes = [
+  ["a floating address", `${eth0} 10.0.0.100/32`, "eth0 10.0.0.100/32"],
+  ["a floating address that comes meanwhile", eth0, "eth0 10.0.0.100/32"],
+  ["a floating address with the length of its network", `${eth0} 10.0.0.100/24`, "eth0 10.0.0.100/24"],
+  ["Wi-Fi", `${eth0}; wlan0 10.0.0.100/24`, "wlan0 10.0.0.100/24"],
+];
+const sizedSubstitutes = substitutes.flatMap((row) =>
+  [1, 3].map((size) => [size, ...row] as [number, string, string, string]),
+);
+
+test.each(sizedSubstitutes)("among %i nodes, one does not take %s for a loss of 8 seconds", (size, _, whole, rest) => {
+  const { addressWith, moves } = watch("10.0.0.2", whole, { size });
+  addressWith(rest, 8_000);
+  addressWith(whole);
+  expect(moves).toEqual([]);
+});
+
+test.each(sizedSubstitutes)("among %i nodes, one takes %s after a long loss, and returns", (size, _, whole, rest) => {
+  const { addressWith } = watch("10.0.0.2", whole, { size });
+  expect(addressWith(rest)).toBe("10.0.0.100");
+  expect(addressWith(rest.startsWith("eth0") ? `${rest} 10.0.0.2/24` : `${rest}; ${eth0}`, 2_000)).toBe("10.0.0.2");
+});
+
+test("a member leaves a floating address for a new lease", () => {
+  const { addressWith } = watch("10.0.0.2", eth0);
+  expect(addressWith("eth0 10.0.0.100/32")).toBe("10.0.0.100");
+  expect(addressWith("eth0 10.0.0.100/32 10.0.0.77/24")).toBe("10.0.0.77");
+});
+
+test("a node at an interface waits for its address, and returns to it from a floating one", async () => {
+  const options = { listensOn: "10.0.0.2", interfaceName: "eth0" };
+  const { addressWith, moves } = watch("10.0.0.2", `${eth0} 10.0.0.100/32`, options);
+  const steps = [
+    ["", 8_000, []],
+    ["", 6_000, ["10.0.0.100"]],
+    [" 10.0.0.2/24", 2_000, ["10.0.0.100", "10.0.0.2"]],
+  ] as const;
+  for (const [own, afterMs, expected] of steps) {
+    addressWith(`eth0 10.0.0.100/32${own}; eth1 10.0.1.2/24`, afterMs);
+    await Promise.resolve();
+    expect(moves).toEqual(expected);
+  }
+});
+
+test("a node takes the address at which the members list its previous process", () => {
+  const both = `*${eth0}; eth1 10.0.1.2/24`;
+  const { addressWith, node, moves } = watch("10.0.0.2", both);
+  for (const other of [{ address: "10.0.1.9" }, { port: 7947 }, { state: "dead" }, {}]) {
+    expect(moves).toEqual([]);
+    node.memberlist.names.own.holder = { address: "10.0.1.2", port: 7946, state: "alive", ...other };
+    addressWith(both);
+  }
+  node.memberlist.names.own.holder = undefined;
+  addressWith(both);
+  expect(moves).toEqual(["10.0.1.2"]);
+});
+
+test("a node that is listed at a temporary address takes it only to leave it", () => {
+  const machine = "eth0 ~fd00::a1/64 fd00::2/64";
+  const { addressWith, node, moves } = watch("fd00::2", machine);
+  const holder = { address: "fd00::a1", port: 7946, state: "alive" };
+  for (const listing of [holder, undefined, holder]) {
+    node.memberlist.names.own.holder = listing;
+    addressWith(machine);
+  }
+  expect(moves).toEqual(["fd00::a1", "fd00::2"]);
 });
 
 test.each([{ isConfigured: true }, { listensOn: "10.0.0.2" }])("a node with %j never moves", (options) => {
-  expect(watch("10.0.0.2", { eth0: ["10.0.0.2"] }, options).addressWith({ eth0: ["10.0.0.77"] })).toBe("10.0.0.2");
+  expect(watch("10.0.0.2", eth0, options).addressWith("eth0 10.0.0.77/24")).toBe("10.0.0.2");
 });
 
 test.each(["incoming", "outgoing"] as const)("an %s stream gives no loopback address to another machine", (way) => {
-  const { watcher, node, addressWith } = watch("127.0.0.1", {}, { size: 1 });
+  const { watcher, node, addressWith } = watch("127.0.0.1", "", { size: 1 });
   expect(watcher.screen(remote, way)).toContain("advertises 127.0.0.1");
-  expect(addressWith({ eth0: ["10.0.0.2"] }, 0)).toBe("127.0.0.1");
+  expect(addressWith(eth0, 0)).toBe("127.0.0.1");
   expect(watcher.screen(remote, way)).toBeUndefined();
   expect(node.localMember.address).toBe("10.0.0.2");
 });
 
 test("a node on loopback can join another address of its own machine", () => {
-  const { watcher } = watch("127.0.0.1", { eth0: [remote.address] }, { listensOn: "127.0.0.1" });
+  const { watcher } = watch("127.0.0.1", "eth0 10.0.0.9/24", { listensOn: "127.0.0.1" });
   expect(watcher.screen(remote, "outgoing")).toBeUndefined();
 });
 
 test("a node warns if it advertises an address of its machine on which it does not listen", () => {
-  const { warnings } = watch("10.0.0.2", { eth0: ["10.0.0.2"] }, { listensOn: "127.0.0.1", isConfigured: true });
+  const { warnings } = watch("10.0.0.2", eth0, { listensOn: "127.0.0.1", isConfigured: true });
   expect(warnings()).toEqual([expect.stringContaining("listens only on 127.0.0.1")]);
 });

@@ -1,18 +1,37 @@
-import { networkInterfaces } from "node:os";
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Host, Timer } from "../base/host.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
-import { chooseNextAddress, type Interfaces, interfaceOf, isAnyAddress, isLoopback } from "./advertised-address.ts";
-import { system } from "./system.ts";
+import {
+  type Candidate,
+  type Choice,
+  chooseAddress,
+  isAnyAddress,
+  isLoopback,
+  isStable,
+  listCandidates,
+  locate,
+  type Machine,
+  type Situation,
+} from "./advertised-address.ts";
+import { readMachine } from "./machine-addresses.ts";
 
 /** Node has no event for a changed address. This is less than members need to mark a node as failed. */
 const lookEveryMs = 2_000;
+const rememberedMax = 8;
+
+const explanations: Partial<Record<Choice["reason"], string>> = {
+  route: ", which leads to the members. To set the address yourself, use -advertise",
+  listed: ", at which the members know it",
+};
 
 /** The node whose address is watched. */
 export interface MovableNode {
   readonly localMember: Endpoint;
   readonly membership: { readonly size: number };
+  readonly memberlist: {
+    readonly names: { readonly own: { readonly holder: (Endpoint & { readonly state: string }) | undefined } };
+  };
   move(to: Endpoint): void;
 }
 
@@ -29,8 +48,7 @@ export interface AddressWatchDeps extends Pick<Host, "clock" | "logger" | "timer
   listening(): Endpoint;
   /** Listens on another address, with the same port. */
   rebind(address: string): Promise<void>;
-  readonly interfaces?: () => Interfaces;
-  readonly defaultInterface?: () => string | undefined;
+  readonly readMachine?: () => Machine;
 }
 
 /** Keeps the address that a node advertises true while the addresses of its machine come and go. */
@@ -39,8 +57,15 @@ export class AddressWatch {
   private readonly source: AddressSource;
   private readonly deps: AddressWatchDeps;
   private readonly limitedLog: RateLimitedLog;
-  /** The interface that the node has chosen. */
-  private home: string | undefined;
+  /** The address that the node has chosen. */
+  private own: Candidate | undefined;
+  /** The local addresses of the latest connections to other machines. */
+  private sources: readonly string[] = [];
+  /** The addresses of the machine when it last had that of the node. */
+  private addresses: readonly string[] = [];
+  private lostAtMs: number | undefined;
+  /** The addresses that this process has announced to members before. */
+  private givenUp: readonly string[] = [];
   private timer: Timer | undefined;
 
   constructor(node: MovableNode, source: AddressSource, deps: AddressWatchDeps) {
@@ -66,13 +91,18 @@ export class AddressWatch {
     this.timer?.cancel();
   }
 
-  /** Returns why this node must not talk to `remote`: another machine would get a loopback address for it. */
-  screen(remote: Endpoint, direction: "incoming" | "outgoing"): string | undefined {
+  /**
+   * Returns why this node must not talk to `remote`: another machine would get a loopback address for it.
+   * `localAddress` is the one that the system has chosen for an outgoing stream.
+   */
+  screen(remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string): string | undefined {
     if (isLoopback(remote.address)) return undefined;
+    if (localAddress !== undefined && localAddress !== remote.address)
+      this.sources = [...this.sources, localAddress].slice(-rememberedMax);
     const { node, source } = this;
     const isFree = !source.isConfigured && isAnyAddress(this.deps.listening().address);
     // The network that carries this stream may be younger than the last look.
-    if (isFree && (node.membership.size === 1 || isLoopback(node.localMember.address))) this.look();
+    if (isFree && (node.membership.size === 1 || isLoopback(node.localMember.address))) this.look(true);
     const { address } = node.localMember;
     if (!isLoopback(address) || this.isOwn(remote.address)) return undefined;
     const advice = `Set its ${source.isConfigured ? "advertised" : "bind"} address to one that they can reach`;
@@ -88,62 +118,98 @@ export class AddressWatch {
     this.look();
   }
 
-  private look(): void {
-    const interfaces = this.readInterfaces();
-    if (interfaces === undefined) return;
+  /** If it is urgent, the node does not wait for a lost address. */
+  private look(isUrgent = false): void {
+    const machine = this.readMachine();
+    if (machine === undefined) return;
     const { address } = this.deps.listening();
-    if (isAnyAddress(address)) this.followMachine(address, interfaces);
-    else if (interfaceOf(address, interfaces) === undefined) this.followInterface(address, interfaces);
+    if (isAnyAddress(address)) this.followMachine(address, machine, isUrgent);
+    else this.followInterface(address, machine);
   }
 
-  private followMachine(listensOn: string, interfaces: Interfaces): void {
-    const { address: current } = this.node.localMember;
-    const isAlone = this.node.membership.size === 1;
-    const place = interfaceOf(current, interfaces);
-    const home = this.home ?? place;
-    const { defaultInterface = system.defaultInterface } = this.deps;
-    const next = chooseNextAddress({ listensOn, current, home, isAlone }, interfaces, defaultInterface);
-    // A node that has lost its address returns to that interface when it can.
-    const isByChoice = next !== undefined && next !== current && place !== undefined;
-    this.home = isByChoice ? interfaceOf(next, interfaces) : home;
-    if (next === undefined) this.warnOfLoss(current, "Waiting for an address");
-    else if (next !== current) this.move(next);
+  private followMachine(listensOn: string, machine: Machine, isUrgent: boolean): void {
+    const { localMember, membership } = this.node;
+    const { address: current } = localMember;
+    const loss = this.noteAddresses(current, machine);
+    const { address, reason } = chooseAddress(machine, {
+      listensOn,
+      current,
+      own: this.own,
+      sources: this.sources,
+      isMember: membership.size > 1,
+      listed: this.listedAddress(),
+      loss: isUrgent ? undefined : loss,
+    });
+    const place = locate(address, machine.interfaces);
+    // A node that has lost its address returns to it when it can.
+    const isByChoice =
+      reason === "route" || reason === "listed" || (reason === "best" && address !== current && loss === undefined);
+    if (isByChoice && place !== undefined && isStable(place, machine)) this.own = place;
+    if (reason === "wait") this.warnOfLoss(current, "Waiting for an address");
+    else if (address !== current) this.move(address, explanations[reason]);
   }
 
-  private followInterface(current: string, interfaces: Interfaces): void {
+  private followInterface(current: string, machine: Machine): void {
     const { interfaceName: home, isConfigured } = this.source;
+    const loss = this.noteAddresses(current, machine);
+    if (loss === undefined && current === this.own?.address) return;
     if (home === undefined) {
       this.warnOfLoss(current, "If it has changed, restart this node with the new bind address");
       return;
     }
-    const state = { listensOn: "::", current, home, isAlone: false };
-    const next = chooseNextAddress(state, { [home]: interfaces[home] }, () => home);
-    if (next === undefined) this.warnOfLoss(current, `Waiting for an address on ${home}`);
-    else
-      this.deps.rebind(next).then(
-        () => isConfigured || this.move(next),
+    const interfaces = { [home]: machine.interfaces[home] };
+    const own = this.own ?? { address: current, family: "IPv4", internal: false, interfaceName: home };
+    const situation = { listensOn: "::", current, own, isMember: true, loss };
+    const { address, reason } = chooseAddress({ ...machine, interfaces, defaultInterface: home }, situation);
+    if (reason === "wait") this.warnOfLoss(current, `Waiting for an address on ${home}`);
+    else if (address !== current)
+      this.deps.rebind(address).then(
+        () => isConfigured || this.move(address),
         (error: unknown) => this.warnOfLoss(current, messageOf(error)),
       );
   }
 
-  private move(address: string): void {
+  /** Returns undefined if the machine has the address `current`. */
+  private noteAddresses(current: string, { interfaces }: Machine): Situation["loss"] {
+    const nowMs = this.deps.clock.monotonicMs();
+    const place = locate(current, interfaces);
+    if (place === undefined) {
+      this.lostAtMs ??= nowMs;
+      return { agoMs: nowMs - this.lostAtMs, before: this.addresses };
+    }
+    if (!isLoopback(current)) this.own ??= place;
+    this.lostAtMs = undefined;
+    this.addresses = listCandidates(interfaces).map(({ address }) => address);
+    return undefined;
+  }
+
+  /** The address of a living member with this node's name and port, unless this process has advertised it. */
+  private listedAddress(): string | undefined {
+    const { localMember, memberlist } = this.node;
+    const { holder } = memberlist.names.own;
+    if (holder === undefined || holder.state === "dead" || holder.port !== localMember.port) return undefined;
+    return this.givenUp.includes(holder.address) ? undefined : holder.address;
+  }
+
+  private move(address: string, explanation = ""): void {
     const from = this.node.localMember;
     const to = { address, port: from.port };
     const change = `from ${formatEndpoint(from)} to ${formatEndpoint(to)}`;
-    this.deps.logger.log("INFO", `serf: The address of this node has changed ${change}`);
+    this.deps.logger.log("INFO", `serf: The address of this node has changed ${change}${explanation}`);
+    if (this.node.membership.size > 1) this.givenUp = [...this.givenUp, from.address].slice(-rememberedMax);
+    this.lostAtMs = undefined;
     this.node.move(to);
   }
 
   /** In doubt, an address counts as this machine's. */
   private isOwn(address: string): boolean {
-    const interfaces = this.readInterfaces();
-    return interfaces === undefined || interfaceOf(address, interfaces) !== undefined;
+    const machine = this.readMachine();
+    return machine === undefined || locate(address, machine.interfaces) !== undefined;
   }
 
-  /** Undefined if the process is out of open files, or in a sandbox that hides the interfaces. */
-  private readInterfaces(): Interfaces | undefined {
+  private readMachine(): Machine | undefined {
     try {
-      return (this.deps.interfaces ?? networkInterfaces)();
+      return (this.deps.readMachine ?? readMachine)();
     } catch {
       return undefined;
     }

@@ -1,47 +1,73 @@
 import { describe, expect, test } from "vitest";
-import { chooseAdvertisedAddress } from "./advertised-address.ts";
+import { machineOf } from "../../test/support/machines.ts";
+import { chooseAddress, locate } from "./advertised-address.ts";
 
-const loopback = { address: "127.0.0.1", family: "IPv4", internal: true } as const;
-const ipv4 = (address: string) => ({ address, family: "IPv4", internal: false }) as const;
-const ipv6 = (address: string) => ({ address, family: "IPv6", internal: false }) as const;
+/**
+ * `start`: the choice without any connection. `via`: the system's source address for the seed. `join`: the choice with
+ * that knowledge. `unreached`: the choice of a member at which nothing arrives. Each defaults to the one before.
+ */
+// biome-ignore format: a table
+const machines: readonly { name: string; has: string; start: string; via?: string; join?: string; unreached?: string }[] = [
+  { name: "a machine without a network", has: "", start: "127.0.0.1" },
+  { name: "a machine whose DHCP has failed", has: "eth0 169.254.1.1/16 fe80::1/64", start: "127.0.0.1" },
+  { name: "a container behind NAT", has: "*eth0 172.17.0.2/16", start: "172.17.0.2", via: "172.17.0.2" },
+  { name: "a Docker host", has: "docker0 172.17.0.1/16; *eth0 10.0.0.3/24; br-0123456789ab 172.18.0.1/16", start: "10.0.0.3", via: "10.0.0.3" },
+  { name: "a Docker host that joins its container", has: "docker0 172.17.0.1/16; *eth0 10.0.0.3/24", start: "10.0.0.3", via: "172.17.0.1", unreached: "172.17.0.1" },
+  { name: "a public Docker host", has: "*eth0 203.0.113.5/24; docker0 172.17.0.1/16", start: "172.17.0.1", via: "203.0.113.5", join: "203.0.113.5" },
+  { name: "a public Docker host that joins its container", has: "*eth0 203.0.113.5/24; docker0 172.17.0.1/16", start: "172.17.0.1", via: "172.17.0.1" },
+  { name: "a Docker host with IPv6 only", has: "docker0 172.17.0.1/16; *eth0 2001:db8::5/64", start: "2001:db8::5" },
+  { name: "a public libvirt host", has: "*br0 203.0.113.5/24; virbr0 192.168.122.1/24", start: "192.168.122.1", via: "203.0.113.5", join: "203.0.113.5" },
+  { name: "a Kubernetes node with Calico", has: "*ens5 10.0.1.7/24; tunl0 192.168.7.0/32; kube-ipvs0 10.96.0.1/32", start: "10.0.1.7", via: "10.0.1.7" },
+  { name: "a public Kubernetes node with flannel", has: "*eth0 203.0.113.5/32; flannel.1 10.244.1.0/32; cni0 10.244.1.1/24", start: "10.244.1.0", via: "203.0.113.5", unreached: "203.0.113.5" },
+  { name: "a public Kubernetes node with a routed bridge", has: "*eth0 203.0.113.5/24; cni0 10.244.1.1/24", start: "10.244.1.1", via: "203.0.113.5", unreached: "203.0.113.5" },
+  { name: "a master of keepalived", has: "*eth0 10.0.0.2/24 10.0.0.100/32", start: "10.0.0.2", via: "10.0.0.2" },
+  { name: "a master of keepalived after a new lease", has: "*eth0 10.0.0.100/32 10.0.0.2/24", start: "10.0.0.2", via: "10.0.0.2" },
+  { name: "a master of keepalived with IPv6", has: "*eth0 ~fd00::100/128 fd00::2/64", start: "fd00::2" },
+  { name: "a server behind a balancer with direct return", has: "lo 10.5.5.5/32; *eth0 203.0.113.5/24", start: "203.0.113.5" },
+  { name: "a server that announces its address by BGP", has: "lo 10.5.5.5/32; *swp1 fe80::1/64", start: "10.5.5.5", via: "10.5.5.5" },
+  { name: "a public server with WireGuard", has: "*eth0 203.0.113.3/24; wg0 10.8.0.3/24", start: "10.8.0.3", via: "10.8.0.3" },
+  { name: "a home server whose cluster is in WireGuard", has: "*eth0 192.168.1.5/24; wg0 10.8.0.3/32", start: "192.168.1.5", via: "10.8.0.3", unreached: "10.8.0.3" },
+  { name: "a home server whose cluster is in Tailscale", has: "*eth0 192.168.1.5/24; tailscale0 100.64.0.2/32 fd7a:115c:a1e0::2/128", start: "192.168.1.5", via: "100.64.0.2", unreached: "100.64.0.2" },
+  { name: "a public server with Tailscale for its operators", has: "*eth0 203.0.113.3/24; tailscale0 100.64.0.2/32", start: "100.64.0.2", via: "203.0.113.3", unreached: "203.0.113.3" },
+  { name: "a machine with IPv6 privacy addresses", has: "*eth0 ~2001:db8::a1/64 ~2001:db8::a2/64 2001:db8::5/64 fe80::5/64", start: "2001:db8::5", via: "2001:db8::a1" },
+  { name: "a machine with DHCPv6 and SLAAC", has: "*eth0 2001:db8::7/128 2001:db8::5/64", start: "2001:db8::7" },
+  { name: "a dual-stack machine whose cluster has IPv6 only", has: "*eth0 192.168.1.5/24 ~2001:db8::a1/64 2001:db8::5/64", start: "192.168.1.5", via: "2001:db8::a1", unreached: "2001:db8::5" },
+  { name: "a laptop with cable and Wi-Fi", has: "wlan0 192.168.1.8/24; *enp0s31f6 192.168.1.5/24; docker0 172.17.0.1/16", start: "192.168.1.5", via: "192.168.1.5" },
+  { name: "a cloud VM with two routed interfaces", has: "*ens5 10.0.1.7/24; ens6 10.0.2.7/24", start: "10.0.1.7", via: "10.0.2.7", unreached: "10.0.2.7" },
+  { name: "a cloud VM with single addresses", has: "*eth0 203.0.113.5/32; ens10 10.0.0.2/32", start: "10.0.0.2", via: "10.0.0.2" },
+  { name: "a cloud VM with an anchor address", has: "*eth0 203.0.113.5/20 10.10.0.5/16; eth1 10.116.0.2/20", start: "10.10.0.5", via: "10.116.0.2", unreached: "10.116.0.2" },
+  { name: "a Vagrant machine", has: "*eth0 10.0.2.15/24; eth1 192.168.56.11/24", start: "10.0.2.15", via: "192.168.56.11", join: "192.168.56.11" },
+  { name: "a Mac with virtual machines", has: "bridge100 192.168.64.1/24; en0 fe80::1/64 192.168.1.5/24 2001:db8::5/64", start: "192.168.1.5", via: "192.168.1.5" },
+  { name: "a Mac with a VPN", has: "en0 192.168.1.5/24; utun4 10.8.0.3/32", start: "192.168.1.5", via: "10.8.0.3", unreached: "10.8.0.3" },
+  { name: "Windows with WSL", has: "vEthernet (WSL) 172.29.0.1/20; Wi-Fi 2001:db8::5/64 192.168.1.5/24", start: "192.168.1.5", via: "192.168.1.5" },
+  { name: "Windows with an external switch of Hyper-V", has: "vEthernet (Default Switch) 172.29.0.1/20; vEthernet (External) 192.168.1.5/24", start: "172.29.0.1", via: "192.168.1.5", join: "192.168.1.5" },
+];
+
+describe.each(machines)("$name", ({ has, start, via, join = start, unreached = join }) => {
+  const machine = machineOf(has);
+  const sources = via === undefined ? [] : [via];
+  const at = (current: string) => ({ listensOn: "::", sources, current, own: locate(current, machine.interfaces) });
+
+  test(`starts with ${start}, and joins with ${join}`, () => {
+    expect(chooseAddress(machine, { listensOn: "::" }).address).toBe(start);
+    expect(chooseAddress(machine, at(start)).address).toBe(join);
+    expect(chooseAddress(machine, at(join)).address).toBe(join);
+  });
+
+  test(`keeps its address as a member, and has ${unreached} if nothing arrives`, () => {
+    expect(chooseAddress(machine, { ...at(join), isMember: true }).address).toBe(join);
+    for (const current of [join, unreached])
+      expect(chooseAddress(machine, { ...at(current), isMember: true, isUnreached: true }).address).toBe(unreached);
+  });
+});
 
 describe("the address a node advertises", () => {
-  test("is the one it is bound to, if that is one", () => {
-    expect(chooseAdvertisedAddress("192.0.2.1", { eth0: [ipv4("10.0.0.1")] })).toBe("192.0.2.1");
-  });
-
-  test("is a private one, whatever stands before it", () => {
-    const interfaces = { lo: [loopback], wan0: [ipv4("203.0.113.5")], eth0: [ipv6("fd00::1"), ipv4("172.20.0.3")] };
-    expect(chooseAdvertisedAddress("0.0.0.0", interfaces)).toBe("172.20.0.3");
-    expect(chooseAdvertisedAddress("::", interfaces)).toBe("172.20.0.3");
-  });
-
   test("is a public one where there is no private one", () => {
-    const interfaces = { lo: [loopback], link: [ipv4("169.254.1.1")], wan0: [ipv4("203.0.113.5")] };
-    expect(chooseAdvertisedAddress("0.0.0.0", interfaces)).toBe("203.0.113.5");
+    const machine = machineOf("link 169.254.1.1/16; wan0 203.0.113.5/24");
+    expect(chooseAddress(machine, { listensOn: "0.0.0.0" }).address).toBe("203.0.113.5");
   });
 
-  test("is of IPv6 only if bound to it and there is no other", () => {
-    const interfaces = { lo: [loopback], eth0: [ipv6("fe80::1"), ipv6("2001:db8::1")] };
-    expect(chooseAdvertisedAddress("::", interfaces)).toBe("2001:db8::1");
-    expect(chooseAdvertisedAddress("0.0.0.0", interfaces)).toBe("127.0.0.1");
-  });
-
-  test("is that on the interface of the default route, if there are several as good", () => {
-    const interfaces = { docker0: [ipv4("172.17.0.1")], eth0: [ipv4("10.0.0.3")] };
-    expect(chooseAdvertisedAddress("0.0.0.0", interfaces, "eth0")).toBe("10.0.0.3");
-    expect(chooseAdvertisedAddress("0.0.0.0", { ...interfaces, eth1: [ipv4("10.1.0.3")] }, "eth1")).toBe("10.1.0.3");
-  });
-
-  test.each(["docker0", "bridge100", "vEthernet (WSL)"])("is not that of %s, even if no route is known", (name) => {
-    const bridge = { [name]: [ipv4("172.17.0.1")] };
-    expect(chooseAdvertisedAddress("::", { ...bridge, en0: [ipv4("192.168.1.5")] }, "none")).toBe("192.168.1.5");
-    expect(chooseAdvertisedAddress("::", { ...bridge, en0: [ipv6("fd00::5")] }, "none")).toBe("fd00::5");
-  });
-
-  test("is one on the loopback interface only if there is no other", () => {
-    const lo = [loopback, { ...loopback, address: "10.5.5.5" }];
-    expect(chooseAdvertisedAddress("::", { lo })).toBe("10.5.5.5");
-    expect(chooseAdvertisedAddress("::", { lo, eth0: [ipv4("203.0.113.5")] })).toBe("203.0.113.5");
+  test("is not of IPv6 if the node listens only on IPv4", () => {
+    expect(chooseAddress(machineOf("eth0 2001:db8::1/64"), { listensOn: "0.0.0.0" }).address).toBe("127.0.0.1");
   });
 });

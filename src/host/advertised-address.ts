@@ -1,106 +1,198 @@
+/** The rules for the address that a node advertises. They are pure: `machine-addresses.ts` reads the machine. */
+
 import { BlockList } from "node:net";
-import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
-import { system } from "./system.ts";
+import type { NetworkInterfaceInfo } from "node:os";
+
+type Entry = Pick<NetworkInterfaceInfo, "address" | "family" | "internal"> & { readonly cidr?: string | null };
 
 /** The type of the result of `os.networkInterfaces`. */
-export type Interfaces = Readonly<
-  Record<string, readonly Pick<NetworkInterfaceInfo, "address" | "family" | "internal">[] | undefined>
->;
+export type Interfaces = Readonly<Record<string, readonly Entry[] | undefined>>;
 
-/** An address that other machines may reach. */
-interface Candidate {
-  readonly address: string;
-  readonly interfaceName: string;
-  /** On the loopback interface: announced by a routing daemon, or shared with a load balancer. */
-  readonly internal: boolean;
+/** What a machine knows about its addresses. */
+export interface Machine {
+  readonly interfaces: Interfaces;
+  /** The interface of the default route, if that is known. */
+  readonly defaultInterface?: string | undefined;
+  /** The IPv6 addresses that are temporary or deprecated, if that is known. */
+  readonly expiring?: readonly string[];
 }
+
+/** An address with its interface. `internal` ones are announced by a routing daemon, or shared with a load balancer. */
+export interface Candidate extends Entry {
+  readonly interfaceName: string;
+}
+
+/** What a node knows when it chooses. At its start, that is only `listensOn`. */
+export interface Situation {
+  /** "0.0.0.0" for IPv4 only, or "::". */
+  readonly listensOn: string;
+  /** The local addresses of its connections to seeds and members on other machines. They show the system's routes. */
+  readonly sources?: readonly string[];
+  /** The address that it advertises. */
+  readonly current?: string;
+  /** The address that it has chosen. It differs from `current` while the node uses a substitute. */
+  readonly own?: Candidate | undefined;
+  /** Other nodes know its address. */
+  readonly isMember?: boolean;
+  /** Nothing has arrived at `current`, although members know it. */
+  readonly isUnreached?: boolean;
+  /** The address at which members still list its previous process as alive. */
+  readonly listed?: string | undefined;
+  /** The machine has lost `current` this long ago. It had the addresses `before` then. */
+  readonly loss?: { readonly agoMs: number; readonly before: readonly string[] } | undefined;
+}
+
+/** An address and the reason for it. */
+export interface Choice {
+  readonly address: string;
+  /**
+   * - `best`: the best one for a node that no member knows.
+   * - `route`: it leads to the seeds or members, and the usual choice does not work.
+   * - `listed`: the members know the node at this address.
+   * - `own`: the node keeps its own address, or returns to it.
+   * - `substitute`: it stands in for an own address that is lost or not stable.
+   * - `wait`: the machine has lost this address, and the node keeps it for now.
+   */
+  readonly reason: "best" | "route" | "listed" | "own" | "substitute" | "wait";
+}
+
+/** A restart of the network, or the renewal of a lease, takes less time. */
+const lossPatienceMs = 10_000;
 
 /** The usual names of bridges to containers and virtual machines, on Linux, macOS and Windows. */
 const bridgeNames =
   /^(docker|podman|cni|br-[\da-f]{12}|virbr|lx[cd]br|vboxnet|vmnet|bridge1\d\d|vEthernet|VirtualBox|VMware)/;
+/** Every guest of VirtualBox and QEMU has this address behind its own NAT. */
+const guestAddress = "10.0.2.15";
 
 /**
- * Returns the address at which other nodes can reach a node that listens on `bindAddress`. If `bindAddress` means all
- * addresses of this machine, it prefers IPv4 to IPv6, then private addresses, then the interface of the default route.
- * Without a network, it returns a loopback address. HashiCorp Serf refuses to start without a private address.
+ * Chooses the address of a node that listens on all addresses. Without a network, that is a loopback address.
+ *
+ * A route shows that an address leads to the cluster, but not that another one fails: both networks may be routed. So
+ * the route wins only over an address that is local to the machine, or at which nothing arrives.
  */
-export function chooseAdvertisedAddress(
-  bindAddress: string,
-  interfaces?: Interfaces,
-  defaultInterface?: string,
-): string {
-  if (!isAnyAddress(bindAddress)) return bindAddress;
-  const [best] = listCandidates(
-    bindAddress,
-    interfaces ?? networkInterfaces(),
-    defaultInterface ?? system.defaultInterface(),
+export function chooseAddress(machine: Machine, situation: Situation): Choice {
+  const { current, isMember, isUnreached, listed, loss, own } = situation;
+  const has = (address: string) => locate(address, machine.interfaces) !== undefined;
+  // The members would get answers at that address, and take this node for a second one with the name.
+  if (listed !== undefined && !isLoopback(listed) && has(listed)) return { address: listed, reason: "listed" };
+  if (isMember && !isUnreached && own !== undefined && own.address === current && has(current))
+    return { address: current, reason: "own" };
+
+  const options = listOptions(machine, situation);
+  if (current === undefined || isLoopback(current)) return chooseAlone(options, options);
+  // A new address on the same interface is a new lease. All others were there before, for another purpose.
+  const isNewLease = (one: Option) => one.isAtHome && one.isStable && !loss?.before.includes(one.address);
+  const isPatient = !has(current) && loss !== undefined && loss.agoMs < lossPatienceMs;
+  if (isPatient && !options.some((one) => one.address === own?.address || isNewLease(one)))
+    return { address: current, reason: "wait" };
+  if (isMember) return chooseAsMember(options, current, situation);
+  // The addresses of a booting machine come one by one. A bridge or tunnel that leads to no seed is not a better one.
+  const isWanted = (one: Option) =>
+    one.address === current || one.isAtHome || one.leadsOut || (one.leadsToPeers && !one.isBridge);
+  return chooseAlone(options.filter(isWanted), options);
+}
+
+function chooseAlone(wanted: readonly Option[], all: readonly Option[]): Choice {
+  const best = wanted[0] ?? all[0];
+  const routed = best?.isLocal && !best.leadsToPeers ? all.find((one) => one.leadsToPeers) : undefined;
+  if (routed !== undefined) return { address: routed.address, reason: "route" };
+  return { address: best?.address ?? "127.0.0.1", reason: "best" };
+}
+
+function chooseAsMember(options: readonly Option[], current: string, { isUnreached, own }: Situation): Choice {
+  const kept = options.find(({ address }) => address === current);
+  const routed = options.find((one) => one.leadsToPeers);
+  if (isUnreached && kept?.leadsToPeers === false && routed !== undefined)
+    return { address: routed.address, reason: "route" };
+  if (own !== undefined && options.some(({ address }) => address === own.address))
+    return { address: own.address, reason: "own" };
+  const atHome = [...(kept ? [kept] : []), ...options].filter(
+    (one) => one.isAtHome && familyOf(one.address) === familyOf(current),
   );
-  return best?.address ?? "127.0.0.1";
+  // The cluster may not reach an address of another kind.
+  const elsewhere = options.find((one) => one.leadsOut && kindOf(one.address) === kindOf(current));
+  const next = atHome.find((one) => one.isStable) ?? kept ?? (routed?.isStable ? routed : (elsewhere ?? atHome[0]));
+  return next === undefined ? { address: current, reason: "wait" } : { address: next.address, reason: "substitute" };
 }
 
-/** A running node that has chosen its address itself. */
-export interface ChosenAddress {
-  /** "0.0.0.0" or "::". */
-  readonly listensOn: string;
-  readonly current: string;
-  /** The interface of its first choice. */
-  readonly home: string | undefined;
-  /** No other node knows its address. */
-  readonly isAlone: boolean;
+interface Option extends Candidate {
+  readonly isBridge: boolean;
+  /** Other machines do not reach it, and often have the same address. */
+  readonly isLocal: boolean;
+  readonly isStable: boolean;
+  /** It is on the interface of the node's own address. */
+  readonly isAtHome: boolean;
+  /** It is on the interface of the default route, or may be. */
+  readonly leadsOut: boolean;
+  readonly leadsToPeers: boolean;
 }
 
-/**
- * Returns the address that a running node should have now, or undefined if it has to wait for one. A lone node takes a
- * better address, because those of a booting machine come one by one. A member keeps its address as long as it can. It
- * then needs one of the same kind, because its cluster may not reach others.
- */
-export function chooseNextAddress(
-  { listensOn, current, home, isAlone }: ChosenAddress,
-  interfaces: Interfaces,
-  readDefaultInterface: () => string | undefined,
-): string | undefined {
-  const place = interfaceOf(current, interfaces);
-  if (!isAlone && !isLoopback(current) && place !== undefined && place === home) return current;
-  const main = readDefaultInterface();
-  const candidates = listCandidates(listensOn, interfaces, main);
-  const leadsOut = ({ interfaceName, internal }: Candidate) =>
-    main === undefined ? !internal && !bridgeNames.test(interfaceName) : interfaceName === main;
-  const kept = place === undefined ? undefined : current;
-  if (isLoopback(current)) return candidates[0]?.address ?? current;
-  if (isAlone) {
-    const best = candidates.find((one) => one.address === current || one.interfaceName === home || leadsOut(one));
-    return (best ?? candidates[0])?.address ?? "127.0.0.1";
-  }
-  const atHome = candidates.find((one) => one.interfaceName === home && familyOf(one.address) === familyOf(current));
-  const elsewhere = candidates.find((one) => leadsOut(one) && kindOf(one.address) === kindOf(current));
-  return atHome?.address ?? kept ?? elsewhere?.address;
-}
-
-/** The name of the connected interface that has this address. */
-export function interfaceOf(address: string, interfaces: Interfaces): string | undefined {
-  return Object.keys(interfaces).find((name) => interfaces[name]?.some((entry) => entry.address === address));
-}
-
-/** The best comes first. */
-function listCandidates(listensOn: string, interfaces: Interfaces, main: string | undefined): readonly Candidate[] {
-  const all = Object.entries(interfaces)
-    .flatMap(([interfaceName, entries = []]) => entries.map((entry) => ({ ...entry, interfaceName })))
+/** The addresses that other machines may reach. The best comes first. */
+function listOptions(machine: Machine, { listensOn, own, sources = [] }: Situation): readonly Option[] {
+  const { defaultInterface: main, interfaces } = machine;
+  const routes = sources.flatMap((source) => locate(source, interfaces) ?? []);
+  const all = listCandidates(interfaces)
     .filter(
       ({ address, family }) =>
         !isLoopback(address) && !isLinkLocal(address) && (family === "IPv4" || listensOn === "::"),
-    );
-  const isBridge = ({ interfaceName }: Candidate) => interfaceName !== main && bridgeNames.test(interfaceName);
+    )
+    .map((one): Option => {
+      const { address, interfaceName, internal } = one;
+      const isBridge = interfaceName !== main && bridgeNames.test(interfaceName);
+      return {
+        ...one,
+        isBridge,
+        // Kubernetes routes the addresses of its bridges between nodes.
+        isLocal: (isBridge && !interfaceName.startsWith("cni")) || address === guestAddress,
+        isStable: isStable(one, machine, own),
+        isAtHome: interfaceName === own?.interfaceName,
+        leadsOut: main === undefined ? !internal && !isBridge : interfaceName === main,
+        // The system prefers a temporary address as a source. The stable one of its network has the same route.
+        leadsToPeers: routes.some((route) => route.interfaceName === interfaceName && includes(one, route.address)),
+      };
+    });
   // A machine with IPv6 only can still have IPv4 for its containers.
-  const hasIpv4 = all.some((one) => one.family === "IPv4" && !one.internal && !isBridge(one));
-  const drawbacks: readonly ((one: Candidate) => number | boolean)[] = [
-    (one) => !hasIpv4 && isBridge(one),
+  const hasIpv4 = all.some((one) => one.family === "IPv4" && !one.internal && !one.isBridge);
+  const drawbacks: readonly ((one: Option) => number | boolean)[] = [
+    (one) => !hasIpv4 && one.isBridge,
     (one) => familyOf(one.address) === "ipv6",
     (one) => one.internal,
     (one) => kindOf(one.address),
     (one) => one.interfaceName !== main,
-    isBridge,
+    (one) => one.isBridge,
+    (one) => !one.isStable,
+    (one) => !(one.isAtHome && one.address === own?.address),
   ];
   return all.sort((a, b) => drawbacks.map((of) => Number(of(a)) - Number(of(b))).find((order) => order !== 0) ?? 0);
+}
+
+/**
+ * False for an address that expires or floats between machines. keepalived and kube-vip add a single IPv4 address to
+ * the network that the interface has, or had with the address `former`.
+ */
+export function isStable(one: Candidate, machine: Machine, former?: Candidate): boolean {
+  const { address, cidr, family, interfaceName } = one;
+  if (family === "IPv6") return !machine.expiring?.includes(address);
+  const siblings = [...(machine.interfaces[interfaceName] ?? []), ...(former ? [former] : [])];
+  return !cidr?.endsWith("/32") || !siblings.some((other) => other.address !== address && includes(other, address));
+}
+
+/** Finds an address on the connected interfaces. */
+export function locate(address: string, interfaces: Interfaces): Candidate | undefined {
+  return listCandidates(interfaces).find((one) => one.address === address);
+}
+
+/** All addresses of the connected interfaces. */
+export function listCandidates(interfaces: Interfaces): Candidate[] {
+  return Object.entries(interfaces).flatMap(([interfaceName, entries = []]) =>
+    entries.map((entry) => ({ ...entry, interfaceName })),
+  );
+}
+
+/** Whether `address` is in the network of an entry. */
+function includes({ address: own, cidr }: Entry, address: string): boolean {
+  return own === address || (typeof cidr === "string" && isIn(blockList(cidr), address));
 }
 
 /** 0 to 3: private and public IPv4, private and public IPv6. */

@@ -20,7 +20,7 @@ test.each([
   ["eth0", "10.0.0.4", "10.0.0.4"],
   ["eth0", "169.254.0.9", "169.254.0.9"],
 ])("interface %s with bind address %s listens at %s", (name, bind, expected) => {
-  expect(chooseInterfaceAddress(name, bind, interfaces)).toBe(expected);
+  expect(chooseInterfaceAddress(name, bind, { interfaces })).toBe(expected);
 });
 
 test.each([
@@ -29,15 +29,24 @@ test.each([
   ["link0", "0.0.0.0", "Failed to find usable address for interface 'link0'"],
   ["eth1", "10.0.0.3", "Interface 'eth1' has no '10.0.0.3' address, it has fe80::2, 2001:db8::2"],
 ])("interface %s with bind address %s is refused", (name, bind, problem) => {
-  expect(() => chooseInterfaceAddress(name, bind, interfaces, () => undefined)).toThrow(
+  expect(() => chooseInterfaceAddress(name, bind, { interfaces }, () => undefined)).toThrow(
     new SerfError("INVALID_ADDRESS", problem),
   );
 });
 
 test("an interface without an address is not reported as unknown", () => {
-  expect(() => chooseInterfaceAddress("eth0", "0.0.0.0", {}, () => [])).toThrow("'eth0' has no addresses, or is down");
+  expect(() => chooseInterfaceAddress("eth0", "0.0.0.0", { interfaces: {} }, () => [])).toThrow(
+    "'eth0' has no addresses, or is down",
+  );
 });
 
 test("an interface without a carrier gives its address", () => {
-  expect(chooseInterfaceAddress("eth0", "0.0.0.0", {}, () => ["fd00::1", "10.0.0.1"])).toBe("10.0.0.1");
+  expect(chooseInterfaceAddress("eth0", "0.0.0.0", { interfaces: {} }, () => ["fd00::1", "10.0.0.1"])).toBe("10.0.0.1");
+});
+
+test("an interface gives its stable address, not a temporary or floating one that stands before it", () => {
+  const ipv4 = ["10.0.0.100/32", "10.0.0.3/24"].map((cidr) => ({ ...entry(cidr.split("/")[0]!), cidr }));
+  const machine = { interfaces: { eth0: [...ipv4, entry("fd00::abcd"), entry("fd00::3")] }, expiring: ["fd00::abcd"] };
+  expect(chooseInterfaceAddress("eth0", "0.0.0.0", machine)).toBe("10.0.0.3");
+  expect(chooseInterfaceAddress("eth0", "::", machine)).toBe("fd00::3");
 });

@@ -1,20 +1,20 @@
-import { networkInterfaces } from "node:os";
 import { SerfError } from "../base/errors.ts";
-import { type Interfaces, isAnyAddress, isLinkLocal } from "./advertised-address.ts";
+import { type Interfaces, isAnyAddress, isLinkLocal, isStable, type Machine } from "./advertised-address.ts";
+import { readMachine } from "./machine-addresses.ts";
 import { system } from "./system.ts";
 
 /**
  * Returns the address to listen on if an interface is given by name. It returns `bindAddress` if the interface has that
  * address. If `bindAddress` means all addresses, it returns the first one that is not link-local. It prefers IPv4, or
- * IPv6 for "::". Throws INVALID_ADDRESS.
+ * IPv6 for "::", and then a stable address. Throws INVALID_ADDRESS.
  */
 export function chooseInterfaceAddress(
   name: string,
   bindAddress: string,
-  interfaces: Interfaces = networkInterfaces(),
+  machine: Machine = readMachine(),
   readIdle = system.addressesOfIdleInterface,
 ): string {
-  const addresses = addressesOf(name, interfaces, readIdle);
+  const addresses = addressesOf(name, machine.interfaces, readIdle);
   if (!isAnyAddress(bindAddress)) {
     if (addresses.some(({ address }) => address === bindAddress)) return bindAddress;
     const has = addresses.map(({ address }) => address).join(", ");
@@ -22,7 +22,9 @@ export function chooseInterfaceAddress(
   }
   const preferred = bindAddress === "::" ? "IPv6" : "IPv4";
   const usable = addresses.filter(({ address }) => !isLinkLocal(address));
-  const chosen = usable.find(({ family }) => family === preferred) ?? usable[0];
+  const ofFamily = usable.filter(({ family }) => family === preferred);
+  const fitting = ofFamily.length > 0 ? ofFamily : usable;
+  const chosen = fitting.find((entry) => isStable({ ...entry, interfaceName: name }, machine)) ?? fitting[0];
   if (chosen === undefined)
     throw new SerfError("INVALID_ADDRESS", `Failed to find usable address for interface '${name}'`);
   return chosen.address;

@@ -100,7 +100,7 @@ async function hostOn(
     watchAddress: (node, source) => {
       const listening = () => sockets;
       watch = new AddressWatch(node, source, { clock: nodeClock, timers: nodeTimers, logger, listening, rebind });
-      transport.screen = (remote, direction) => watch?.screen(remote, direction);
+      transport.screen = (...stream) => watch?.screen(...stream);
       watch.start();
     },
     clock: nodeClock,

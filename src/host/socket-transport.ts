@@ -43,7 +43,8 @@ export interface SocketTransportOptions {
 export class SocketTransport implements Transport {
   bound: Endpoint;
   /** Returns the reason to close a new stream before it carries any data. */
-  screen: (remote: Endpoint, direction: "incoming" | "outgoing") => string | undefined = () => undefined;
+  screen: (remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string) => string | undefined = () =>
+    undefined;
   private udp: UdpSocket;
   private tcp: Server;
   private readonly options: SocketTransportOptions;
@@ -149,7 +150,9 @@ export class SocketTransport implements Transport {
       return stream;
     }
     stream.handle(handler);
-    stream.awaitConnection(timeoutMs, dialTimeoutText(formatEndpoint(to)), () => this.screen(to, "outgoing"));
+    stream.awaitConnection(timeoutMs, dialTimeoutText(formatEndpoint(to)), () =>
+      this.screen(to, "outgoing", socket.localAddress),
+    );
     return stream;
   }
 

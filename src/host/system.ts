@@ -4,6 +4,7 @@ import { type ChildProcess, type SpawnOptions, spawnSync } from "node:child_proc
 import { existsSync, readFileSync } from "node:fs";
 import type { ListenOptions } from "node:net";
 import { win32 } from "node:path";
+import { bytesToIp } from "../base/address.ts";
 
 type Command = readonly [file: string, ...args: string[]];
 
@@ -28,6 +29,8 @@ export interface System {
   lockAddress(hostName: string): ListenOptions;
   /** The interface of the default route, if that is known. */
   defaultInterface(): string | undefined;
+  /** The IPv6 addresses that are temporary or deprecated. macOS and Windows list the stable ones first. */
+  expiringAddresses(): readonly string[];
   /**
    * The addresses of an interface that Node does not list, because it has no carrier or is down. Undefined if no such
    * interface is known.
@@ -56,8 +59,12 @@ const macos: System = {
   // The file of a Unix socket would outlive a crash.
   lockAddress: () => ({ host: "127.0.0.1", port: lockPort }),
   defaultInterface: () => undefined,
+  expiringAddresses: () => [],
   addressesOfIdleInterface: () => undefined,
 };
+
+/** IFA_F_TEMPORARY and IFA_F_DEPRECATED. */
+const temporaryOrDeprecated = 0x21;
 
 const linux: System = {
   ...macos,
@@ -66,6 +73,10 @@ const linux: System = {
   defaultInterface: () =>
     readTable("/proc/net/route").find(([, destination]) => destination === "00000000")?.[0] ??
     readTable("/proc/net/ipv6_route").find((route) => route[1] === "00" && route[9] !== "lo")?.[9],
+  expiringAddresses: () =>
+    readTable("/proc/net/if_inet6")
+      .filter(([, , , , flags = ""]) => (Number.parseInt(flags, 16) & temporaryOrDeprecated) !== 0)
+      .flatMap(([hex = ""]) => bytesToIp(Buffer.from(hex, "hex")) ?? []),
   addressesOfIdleInterface(name) {
     const env = { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin` };
     const { status, stdout } = spawnSync("ip", ["-o", "addr", "show", "dev", name], { env, encoding: "utf8" });
@@ -99,6 +110,7 @@ const windows: System = {
   },
   lockAddress: macos.lockAddress,
   defaultInterface: () => undefined,
+  expiringAddresses: () => [],
   addressesOfIdleInterface: () => undefined,
 };
 

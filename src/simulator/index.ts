@@ -28,6 +28,7 @@ export type { SimulatedDisk } from "./simulated-disk.ts";
 export type { SimulatedHost } from "./simulated-host.ts";
 export { type Place, SimulatedNetwork, type SimulatedNetworkOptions } from "./simulated-network.ts";
 export type { NodeCondition, SimulatedNode } from "./simulated-node.ts";
+export type { ProcessorCosts } from "./simulated-processor.ts";
 export { Simulation, type SimulationOptions, type Violation } from "./simulation.ts";
 export type { Distribution } from "./statistics.ts";
 export { drawScenario, type SwarmOptions } from "./swarm.ts";

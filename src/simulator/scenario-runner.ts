@@ -4,7 +4,7 @@ import type { SerfOptions } from "../serf/options.ts";
 import type { CheckerFactory } from "./checkers/checker.ts";
 import type { Deliveries } from "./checkers/deliveries.ts";
 import { allCheckers } from "./checkers/index.ts";
-import { afflictHost } from "./host-faults.ts";
+import { afflictHost, relieveHost } from "./host-faults.ts";
 import { rotateKey } from "./key-rotation.ts";
 import { fairConditions } from "./link-conditions.ts";
 import type { TrafficCounts } from "./links.ts";
@@ -88,13 +88,14 @@ export class ScenarioRun {
   constructor(given: Scenario, options: RunOptions = {}) {
     const scenario = checkScenario(given);
     const { seed = scenario.seed, checkers = allCheckers } = options;
-    const { profile, snapshots, hosts, keepSeeds, replay = true } = scenario;
+    const { profile, snapshots, hosts, keepSeeds, processor, replay = true } = scenario;
+    const settings = { profile, snapshots, hosts, keepSeeds, processor, replay };
     this.scenario = scenario;
     this.seed = seed;
     this.random = new SeededRandom(seed, scenarioStream);
     this.keys = scenario.encrypted ? [this.random.fill(new Uint8Array(32))] : [];
     const serf = serfOptionsOf(scenario);
-    this.simulation = new Simulation({ seed, profile, snapshots, replay, keepSeeds, hosts, serf, checkers });
+    this.simulation = new Simulation({ ...settings, seed, serf, checkers });
     this.simulation.network.setConditions(scenario.network);
     this.course = this.play();
   }
@@ -128,7 +129,7 @@ export class ScenarioRun {
     const { simulation } = this;
     for (const step of this.scenario.steps) {
       this.stepCounts[step.kind] = (this.stepCounts[step.kind] ?? 0) + 1;
-      if (!harmlessSteps.includes(step.kind)) simulation.calmSinceMs = Number.POSITIVE_INFINITY;
+      if (!harmlessSteps.includes(step.kind)) simulation.noteFault();
       if (step.kind === "wait") yield* simulation.until(() => false, step.ms, sliceMs);
       else if (step.kind === "calm") yield* this.calm(step.withinMs);
       else if (step.kind === "expect") yield* this.expect(step);
@@ -136,6 +137,8 @@ export class ScenarioRun {
       if (simulation.violations.length > 0) return;
       yield;
     }
+    const isChecked = () => !simulation.checkers.some((checker) => checker.isWatching?.());
+    yield* simulation.until(isChecked, settlingMs(simulation), 1_000);
   }
 
   private take(step: Exclude<CheckedStep, { kind: "wait" | "calm" | "expect" }>): void {
@@ -340,12 +343,8 @@ export class ScenarioRun {
     const beganMs = simulation.nowMs;
     simulation.network.heal();
     this.repair();
-    for (const node of simulation.nodes) {
-      node.host.resume();
-      node.host.clock.drift(1);
-      node.host.disk.isReadOnly = false;
-      node.host.disk.capacityBytes = Number.POSITIVE_INFINITY;
-    }
+    for (const node of simulation.nodes) relieveHost(node);
+    if (simulation.isSound) simulation.faultsEndedMs = Math.min(simulation.faultsEndedMs, beganMs);
     simulation.joinForgotten();
     if (yield* simulation.until(() => simulation.unsettled() === undefined, withinMs, 1_000)) {
       this.settledAfterMs = simulation.nowMs - beganMs;

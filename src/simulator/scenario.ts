@@ -42,6 +42,8 @@ const conditions = v.strictObject({
   streamStallMs: v.exactOptional(milliseconds),
 }) satisfies v.GenericSchema<unknown, Partial<LinkConditions>>;
 
+const processor = v.strictObject({ packetMs: milliseconds, connectionMs: milliseconds });
+
 const tags = v.record(v.string(), v.string());
 /** The affected links. Without `from` or `to`, all nodes are selected. */
 const between = { from: v.optional(nodes), to: v.optional(nodes) };
@@ -114,6 +116,8 @@ const step = v.variant("kind", [
   v.strictObject({ kind: v.literal("stall"), nodes, forMs: v.optional(milliseconds) }),
   /** Ends a pause or a stall. */
   v.strictObject({ kind: v.literal("resume"), nodes }),
+  /** Changes the processor time that packets and connections cost. With `forMs`, this ends after that time. */
+  v.strictObject({ kind: v.literal("slow"), nodes, processor, forMs: v.optional(milliseconds) }),
   /** Changes the speed of the monotonic clock. */
   v.strictObject({ kind: v.literal("drift"), nodes, rate: v.pipe(v.number(), v.minValue(0.1), v.maxValue(10)) }),
   /** Changes the time of day. */
@@ -169,6 +173,7 @@ const scenario = v.strictObject({
   hosts: v.optional(count(100_000)),
   encrypted: v.optional(v.boolean(), false),
   network: v.optional(conditions, {}),
+  processor: v.optional(processor),
   serf: v.optional(v.record(v.string(), v.unknown()), {}),
   steps: v.array(step),
 });
@@ -205,6 +210,8 @@ export type Scenario = {
   encrypted?: boolean | undefined;
   /** The initial network conditions. */
   network?: Parameters<typeof checkWhole>[0]["network"];
+  /** The processor time that a packet and a connection cost each node, to send and to receive. Default: none. */
+  processor?: { packetMs: number; connectionMs: number } | undefined;
   /** Options of every node that differ from the profile. */
   serf?: { [name: string]: unknown } | undefined;
   steps: Step[];

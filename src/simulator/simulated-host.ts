@@ -6,6 +6,7 @@ import { type Schedule, ScheduledEvent } from "./schedule.ts";
 import { SimulatedClock } from "./simulated-clock.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { SimulatedProcess } from "./simulated-process.ts";
+import { type ProcessorCosts, SimulatedProcessor } from "./simulated-processor.ts";
 import { SimulatedStorage } from "./simulated-storage.ts";
 import { SimulatedTransport } from "./simulated-transport.ts";
 
@@ -18,6 +19,7 @@ export interface SimulatedHostOptions {
   readonly faultRandom: Random;
   readonly disk: SimulatedDisk;
   readonly logLinesMax: number;
+  readonly costs: ProcessorCosts;
 }
 
 /** The host of one simulated process. */
@@ -40,14 +42,15 @@ export class SimulatedHost implements Host {
   private readonly network: Network<SimulatedTransport>;
   private resumed = Number.NEGATIVE_INFINITY;
 
-  constructor({ name, bound, network, random, faultRandom, disk, logLinesMax }: SimulatedHostOptions) {
+  constructor({ name, bound, network, random, faultRandom, disk, logLinesMax, costs }: SimulatedHostOptions) {
     const { schedule } = network;
     this.name = name;
     this.address = bound.address;
     this.port = bound.port;
     this.network = network;
-    this.process = new SimulatedProcess(faultRandom);
     this.clock = new SimulatedClock(schedule);
+    const processor = new SimulatedProcessor(schedule, this.clock, costs, () => this.process.catchUp());
+    this.process = new SimulatedProcess(faultRandom, processor);
     const { process, clock } = this;
     this.timers = {
       after: (delayMs, fire) => schedule.add(new SimulatedTimer(process, schedule, fire), clock.trueMs(delayMs)),
@@ -81,11 +84,11 @@ export class SimulatedHost implements Host {
   }
 
   /**
-   * The time at which the process last continued after a pause, by its own clock. Negative infinity if it was never
-   * paused.
+   * The time at which the process last continued after a pause or a wait for its processor, by its own clock.
+   * Negative infinity if it never had to wait.
    */
   get resumedMs(): number {
-    return this.resumed;
+    return Math.max(this.resumed, this.process.processor.busyUntilMs);
   }
 
   /**

@@ -7,6 +7,7 @@ import { Schedule } from "./schedule.ts";
 import { SeededRandom } from "./seeded-random.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import { SimulatedHost } from "./simulated-host.ts";
+import { noCosts, type ProcessorCosts } from "./simulated-processor.ts";
 import type { SimulatedTransport } from "./simulated-transport.ts";
 
 /** The settings of a simulated network. */
@@ -23,6 +24,8 @@ export interface SimulatedNetworkOptions {
    * The most bytes that a stream delivers at once. Default: 65,536. Small values find code that expects whole messages.
    */
   readonly streamChunkBytesMax?: number;
+  /** The processor time that packets and connections cost each process. Default: none. */
+  readonly processor?: ProcessorCosts | undefined;
 }
 
 /** A host, an endpoint, or any other object with an address. */
@@ -37,6 +40,7 @@ const faultStreams = 0x8000_0000;
 export class SimulatedNetwork {
   private readonly seed: number;
   private readonly logLinesMax: number;
+  private readonly costs: ProcessorCosts;
   private readonly schedule = new Schedule();
   private readonly links: Links;
   private readonly network: Network<SimulatedTransport>;
@@ -48,6 +52,7 @@ export class SimulatedNetwork {
     const { seed, latencyMs = 0.5, loss = 0, logLinesMax = 1_000, streamChunkBytesMax = 65_536 } = options;
     this.seed = seed;
     this.logLinesMax = logLinesMax;
+    this.costs = options.processor ?? noCosts;
     this.links = new Links(new SeededRandom(seed));
     this.network = new Network(this.schedule, this.links, streamChunkBytesMax);
     this.setLatency(latencyMs);
@@ -77,6 +82,7 @@ export class SimulatedNetwork {
       faultRandom: new SeededRandom(this.seed, faultStreams + this.hostsCreated),
       disk: this.disk(address, port),
       logLinesMax,
+      costs: this.costs,
     });
   }
 

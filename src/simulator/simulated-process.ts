@@ -1,4 +1,5 @@
 import type { Random } from "../base/host.ts";
+import type { SimulatedProcessor } from "./simulated-processor.ts";
 
 /** The event that woke a process. */
 export type TurnCause = "packet" | "stream" | "timer";
@@ -9,12 +10,16 @@ export type TurnListener = (cause: TurnCause) => void;
 interface Held {
   readonly cause: TurnCause;
   readonly action: () => void;
+  readonly bytes: number;
 }
+
+/** Node reads at most this many packets before streams and timers have their turn. */
+const packetsPerRound = 32;
 
 /**
  * A process that handles one event at a time. It can be paused, like a process that is stopped by a signal, swapped out
  * or collecting garbage. Events then wait, packets in a buffer of limited size. After the pause, all of them are
- * handled at once.
+ * handled at once. Events also wait while its processor is busy.
  */
 export class SimulatedProcess {
   /**
@@ -26,6 +31,7 @@ export class SimulatedProcess {
   listener: TurnListener | undefined;
   /** The event that the process is handling. Undefined while it is idle. */
   cause: TurnCause | undefined;
+  readonly processor: SimulatedProcessor;
   private readonly random: Random;
   private dead = false;
   private paused = false;
@@ -33,10 +39,13 @@ export class SimulatedProcess {
   private departures: (() => void)[] = [];
   private timers: Held[] = [];
   private arrivals: Held[] = [];
+  /** The waiting events that a busy process handles next. */
+  private round: Held[] = [];
   private heldPacketBytes = 0;
   private heldStreamBytes = 0;
 
-  constructor(random: Random) {
+  constructor(random: Random, processor: SimulatedProcessor) {
+    this.processor = processor;
     this.random = random;
   }
 
@@ -62,7 +71,7 @@ export class SimulatedProcess {
    * Otherwise, pass it to `hold`.
    */
   begins(cause: TurnCause): boolean {
-    if (this.dead || this.paused || (this.stalled && cause !== "timer")) return false;
+    if (this.dead || this.paused || this.processor.isBusy || (this.stalled && cause !== "timer")) return false;
     this.cause = cause;
     return true;
   }
@@ -85,7 +94,7 @@ export class SimulatedProcess {
   hold(cause: TurnCause, action: () => void, bytes = 0): void {
     if (this.dead) return;
     if (cause === "timer") {
-      this.timers.push({ cause, action });
+      this.timers.push({ cause, action, bytes });
       return;
     }
     if (cause === "stream") this.heldStreamBytes += bytes;
@@ -93,7 +102,32 @@ export class SimulatedProcess {
       this.droppedCount++;
       return;
     } else this.heldPacketBytes += bytes;
-    this.arrivals.push({ cause, action });
+    this.arrivals.push({ cause, action, bytes });
+  }
+
+  /** Handles waiting events until the processor is busy again. */
+  catchUp(): void {
+    while (!this.paused && !this.processor.isBusy) {
+      if (this.round.length === 0) this.beginRound();
+      const next = this.round.shift();
+      if (next === undefined) return;
+      this.take(next.cause, next.action, next.bytes);
+    }
+  }
+
+  private beginRound(): void {
+    let packets = 0;
+    const later: Held[] = [];
+    for (const held of this.arrivals) {
+      if (this.stalled || (held.cause === "packet" && ++packets > packetsPerRound)) later.push(held);
+      else {
+        this.round.push(held);
+        if (held.cause === "packet") this.heldPacketBytes -= held.bytes;
+        else this.heldStreamBytes -= held.bytes;
+      }
+    }
+    this.arrivals = later;
+    this.round = this.round.concat(this.timers.splice(0));
   }
 
   /** Sends a message now, or when the stall ends. */
@@ -129,14 +163,15 @@ export class SimulatedProcess {
     this.heldPacketBytes = 0;
     this.heldStreamBytes = 0;
     const timersFirst = this.random.fraction() < 0.5;
-    for (const { cause, action } of timersFirst ? [...timers, ...arrivals] : [...arrivals, ...timers])
-      this.take(cause, action);
+    const waiting = this.round.splice(0).concat(timersFirst ? [...timers, ...arrivals] : [...arrivals, ...timers]);
+    for (const { cause, action, bytes } of waiting) this.take(cause, action, bytes);
   }
 
   die(): void {
     this.dead = true;
     this.paused = false;
     this.stalled = false;
+    this.round = [];
     this.timers = [];
     this.arrivals = [];
     this.departures = [];

@@ -81,6 +81,7 @@ export class SimulatedStream implements Stream {
 
   write(bytes: Uint8Array): void {
     if (this.closed || this.endRequested || bytes.length === 0) return;
+    this.process.processor.spend("packetMs");
     this.queue.push(bytes);
     this.pendingBytes += bytes.length;
     this.planDeparture();
@@ -147,6 +148,7 @@ export class SimulatedStream implements Stream {
 
   private receive(chunk: Uint8Array | undefined, isLast: boolean): void {
     if (this.closed) return;
+    this.process.processor.spend("packetMs");
     if (chunk !== undefined) this.handler?.received(chunk);
     if (this.closed || !isLast) return;
     this.endReceived = true;

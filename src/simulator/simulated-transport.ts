@@ -56,6 +56,7 @@ export class SimulatedTransport implements Transport {
       return;
     }
     const { address } = this.bound;
+    this.process.processor.spend("packetMs");
     for (let copies = links.duplicates(address, to.address) ? 2 : 1; copies > 0; copies--) {
       const delayMs = links.packetDelayMs(address, to.address, packet.length, schedule.nowMs);
       if (delayMs === undefined) continue;
@@ -71,6 +72,7 @@ export class SimulatedTransport implements Transport {
       return stream;
     }
     stream.handle(handler);
+    this.process.processor.spend("connectionMs");
     stream.timeout = this.network.schedule.after(this.clock.trueMs(timeoutMs), () =>
       stream.fail({ kind: "timeout", detail: `no connection to ${formatEndpoint(to)} within ${timeoutMs} ms` }),
     );
@@ -113,6 +115,7 @@ export class SimulatedTransport implements Transport {
       this.process.hold("packet", () => this.deliver(from, packet), packet.length);
       return;
     }
+    this.process.processor.spend("packetMs");
     this.receiver?.receivePacket(from, packet, this.clock.monotonicMs());
     this.process.ended("packet");
   }
@@ -154,6 +157,7 @@ export class SimulatedTransport implements Transport {
     remoteEnd.connectTo(localEnd, breaks);
     localEnd.connectTo(remoteEnd, breaks);
     this.process.take("stream", () => {
+      this.process.processor.spend("connectionMs");
       if (this.receiver !== undefined && !localEnd.isClosed) localEnd.handle(this.receiver.acceptStream(localEnd));
     });
     return true;

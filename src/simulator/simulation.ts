@@ -10,6 +10,7 @@ import type { SerfOptions } from "../serf/options.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange } from "./checkers/checker.ts";
 import { EchoCalls } from "./echo-calls.ts";
 import { findForgotten, giveSeed } from "./joins.ts";
+import type { TrafficCounts } from "./links.ts";
 import { MemberWatch } from "./member-watch.ts";
 import { SimulatedNetwork, type SimulatedNetworkOptions } from "./simulated-network.ts";
 import { type NodeWatcher, SimulatedNode } from "./simulated-node.ts";
@@ -58,7 +59,8 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   readonly violations: Violation[] = [];
   readonly lives: SimulatedNode[] = [];
   readonly checkers: readonly Checker[];
-  /** See `CheckedWorld`. The caller sets it, because it knows the faults. */
+  /** See `CheckedWorld`. The caller sets both, because it knows the faults. */
+  faultsEndedMs = Number.POSITIVE_INFINITY;
   calmSinceMs = Number.POSITIVE_INFINITY;
   private readonly calls = new EchoCalls((action) => this.notifyCheckers(action));
   private readonly options: SimulationOptions;
@@ -85,12 +87,17 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     return this.network.nowMs;
   }
 
+  get traffic(): Readonly<TrafficCounts> {
+    return this.network.traffic;
+  }
+
   get isNetworkFair(): boolean {
     return this.network.isFair;
   }
 
   get isSound(): boolean {
-    const isHit = ({ host }: SimulatedNode) => host.isPaused || host.process.isStalled || host.clock.isDrifting;
+    const isHit = ({ host }: SimulatedNode) =>
+      host.isPaused || host.process.isStalled || host.process.processor.isSlowed || host.clock.isDrifting;
     return this.network.isSound && !this.running.some(isHit);
   }
 
@@ -119,6 +126,12 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   /** Returns the newest node with this name, or an older one that kept the name after a conflict. */
   node(name: string): SimulatedNode | undefined {
     return this.current.get(name);
+  }
+
+  /** A fault begins, and ends the calm. */
+  noteFault(): void {
+    this.faultsEndedMs = Number.POSITIVE_INFINITY;
+    this.calmSinceMs = Number.POSITIVE_INFINITY;
   }
 
   /** Returns an address and port that no node has used. */

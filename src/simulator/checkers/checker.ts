@@ -2,6 +2,7 @@ import type { ChannelFailure } from "../../memberlist/calls/channel.ts";
 import type { Descriptor } from "../../memberlist/members/directory.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { NodeState } from "../../wire/messages.ts";
+import type { TrafficCounts } from "../links.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { Deliveries } from "./deliveries.ts";
 
@@ -50,6 +51,10 @@ export interface CheckedWorld {
   readonly isNetworkFair: boolean;
   /** True if all links are quick and without a fault, and all processes and their clocks run normally. */
   readonly isSound: boolean;
+  /** The traffic so far. */
+  readonly traffic: Readonly<TrafficCounts>;
+  /** When all faults ended, on a sound network. Infinity while there may be one. */
+  readonly faultsEndedMs: number;
   /** Since when the cluster has been settled, on a sound network and without a new fault. Infinity if it is not. */
   readonly calmSinceMs: number;
   /** True if no packet from one node to the other can be lost or held up. */
@@ -101,6 +106,8 @@ export interface Checker {
    * reached, the simulation reports the condition as a violation.
    */
   unsettled?(): string | undefined;
+  /** Called after the last step of a scenario. The simulation goes on while the result is true. */
+  isWatching?(): boolean;
 }
 
 /** Reports a violation. */

@@ -5,6 +5,7 @@ import { calls } from "./calls.ts";
 import type { CheckerFactory } from "./checker.ts";
 import { earlyDeaths } from "./early-deaths.ts";
 import { eventOrder } from "./event-order.ts";
+import { idle } from "./idle.ts";
 import { incarnations } from "./incarnations.ts";
 import { lamportClocks } from "./lamport-clocks.ts";
 import { oldEvents } from "./old-events.ts";
@@ -37,4 +38,5 @@ export const allCheckers: readonly CheckerFactory[] = [
   seeds,
   separation,
   timers,
+  idle,
 ];

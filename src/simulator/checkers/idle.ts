@@ -1,0 +1,111 @@
+import type { TrafficCounts } from "../links.ts";
+import type { SimulatedNode } from "../simulated-node.ts";
+import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
+
+/** Traffic is counted in windows of this many probe intervals. */
+const windowProbes = 10;
+/** One of this many windows in a row must be idle. A merge after a partition can begin at any time, but it ends. */
+const busyWindowsMax = 9;
+/** Knocks are random, and some gossip may be left. */
+const packetsMargin = 1.5;
+/** For each node and window: a push/pull, and a reconnect or a new neighbour on the ring. */
+const connectionsPerNode = 2;
+/** The number of members that knock at a seed each second, on average. */
+const knockersMax = 5;
+
+interface Window {
+  readonly beganMs: number;
+  readonly traffic: TrafficCounts;
+}
+
+/** Checks that packets and connections return to the level of an idle cluster soon after the last fault or command. */
+class Idle implements Checker {
+  readonly name = "idle";
+  private readonly world: CheckedWorld;
+  private readonly report: Report;
+  private window: Window | undefined;
+  private busyWindows = 0;
+  private wasIdle = false;
+
+  constructor(world: CheckedWorld, report: Report) {
+    this.world = world;
+    this.report = report;
+  }
+
+  turned(node: SimulatedNode): void {
+    const { faultsEndedMs, nowMs } = this.world;
+    if (nowMs < faultsEndedMs) return;
+    if (this.window === undefined || this.window.beganMs < faultsEndedMs) this.restart();
+    else if (nowMs - this.window.beganMs >= windowProbes * node.serf.memberlist.options.probeIntervalMs)
+      this.judge(this.window);
+  }
+
+  eventSent(): void {
+    this.restart();
+  }
+
+  queryAsked(): void {
+    this.restart();
+  }
+
+  callMade(): void {
+    this.restart();
+  }
+
+  isWatching(): boolean {
+    const { faultsEndedMs, nowMs, running } = this.world;
+    const isProbing = running.some(({ serf }) => serf.memberlist.options.probeIntervalMs > 0);
+    const hasSeenIdle = this.wasIdle && this.window !== undefined && this.window.beganMs >= faultsEndedMs;
+    return faultsEndedMs <= nowMs && isProbing && !hasSeenIdle;
+  }
+
+  private restart(): void {
+    this.busyWindows = 0;
+    this.wasIdle = false;
+    this.window = { beganMs: this.world.nowMs, traffic: { ...this.world.traffic } };
+  }
+
+  private judge(window: Window): void {
+    const { nowMs, running, traffic } = this.world;
+    if (running.length === 0 || nowMs === window.beganMs) return;
+    const excess = this.findExcess(window);
+    this.window = { beganMs: nowMs, traffic: { ...traffic } };
+    this.wasIdle = excess === undefined;
+    this.busyWindows = this.wasIdle ? 0 : this.busyWindows + 1;
+    if (this.busyWindows === busyWindowsMax)
+      this.report(`${excess}, ${Math.round((nowMs - this.world.faultsEndedMs) / 1000)} s after the last fault`);
+  }
+
+  private findExcess({ beganMs, traffic: before }: Window): string | undefined {
+    const { nowMs, running, traffic } = this.world;
+    const { fastFailureWatchers, probeIntervalMs } = running[0]!.serf.memberlist.options;
+    const seconds = (nowMs - beganMs) / 1000;
+    const probes = (running.length * (nowMs - beganMs)) / probeIntervalMs;
+    const knockers = running.filter(({ seed }) => seed !== undefined);
+    const isMissing = ({ seed }: SimulatedNode) => !running.some(({ endpoint }) => endpoint === seed);
+    const knocks = (nodes: readonly SimulatedNode[]) => Math.min(nodes.length, knockersMax) * seconds * packetsMargin;
+    const sum = (of: (node: SimulatedNode) => number) => running.reduce((total, node) => total + of(node), 0);
+    const levels: [string, number, number][] = [
+      [
+        `packets in ${Math.round(seconds)} s`,
+        traffic.packets - before.packets,
+        2 * (probes * packetsMargin + knocks(knockers)),
+      ],
+      [
+        `new connections in ${Math.round(seconds)} s`,
+        traffic.streams - before.streams,
+        running.length * connectionsPerNode + knocks(knockers.filter(isMissing)),
+      ],
+      [
+        "open connections",
+        sum(({ host }) => host.transport.streamCount) / 2,
+        running.length * (fastFailureWatchers + 1),
+      ],
+      ["streams in place of UDP", sum(({ serf }) => serf.memberlist.tcpFallback.members().length), 0],
+    ];
+    const [what, count, max] = levels.find(([, count, max]) => count > max) ?? [];
+    return what && `the cluster has ${Math.round(count!)} ${what}, an idle one at most ${Math.round(max!)}`;
+  }
+}
+
+export const idle: CheckerFactory = { name: "idle", create: (world, report) => new Idle(world, report) };

@@ -15,6 +15,7 @@ import { Peers } from "./members/peers.ts";
 import type { MemberlistOptions } from "./options.ts";
 import { AckWaiters } from "./probe/ack-waiters.ts";
 import { Awareness } from "./probe/awareness.ts";
+import { Strain } from "./probe/strain.ts";
 import { RejectionLog } from "./rejection-log.ts";
 
 /** The limit on subjects of `limitedLog`, which other nodes choose. They need 100 KB. */
@@ -33,6 +34,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly envelopes: EnvelopePolicy;
   readonly broadcasts: BroadcastQueue;
   readonly awareness: Awareness;
+  readonly strain: Strain;
   readonly allowed: AllowedNetworks;
   readonly acks: AckWaiters;
   readonly crashBackoff: CrashBackoff;
@@ -59,6 +61,8 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
   let advertised = options.advertise ?? transport.bound;
   const defaultPort = transport.bound.port;
   const { broadcastsMax: lengthMax, retransmitMult } = options;
+  const awareness = new Awareness(options.awarenessMaxMultiplier, metrics);
+  const strain = new Strain(awareness, clock, options.probeIntervalMs);
   const deps = {
     clock,
     logger,
@@ -76,9 +80,10 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     peers: new Peers(options, table, clock, random),
     envelopes: new EnvelopePolicy(options, keyring, random),
     broadcasts: new BroadcastQueue({ nodeCount: () => table.length, retransmitMult, lengthMax }),
-    awareness: new Awareness(options.awarenessMaxMultiplier, metrics),
+    awareness,
+    strain,
     allowed: new AllowedNetworks(options.allowedNetworks),
-    acks: new AckWaiters(timers),
+    acks: new AckWaiters(timers, () => strain.noteLateAck()),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
     defaultPort,
     knownPort: (given) => (options.protocolVersion >= 2 && given !== 0 ? given : defaultPort),

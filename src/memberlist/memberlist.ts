@@ -281,8 +281,8 @@ export class Memberlist implements TransportReceiver {
   sendBestEffort(to: Member | Endpoint, message: Uint8Array): void {
     this.expectRunning();
     const encoded = encodeMessage({ kind: "user", payload: message });
-    if ("name" in to) this.deps.packets.send(to, to.name, [encoded], to.versions);
-    else this.deps.packets.send(to, "", [encoded]);
+    if ("name" in to) this.deps.packets.sendNews(to, to.name, [encoded], to.versions);
+    else this.deps.packets.sendNews(to, "", [encoded]);
   }
 
   /**
@@ -333,7 +333,8 @@ export class Memberlist implements TransportReceiver {
         this.pings.receiveIndirectPing(from, message);
         return;
       case "ack":
-        this.deps.acks.receiveAck(message, atMs);
+        this.deps.acks.receiveAck(from, message, atMs);
+        if (isUdp) this.tcpFallback.noteUdpAck(from, message);
         return;
       case "nack":
         this.deps.acks.receiveNack(message);

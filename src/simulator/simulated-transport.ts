@@ -17,6 +17,8 @@ const connectAgainMs = 1_000;
 export class SimulatedTransport implements Transport {
   bound: Endpoint;
   readonly process: SimulatedProcess;
+  /** The packets that it has sent so far, and the connections that it has tried to open. */
+  readonly counts = { packets: 0, connections: 0 };
   private readonly network: Network<SimulatedTransport>;
   private readonly clock: SimulatedClock;
   private readonly streams = new Set<SimulatedStream>();
@@ -56,6 +58,7 @@ export class SimulatedTransport implements Transport {
       return;
     }
     const { address } = this.bound;
+    this.counts.packets++;
     this.process.processor.spend("packetMs");
     for (let copies = links.duplicates(address, to.address) ? 2 : 1; copies > 0; copies--) {
       const delayMs = links.packetDelayMs(address, to.address, packet.length, schedule.nowMs);
@@ -72,6 +75,7 @@ export class SimulatedTransport implements Transport {
       return stream;
     }
     stream.handle(handler);
+    this.counts.connections++;
     this.process.processor.spend("connectionMs");
     stream.timeout = this.network.schedule.after(this.clock.trueMs(timeoutMs), () =>
       stream.fail({ kind: "timeout", detail: `no connection to ${formatEndpoint(to)} within ${timeoutMs} ms` }),

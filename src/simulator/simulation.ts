@@ -10,7 +10,6 @@ import type { SerfOptions } from "../serf/options.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MemberChange } from "./checkers/checker.ts";
 import { EchoCalls } from "./echo-calls.ts";
 import { findForgotten, giveSeed } from "./joins.ts";
-import type { TrafficCounts } from "./links.ts";
 import { MemberWatch } from "./member-watch.ts";
 import { SimulatedNetwork, type SimulatedNetworkOptions } from "./simulated-network.ts";
 import { type NodeWatcher, SimulatedNode } from "./simulated-node.ts";
@@ -85,10 +84,6 @@ export class Simulation implements CheckedWorld, NodeWatcher {
 
   get nowMs(): number {
     return this.network.nowMs;
-  }
-
-  get traffic(): Readonly<TrafficCounts> {
-    return this.network.traffic;
   }
 
   get isNetworkFair(): boolean {

@@ -117,3 +117,44 @@ test.each([0, 1])("a node with a limit of %i streams opens and accepts no more, 
   expect(nodes.flatMap(failuresOf)).toEqual([]);
   if (limit === 0) expect(warningsOf(nodes[0]!).join()).toContain("Was able to connect to limited");
 });
+
+test("a member whose acks come after the ping timeout gets no test and no stream", () => {
+  const [on, off] = [200, 0].map((fallbackStreamsMax) => {
+    const cluster = new SerfCluster(1);
+    cluster.startJoined(5, { memberlist: { fallbackStreamsMax } });
+    cluster.network.setLatency(300);
+    cluster.network.run(60_000);
+    return cluster.network.traffic;
+  });
+  expect(on).toEqual(off);
+});
+
+test("packets that take longer than a whole probe open no lasting stream, although TCP is quick", () => {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(8);
+  cluster.network.setConditions({ reordering: 1, reorderingMs: 8_000 });
+  cluster.network.run(15_000);
+  expect(cluster.network.runUntil(() => nodes.some((node) => streamsOf(node) > 1), 120_000)).toBe(false);
+});
+
+test("streams end when UDP works again, even if each ack is later than the test that waits for it", () => {
+  const { network, nodes } = startWithoutUdp(5);
+  network.clearLinks();
+  network.setLatency(3_000);
+  network.run(30_000);
+  expect(nodes.map(streamsOf)).toEqual([0, 0, 0, 0, 0]);
+});
+
+test("a node that gets late acks opens its streams slowly, and opens them all", () => {
+  const cluster = new SerfCluster(1);
+  const nodes = cluster.startJoined(21);
+  const [node, ...others] = nodes.map(({ host }) => host);
+  const { network } = cluster;
+  network.setLink([node!], others.slice(0, 10), { latency: 700 });
+  network.run(10_000);
+  for (const other of nodes.slice(1)) other.serf.memberlist.tcpFallback.noteMissedAck = () => undefined;
+  network.setLink([node!], others.slice(10), blocked);
+  network.run(20_000);
+  expect(streamsOf(nodes[0]!)).toBeLessThan(4);
+  cluster.expectSoon(() => streamsOf(nodes[0]!) === 10, "all streams are open", 300_000);
+});

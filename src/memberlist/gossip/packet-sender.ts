@@ -51,21 +51,35 @@ export class PacketSender {
   }
 
   /**
-   * Sends a packet with these messages only. `name` is empty if the receiver's name is not known. With `versions`, the
-   * packet has a checksum if the receiver understands it.
+   * Sends a packet of a probe, with these messages only. `name` is empty if the receiver's name is not known. With
+   * `versions`, the packet has a checksum if the receiver understands it.
    */
   send(to: Endpoint, name: string, messages: readonly Uint8Array[], versions?: VersionVector): void {
+    for (const packet of this.seal(name, messages, versions)) this.transmit(to, name, packet, false);
+  }
+
+  /**
+   * As `send`, for gossip and messages of the layer above. If the receiver has a stream, they go by UDP too. The stream
+   * may have broken in silence, and UDP may work again before a test shows that.
+   */
+  sendNews(to: Endpoint, name: string, messages: readonly Uint8Array[], versions?: VersionVector): void {
+    for (const packet of this.seal(name, messages, versions)) this.transmit(to, name, packet, true);
+  }
+
+  private seal(name: string, messages: readonly Uint8Array[], versions: VersionVector | undefined): Uint8Array[] {
     const { options, envelopes, logger } = this.deps;
     if (name === "" && options.requireNodeNames) {
       logger.log("ERR", "memberlist: node names are required by configuration but one was not provided");
-      return;
+      return [];
     }
     const checksum = versions !== undefined && understandsChecksum(versions);
+    const packets: Uint8Array[] = [];
     // A compound counts its parts in one byte.
     for (let start = 0; start < messages.length; start += compoundPartsMax) {
       const part = messages.slice(start, start + compoundPartsMax);
-      this.transmit(to, name, sealPacket(part, envelopes.sealing(), checksum));
+      packets.push(sealPacket(part, envelopes.sealing(), checksum));
     }
+    return packets;
   }
 
   /** Sends these messages by UDP, even if the receiver has a stream. */
@@ -91,7 +105,7 @@ export class PacketSender {
   sendBroadcasts(to: Member): boolean {
     const messages = this.takeBroadcasts(this.deps.envelopes.messageBytesMax(), getsUserMessages(to.state));
     if (messages.length === 0) return false;
-    this.send(to, to.name, messages, to.versions);
+    this.sendNews(to, to.name, messages, to.versions);
     return true;
   }
 
@@ -118,15 +132,16 @@ export class PacketSender {
       const checksum = understandsChecksum(member.versions);
       const packet = sealed.get(checksum) ?? sealPacket(messages, envelopes.sealing(), checksum);
       sealed.set(checksum, packet);
-      this.transmit(member, member.name, packet);
+      this.transmit(member, member.name, packet, true);
     }
   }
 
   /** A full stream drops packets, as a full socket does, so that a slow member costs no memory. */
-  private transmit(to: Endpoint, name: string, packet: Uint8Array): void {
+  private transmit(to: Endpoint, name: string, packet: Uint8Array, isNews: boolean): void {
     const stream = this.streamTo(to, name);
-    if (stream === undefined) this.transmitByUdp(to, packet);
-    else if (stream.pendingBytes === 0) stream.send(packet);
+    if (stream === undefined || isNews) this.transmitByUdp(to, packet);
+    if (stream === undefined) return;
+    if (stream.pendingBytes === 0) stream.send(packet);
     else this.deps.metrics.increment("memberlist.fallback.dropped");
   }
 

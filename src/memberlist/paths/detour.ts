@@ -18,6 +18,8 @@ const declinedRestMs = 120_000;
 export interface DetourOwner {
   /** Whether the member has opened a stream to this node, which serves both directions. */
   hasIncoming(): boolean;
+  /** Takes a stream from the budget of the node. False if it is used up. */
+  mayOpen(): boolean;
   opened(channel: Channel): void;
   received(packet: Uint8Array): void;
   closed(): void;
@@ -26,8 +28,8 @@ export interface DetourOwner {
 }
 
 /**
- * The way to one member that missed a ping. It tests UDP, and ends with the first ack. If none comes, it keeps a stream
- * open, and still pings by UDP from time to time.
+ * The way to one member that missed a ping. It tests UDP, and ends with the first ack, however late. If none comes,
+ * it keeps a stream open, and still pings by UDP from time to time.
  */
 export class Detour {
   /** Defined while the stream is open. */
@@ -64,6 +66,12 @@ export class Detour {
     this.owner.closed();
   }
 
+  /** UDP works, or the member is gone. */
+  end(): void {
+    this.stop();
+    this.owner.ended();
+  }
+
   stop(): void {
     this.test?.cancel();
     this.dialled?.abort();
@@ -72,20 +80,20 @@ export class Detour {
   }
 
   private testUdp(test: UdpTest): void {
-    const { membership, paths } = this.deps;
-    this.test = paths.testUdp(this.peer, test, (isAnswered) => {
+    const { membership, paths, strain } = this.deps;
+    this.test = paths.testUdp(this.peer, { ...test, slowdown: strain.factor }, (isAnswered) => {
       const member = membership.find(this.peer.name);
-      if (isAnswered || member === undefined || isGone(member.state) || !isSameEndpoint(member, this.peer)) {
-        this.stop();
-        this.owner.ended();
-      } else this.handleSilence();
+      if (isAnswered || member === undefined || isGone(member.state) || !isSameEndpoint(member, this.peer)) this.end();
+      else this.handleSilence();
     });
   }
 
   private handleSilence(): void {
     const { channels, clock, options } = this.deps;
     this.hasFoundBlock = true;
-    if (this.channel !== undefined || this.owner.hasIncoming() || clock.monotonicMs() < this.restUntilMs) {
+    const needsStream =
+      this.channel === undefined && !this.owner.hasIncoming() && clock.monotonicMs() >= this.restUntilMs;
+    if (!needsStream || !(this.hasStream || this.owner.mayOpen())) {
       this.testUdp({ pings: 1, waitMs: retestTimeouts * options.probeTimeoutMs });
       return;
     }

@@ -21,6 +21,8 @@ export interface UdpTest {
   readonly pings?: number;
   /** How long to wait after the last ping. The default is the probe timeout. */
   readonly waitMs?: number;
+  /** Stretches the waits between the pings and the default wait after the last one. */
+  readonly slowdown?: number;
   /** Fills the packets as a node with this `packetBytesMax` would. */
   readonly packetBytes?: number;
 }
@@ -42,8 +44,9 @@ export class PathTests {
   testUdp(target: Target, test: UdpTest, done: (isAnswered: boolean) => void): Timer {
     if (this.isStopped) return { cancel: () => undefined };
     const { acks, options, packets, timers } = this.deps;
-    const { pings = pingsPerTest, waitMs = options.probeTimeoutMs, packetBytes = 0 } = test;
-    const stepMs = options.probeTimeoutMs / pingsPerTimeout;
+    const { pings = pingsPerTest, slowdown = 1, packetBytes = 0 } = test;
+    const { waitMs = slowdown * options.probeTimeoutMs } = test;
+    const stepMs = (slowdown * options.probeTimeoutMs) / pingsPerTimeout;
     const sequences: number[] = [];
     let timer: Timer | undefined;
     const running = this.track(() => {

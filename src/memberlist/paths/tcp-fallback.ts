@@ -1,12 +1,15 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { mark } from "../../base/marks.ts";
+import { TokenBucket } from "../../base/token-bucket.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
+import type { Ack } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
 import { understandsStreamPing } from "../../wire/versions.ts";
 import type { Channel, ChannelHandler, ChannelPeer } from "../calls/channel.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
+import { streamSequence } from "../probe/pings.ts";
 import type { PushPull } from "../sync/push-pull.ts";
 import { Detour, packetService } from "./detour.ts";
 import type { PathTests } from "./path-tests.ts";
@@ -16,6 +19,11 @@ import type { PathTests } from "./path-tests.ts";
  * all members within seconds, where probes need a second for each. Otherwise they end after one ping.
  */
 const testsPerStream = 4;
+/**
+ * The budget of a node for tests and new streams. Each costs the square of `Strain.factor`. So a node that sees slowness
+ * begins two at once, and then one every 4 seconds.
+ */
+const budget = { perSecond: 16, atOnce: 128 } as const;
 const warningIntervalMs = 60_000;
 
 export interface TcpFallbackDeps extends MemberDeps {
@@ -34,11 +42,13 @@ export class TcpFallback {
   /** Both are keyed by the member's address and port. */
   private readonly detours = new Map<string, Detour>();
   private readonly incoming = new Map<string, Channel>();
+  private readonly budget: TokenBucket;
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: TcpFallbackDeps, receive: (from: Endpoint, packet: Uint8Array, atMs: number) => void) {
     this.deps = deps;
     this.receive = (from, packet) => receive(from, packet, deps.clock.monotonicMs());
+    this.budget = new TokenBucket(deps.clock, budget.perSecond, budget.atOnce);
     const { fallbackStreamsMax, streamPings } = deps.options;
     // With few open files, room must remain for calls, probes and joins.
     const share = Math.floor((deps.transport.acceptedStreamsMax ?? Number.POSITIVE_INFINITY) / 3);
@@ -52,13 +62,21 @@ export class TcpFallback {
     return [...this.deps.packets.streams.values()].map(({ peer }) => peer.name);
   }
 
-  /** The direct ping of a probe got no ack in time. `isAlive` is true if the member answered in another way. */
+  /** The direct ping of a probe got no ack. `isAlive` is true if the member answered in another way. */
   noteMissedAck(member: Member, isAlive: boolean): void {
     const key = formatEndpoint(member);
     // After an outage, TCP can wait for minutes until it sends again. A new stream works at once.
     this.closeIncoming(key);
     this.detours.get(key)?.reconnect();
     if (isAlive) this.test(member);
+  }
+
+  /**
+   * An ack by UDP proves both directions, however late it is: pings over a stream are answered over the stream. Other
+   * packets prove only one direction, and so does the ack that pads a test.
+   */
+  noteUdpAck(from: Endpoint, ack: Ack): void {
+    if (this.detours.size > 0 && ack.sequence !== streamSequence) this.detours.get(formatEndpoint(from))?.end();
   }
 
   /** Whether the member has a stream, or is about to get one. */
@@ -78,11 +96,18 @@ export class TcpFallback {
     return !this.detours.has(key) && !this.incoming.has(key);
   }
 
+  private spend(): boolean {
+    if (this.budget.waitMs() > 0) return false;
+    this.budget.take(this.deps.strain.factor ** 2);
+    return true;
+  }
+
   private test(member: Member): void {
-    if (this.detours.size >= this.streamsMax || !this.isUntested(member)) return;
+    if (this.detours.size >= this.streamsMax || !this.isUntested(member) || !this.spend()) return;
     const key = formatEndpoint(member);
     const detour = new Detour(this.deps, member, {
       hasIncoming: () => this.incoming.has(key),
+      mayOpen: () => this.spend(),
       opened: (channel) => this.begin(key, channel),
       received: (packet) => this.receive(member, packet),
       closed: () => this.route(key),

@@ -1,10 +1,14 @@
+import type { Endpoint } from "../../base/address.ts";
 import type { Timer, Timers } from "../../base/host.ts";
 import type { Ack, Nack } from "../../wire/messages.ts";
+
+/** The number of unanswered pings whose acks are still recognized as late. */
+const overdueMax = 64;
 
 /** Callbacks for the answers to a ping. */
 export interface AckWaiter {
   /** Called at most once. It removes the waiter. */
-  ack(payload: Uint8Array, atMs: number): void;
+  ack(payload: Uint8Array, atMs: number, from: Endpoint): void;
   nack?(): void;
   /** No ack came in time. It removes the waiter. */
   expired(): void;
@@ -14,9 +18,13 @@ export interface AckWaiter {
 export class AckWaiters {
   private readonly timers: Timers;
   private readonly waiting = new Map<number, { readonly waiter: AckWaiter; readonly timer: Timer }>();
+  private readonly overdue = new Set<number>();
+  private readonly late: () => void;
   private lastSequence = 0;
 
-  constructor(timers: Timers) {
+  /** `late` is called for an ack whose ping has expired. */
+  constructor(timers: Timers, late: () => void) {
+    this.late = late;
     this.timers = timers;
   }
 
@@ -30,18 +38,21 @@ export class AckWaiters {
     const sequence = this.lastSequence;
     const timer = this.timers.after(timeoutMs, () => {
       this.waiting.delete(sequence);
+      this.overdue.add(sequence);
+      if (this.overdue.size > overdueMax) this.overdue.delete(this.overdue.values().next().value!);
       waiter.expired();
     });
     this.waiting.set(sequence, { waiter, timer });
     return sequence;
   }
 
-  /** Late and unknown acks have no effect. */
-  receiveAck(ack: Ack, atMs: number): void {
+  /** Unknown acks have no effect. */
+  receiveAck(from: Endpoint, ack: Ack, atMs: number): void {
+    if (this.overdue.delete(ack.sequence)) this.late();
     const entry = this.waiting.get(ack.sequence);
     if (entry === undefined) return;
     this.forget(ack.sequence);
-    entry.waiter.ack(ack.payload, atMs);
+    entry.waiter.ack(ack.payload, atMs, from);
   }
 
   receiveNack(nack: Nack): void {

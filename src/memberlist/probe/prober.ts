@@ -1,4 +1,4 @@
-import type { Endpoint } from "../../base/address.ts";
+import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Timer, TransportFailure } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import { Ticker } from "../../base/ticker.ts";
@@ -33,6 +33,8 @@ interface Probe {
   readonly stream: Channel | undefined;
   readonly evidence: Evidence[];
   nacksExpected: number;
+  /** The member itself has answered the direct ping, maybe late. */
+  isPingAnswered: boolean;
   /** Runs while only the direct ping is under way. */
   pingTimer: Timer | undefined;
   fallback: StreamConversation | undefined;
@@ -78,8 +80,7 @@ export class Prober {
   /** A packet could not be delivered. If it was the current ping, there is no need to wait for its timeout. */
   packetFailed(to: Endpoint, failure: TransportFailure): void {
     const probe = this.current;
-    if (probe?.pingTimer === undefined) return;
-    if (probe.target.address !== to.address || probe.target.port !== to.port) return;
+    if (probe?.pingTimer === undefined || probe.stream !== undefined || !isSameEndpoint(probe.target, to)) return;
     if (failure.kind !== "refused") this.learn(probe, { kind: "unsent" });
     this.seekOtherWays(probe);
   }
@@ -100,7 +101,7 @@ export class Prober {
     const limitMs = awareness.scale(options.probeIntervalMs);
     if (limitMs > options.probeIntervalMs) metrics.increment("memberlist.degraded.probe");
     const sequence = acks.expect(limitMs, {
-      ack: (payload, atMs) => this.receiveAck(probe, payload, atMs),
+      ack: (payload, atMs, from) => this.receiveAck(probe, from, payload, atMs),
       nack: () => {
         if (probe.evidence.length < evidenceMax) this.learn(probe, { kind: "nack" });
       },
@@ -114,6 +115,7 @@ export class Prober {
       stream: this.deps.packets.streamTo(target, target.name),
       evidence: [],
       nacksExpected: 0,
+      isPingAnswered: false,
       pingTimer: timers.after(options.probeTimeoutMs, () => this.handlePingTimeout(probe)),
       fallback: undefined,
     };
@@ -134,11 +136,12 @@ export class Prober {
     packets.send(target, target.name, [ping, suspicion], target.versions);
   }
 
-  private receiveAck(probe: Probe, payload: Uint8Array, atMs: number): void {
+  private receiveAck(probe: Probe, from: Endpoint, payload: Uint8Array, atMs: number): void {
+    probe.isPingAnswered = probe.pingTimer !== undefined || isSameEndpoint(from, probe.target);
     // After the ping timeout, an ack may come from a relay, and its round trip means nothing.
     if (probe.pingTimer !== undefined) {
       this.deps.delegates.ping?.pingCompleted(probe.target, Math.max(0, atMs - probe.startedMs), payload);
-    }
+    } else if (probe.isPingAnswered) this.deps.strain.noteLateAck();
     this.learn(probe, { kind: "ack", atMs });
   }
 
@@ -206,7 +209,7 @@ export class Prober {
     const { awareness, clock, logger, metrics, options, packets, tcpFallback } = this.deps;
     // A probe says nothing about a stream that was opened after its ping.
     const stream = packets.streamTo(probe.target, probe.target.name) ?? probe.stream;
-    if (probe.pingTimer === undefined && stream === probe.stream)
+    if (probe.pingTimer === undefined && !probe.isPingAnswered && stream === probe.stream)
       tcpFallback.noteMissedAck(probe.target, verdict.kind === "alive");
     const stillOpen = probe.fallback?.isOpen === true;
     this.release(probe);

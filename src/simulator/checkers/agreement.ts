@@ -8,7 +8,6 @@ import type { CheckedWorld, Checker, CheckerFactory } from "./checker.ts";
  * - Every running node lists every running node as alive, with its address and tags.
  * - No node lists a stopped node as alive, and all that know it report the same status.
  * - No node suspects a member.
- * - On a sound network, packets have returned from TCP to UDP. A stream may have broken in silence during the faults.
  */
 class Agreement implements Checker {
   readonly name = "agreement";
@@ -26,9 +25,6 @@ class Agreement implements Checker {
       const problem = this.problemOf(observer, members, running) ?? contradiction(observer, members, running, stopped);
       if (problem !== undefined) return `${observer.name} ${problem}`;
       if (observer.memberlistInside.table.countIn("suspect") > 0) return `${observer.name} suspects a member`;
-      const [overTcp] = observer.serf.memberlist.tcpFallback.members();
-      if (overTcp !== undefined && this.world.isSound)
-        return `${observer.name} still sends packets to ${overTcp} over TCP`;
     }
     return undefined;
   }

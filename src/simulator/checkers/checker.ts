@@ -2,7 +2,6 @@ import type { ChannelFailure } from "../../memberlist/calls/channel.ts";
 import type { Descriptor } from "../../memberlist/members/directory.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { NodeState } from "../../wire/messages.ts";
-import type { TrafficCounts } from "../links.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { Deliveries } from "./deliveries.ts";
 
@@ -51,8 +50,6 @@ export interface CheckedWorld {
   readonly isNetworkFair: boolean;
   /** True if all links are quick and without a fault, and all processes and their clocks run normally. */
   readonly isSound: boolean;
-  /** The traffic so far. */
-  readonly traffic: Readonly<TrafficCounts>;
   /** When all faults ended, on a sound network. Infinity while there may be one. */
   readonly faultsEndedMs: number;
   /** Since when the cluster has been settled, on a sound network and without a new fault. Infinity if it is not. */

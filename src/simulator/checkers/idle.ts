@@ -1,4 +1,3 @@
-import type { TrafficCounts } from "../links.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
 
@@ -15,7 +14,7 @@ const knockersMax = 5;
 
 interface Window {
   readonly beganMs: number;
-  readonly traffic: TrafficCounts;
+  readonly counts: ReadonlyMap<SimulatedNode, { readonly packets: number; readonly connections: number }>;
 }
 
 /** Checks that packets and connections return to the level of an idle cluster soon after the last fault or command. */
@@ -62,22 +61,27 @@ class Idle implements Checker {
   private restart(): void {
     this.busyWindows = 0;
     this.wasIdle = false;
-    this.window = { beganMs: this.world.nowMs, traffic: { ...this.world.traffic } };
+    this.beginWindow();
+  }
+
+  private beginWindow(): void {
+    const { nowMs, running } = this.world;
+    this.window = { beganMs: nowMs, counts: new Map(running.map((node) => [node, { ...node.host.transport.counts }])) };
   }
 
   private judge(window: Window): void {
-    const { nowMs, running, traffic } = this.world;
+    const { nowMs, running } = this.world;
     if (running.length === 0 || nowMs === window.beganMs) return;
     const excess = this.findExcess(window);
-    this.window = { beganMs: nowMs, traffic: { ...traffic } };
+    this.beginWindow();
     this.wasIdle = excess === undefined;
     this.busyWindows = this.wasIdle ? 0 : this.busyWindows + 1;
     if (this.busyWindows === busyWindowsMax)
       this.report(`${excess}, ${Math.round((nowMs - this.world.faultsEndedMs) / 1000)} s after the last fault`);
   }
 
-  private findExcess({ beganMs, traffic: before }: Window): string | undefined {
-    const { nowMs, running, traffic } = this.world;
+  private findExcess({ beganMs, counts }: Window): string | undefined {
+    const { nowMs, running } = this.world;
     const { fastFailureWatchers, probeIntervalMs } = running[0]!.serf.memberlist.options;
     const seconds = (nowMs - beganMs) / 1000;
     const probes = (running.length * (nowMs - beganMs)) / probeIntervalMs;
@@ -85,15 +89,13 @@ class Idle implements Checker {
     const isMissing = ({ seed }: SimulatedNode) => !running.some(({ endpoint }) => endpoint === seed);
     const knocks = (nodes: readonly SimulatedNode[]) => Math.min(nodes.length, knockersMax) * seconds * packetsMargin;
     const sum = (of: (node: SimulatedNode) => number) => running.reduce((total, node) => total + of(node), 0);
+    const added = (kind: "packets" | "connections") =>
+      sum((node) => node.host.transport.counts[kind] - (counts.get(node)?.[kind] ?? 0));
     const levels: [string, number, number][] = [
-      [
-        `packets in ${Math.round(seconds)} s`,
-        traffic.packets - before.packets,
-        2 * (probes * packetsMargin + knocks(knockers)),
-      ],
+      [`packets in ${Math.round(seconds)} s`, added("packets"), 2 * (probes * packetsMargin + knocks(knockers))],
       [
         `new connections in ${Math.round(seconds)} s`,
-        traffic.streams - before.streams,
+        added("connections"),
         running.length * connectionsPerNode + knocks(knockers.filter(isMissing)),
       ],
       [

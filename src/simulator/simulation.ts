@@ -58,7 +58,8 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   readonly violations: Violation[] = [];
   readonly lives: SimulatedNode[] = [];
   readonly checkers: readonly Checker[];
-  /** See `CheckedWorld`. The caller sets it, because it knows the faults. */
+  /** See `CheckedWorld`. The caller sets both, because it knows the faults. */
+  faultsEndedMs = Number.POSITIVE_INFINITY;
   calmSinceMs = Number.POSITIVE_INFINITY;
   private readonly calls = new EchoCalls((action) => this.notifyCheckers(action));
   private readonly options: SimulationOptions;
@@ -90,7 +91,8 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   }
 
   get isSound(): boolean {
-    const isHit = ({ host }: SimulatedNode) => host.isPaused || host.process.isStalled || host.clock.isDrifting;
+    const isHit = ({ host }: SimulatedNode) =>
+      host.isPaused || host.process.isStalled || host.process.processor.isSlowed || host.clock.isDrifting;
     return this.network.isSound && !this.running.some(isHit);
   }
 
@@ -119,6 +121,12 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   /** Returns the newest node with this name, or an older one that kept the name after a conflict. */
   node(name: string): SimulatedNode | undefined {
     return this.current.get(name);
+  }
+
+  /** A fault begins, and ends the calm. */
+  noteFault(): void {
+    this.faultsEndedMs = Number.POSITIVE_INFINITY;
+    this.calmSinceMs = Number.POSITIVE_INFINITY;
   }
 
   /** Returns an address and port that no node has used. */

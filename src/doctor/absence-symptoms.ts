@@ -2,7 +2,7 @@
 
 import { formatEndpoint } from "../base/address.ts";
 import type { Examination, NamedAddress } from "../rpc/examination.ts";
-import { closedText } from "./address-symptoms.ts";
+import { closedText, refusedText } from "./address-symptoms.ts";
 import { grouped, type Symptom } from "./catalog.ts";
 import { type Facts, isUnanswered, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
@@ -23,7 +23,7 @@ function failed({ agent, members, examinations }: Facts): Symptom[] {
   );
   // Without tests, only the list shows that the agent may be the cause.
   const isAlone = examinations.length === 0 && all.length === members.length - 1;
-  const causes = `the host is down, or the network between it and ${agent} is cut at either end, and the cluster has split`;
+  const causes = `the host is down, or the network between it and ${agent} is cut, which splits the cluster`;
   const silent = all.filter(({ name }) => isAlone || isUnanswered(byName.get(name)?.path));
   const text = isAlone ? `either the agent is down, or the network of ${agent} is cut` : `either ${causes}`;
   return [
@@ -40,6 +40,7 @@ function describeFailed({ path, occupant }: Partial<Examination> = {}): string {
   if (path.tcp === "ok") return "listed as failed, but it answers. Run serf join with its address";
   if (occupant !== undefined) return "listed as failed, and something else answers at its address";
   if (path.tcp === "silent") return "the host accepts connections, but the agent is stopped, or down behind a proxy";
+  if (path.tcp === "refused") return `${path.detail}. ${refusedText}`;
   return path.tcp === "closed" ? closedText : path.detail;
 }
 

@@ -4,12 +4,13 @@ import { formatEndpoint } from "../base/address.ts";
 import type { Examination } from "../rpc/examination.ts";
 import type { AgentMember } from "../rpc/views.ts";
 import type { Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { type Facts, pathsOf, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
 
 /** For a closed connection of which no further test has shown the cause. */
 export const closedText =
   "connections are closed without an answer. The agent is down behind a proxy, another node or program has its address, or its label differs";
+export const refusedText = "The agent is down, a firewall rejects connections, or another machine has its address";
 const hangsUpText =
   "connections are closed before a byte is sent. The agent is down behind a proxy, or it is overloaded and its UDP is blocked";
 
@@ -29,7 +30,38 @@ export function addressSymptoms(facts: Facts): Symptom[] {
     if (member.status === "alive" && others.length > 0) return [];
     return judgeOccupant(member, examinations.get(member.name), others, flapping.has(member.name));
   });
-  return [...shared, ...single];
+  return [...shared, ...single, ...choices(facts)];
+}
+
+/** Both networks of a machine may be routed. So an address is wrong only if the tests fail, too. */
+function choices(facts: Facts): Symptom[] {
+  const paths = pathsOf(facts);
+  return reportsOf(facts).flatMap(({ name, surroundings }): Symptom[] => {
+    const better = surroundings?.betterAddress;
+    if (better === undefined) return [];
+    const members = [name];
+    const advertises = `${name} advertises ${facts.members.find((member) => member.name === name)?.address}`;
+    if (better.reason === "stable") {
+      const evidence = `${advertises}, which is temporary, or may move to another machine. ${better.address} is stable`;
+      return [{ id: "address-doubtful", members, evidence }];
+    }
+    const route = `${advertises}, but its route to the members starts at ${better.address}`;
+    const incoming = paths.filter(({ to }) => to === name);
+    const outgoing = paths.filter(({ from, tcp }) => from === name && tcp === "ok");
+    const failing = incoming.filter(({ tcp, udp }) => tcp !== "ok" && tcp !== "silent" && !udp).map(({ from }) => from);
+    // HashiCorp Serf tests nothing, but sends its acks to the advertised address.
+    const unheard = incoming.length === 0 && outgoing.every(({ udp }) => !udp) ? outgoing.map(({ to }) => to) : [];
+    if (failing.length + unheard.length === 0)
+      return better.isConfigured ? [] : [{ id: "address-doubtful", members, evidence: route }];
+    const causes = "Either that address is wrong, or a firewall blocks it";
+    return [
+      {
+        id: "address-wrong",
+        members,
+        evidence: `${route}. Nothing arrives from ${listNames([...failing, ...unheard])}. ${causes}`,
+      },
+    ];
+  });
 }
 
 function judgeOccupant(

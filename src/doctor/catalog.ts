@@ -25,6 +25,10 @@ export const catalog = {
     "The cluster has split, or a seed belongs to another cluster",
     "If both parts belong together, run serf join ADDRESS, and give all agents the same -retry-join. Otherwise remove the address from the seeds.",
   ),
+  "address-wrong": problem(
+    "A member advertises an address in the wrong network",
+    "Restart its agent with the other address in -advertise, and in -bind if that is set. If the advertised address is right, check its routes and firewall.",
+  ),
   "address-shared": problem(
     "Members advertise the same address",
     "Give each machine its own address, and set it with -advertise. If a node was renamed, run serf force-leave with its old name.",
@@ -35,7 +39,7 @@ export const catalog = {
   ),
   "address-unreachable": problem(
     "An advertised address cannot be reached",
-    "Check that its host runs, and the network at both ends. If the agent runs, set its -advertise to an address that all members reach, and open the port for UDP and TCP.",
+    "Check that its host runs, and the network at both ends. Then run serf doctor there. Set its -advertise to an address that all members reach, and open the port for UDP and TCP.",
   ),
   "agent-absent": problem(
     "A member's port accepts connections, but no agent answers",
@@ -126,6 +130,10 @@ export const catalog = {
   "seeds-skipped": unexamined(
     "Some seeds",
     "Run serf doctor again. Remove addresses that are not members from the seeds.",
+  ),
+  "address-doubtful": note(
+    "A member may have a better address",
+    "If the members should use the other address, restart its agent with that one in -advertise.",
   ),
   "agent-alone": note(
     "An agent has not returned to its former cluster",

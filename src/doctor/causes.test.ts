@@ -72,6 +72,9 @@ const seedOfB = (list: object, sees = {}): Network => ({
 });
 const apart = { shared: 0, others: ["e"] };
 const seedFault = (detail: string) => ({ a: { faults: [{ kind: "seed-silent", detail }] } });
+const better = (reason: "route" | "stable", isConfigured = false) => ({
+  a: { betterAddress: { address: "10.8.0.1", reason, isConfigured } },
+});
 const offline = { a: { offline: "no cable" } };
 
 test.each<[title: string, network: Network, findings: string[], evidence?: string]>([
@@ -115,6 +118,25 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
     "Packet loss can also cause this",
   ],
 
+  [
+    "an address off the route to the members, at which nothing arrives, is wrong",
+    { sees: better("route", true), path: (from, to) => (to === "a" ? dead : { udp: from !== "a" }) },
+    ["address-wrong a", "address-unreachable a"],
+    "a advertises 10.0.0.1, but its route to the members starts at 10.8.0.1. Nothing arrives from b, c, d",
+  ],
+  [
+    "lost acks show a wrong address if no member tests",
+    { names: "ab", sees: better("route"), path: () => ({ udp: false }), found: { b: { report: undefined as never } } },
+    ["address-wrong a", "members-unexamined b"],
+  ],
+  ["a routed address that the agent has chosen is a note", { sees: better("route") }, ["address-doubtful a"]],
+  ["a routed address that the operator has chosen is right", { sees: better("route", true) }, []],
+  ["an address that is not stable is a note", { sees: better("stable") }, ["address-doubtful a"], "10.8.0.1 is stable"],
+  [
+    "a note on the address does not hide a firewall",
+    { sees: better("route"), path: at("a", { udp: false }) },
+    ["udp-blocked a", "address-doubtful a"],
+  ],
   [
     "two live members at one address",
     { members: { c: { address: "10.0.0.2" } }, path: (from, to) => (to === "c" ? closed : { udp: from !== "c" }) },

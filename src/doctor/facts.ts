@@ -28,3 +28,13 @@ export function reportsOf({ examinations }: Facts): (SelfReport & { readonly nam
 export function isUnanswered(path: PathFacts | undefined): boolean {
   return path?.tcp === "unreachable" && !path.udp;
 }
+
+export type Path = PathFacts & { readonly from: string };
+
+/** The tests of the agent and of all members that have reported. */
+export function pathsOf(facts: Facts): Path[] {
+  return [
+    ...facts.examinations.flatMap(({ path }) => (path === undefined ? [] : { ...path, from: facts.agent })),
+    ...reportsOf(facts).flatMap(({ name, paths }) => paths.map((path) => ({ ...path, from: name }))),
+  ];
+}

@@ -26,7 +26,8 @@ export function judge(facts: Facts): Diagnosis {
 
 /** Each step leaves out what a former one has explained. */
 function findSymptoms(facts: Facts): Symptom[] {
-  const membersOf = (symptoms: readonly Symptom[]) => new Set(symptoms.flatMap(({ members }) => members));
+  const membersOf = (symptoms: readonly Symptom[]) =>
+    new Set(symptoms.flatMap(({ id, members }) => (catalog[id].severity === "problem" ? members : [])));
   const addresses = addressSymptoms(facts);
   const network = [...addresses, ...networkSymptoms(facts, membersOf(addresses))];
   const missesAcks = membersOf(network.filter(({ id }) => id === "packet-loss" || id.startsWith("address-")));

@@ -1,13 +1,10 @@
 /** Judges the tests of the paths between members. */
 
 import { formatEndpoint } from "../base/address.ts";
-import type { PathFacts } from "../rpc/examination.ts";
-import { closedText } from "./address-symptoms.ts";
+import { closedText, refusedText } from "./address-symptoms.ts";
 import type { FindingId, Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { type Facts, type Path, pathsOf, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
-
-type Path = PathFacts & { readonly from: string };
 
 /** Something that fails from one member to another. */
 interface Break {
@@ -28,10 +25,7 @@ const lostShareMin = 0.12;
 export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): Symptom[] {
   const reports = reportsOf(facts);
   const alive = new Map(facts.members.filter(({ status }) => status === "alive").map((one) => [one.name, one]));
-  const paths: Path[] = [
-    ...facts.examinations.flatMap(({ path }) => (path === undefined ? [] : { ...path, from: facts.agent })),
-    ...reports.flatMap(({ name, paths }) => paths.map((path) => ({ ...path, from: name }))),
-  ].filter(({ to }) => alive.has(to));
+  const paths = pathsOf(facts).filter(({ to }) => alive.has(to));
   const byPair = new Map(paths.map((path) => [pairKey(path.from, path.to), path]));
   const tested = paths.flatMap((path) => judgePath(path, byPair.get(pairKey(path.to, path.from))));
   // Streams show blocks between members that no test covered.
@@ -117,7 +111,10 @@ function judgeTcp({ tcp, udp, detail }: Path): Omit<Break, "from" | "to"> {
   const connections = `TCP connections ${tcp === "refused" ? "are refused" : "get no answer"}`;
   return udp
     ? { id: "tcp-blocked", what: `${connections}, but UDP works`, mayBeLoss: tcp === "unreachable" }
-    : { id: "address-unreachable", what: `${connections}, and UDP pings get no answer` };
+    : {
+        id: "address-unreachable",
+        what: `${connections}, and UDP pings get no answer${tcp === "refused" ? `. ${refusedText}` : ""}`,
+      };
 }
 
 /** Attributes each break to the end that has more of them, so that one firewall concerns one member and not all. */

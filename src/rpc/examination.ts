@@ -65,6 +65,13 @@ export interface Surroundings {
   readonly isLeftAlone: boolean;
   /** Why its machine has no network, if it can see that. */
   readonly offline?: string;
+  /** Another address of its machine: the advertised one is not on the route to the members, or is not stable. */
+  readonly betterAddress?: {
+    readonly address: string;
+    readonly reason: "route" | "stable";
+    /** The operator has chosen the advertised address. */
+    readonly isConfigured: boolean;
+  };
 }
 
 /** Something on one member that does not work. */

@@ -227,7 +227,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
 
 describe("serf doctor names the cause", { timeout: 60_000 }, () => {
   const quick = { probeIntervalMs: 100, probeTimeoutMs: 50, suspicionMult: 1 };
-  const patient = { fastFailure: false, suspicionMult: 100 };
+  const patient = { probeIntervalMs: 0, gossipIntervalMs: 0, dissemination: "timer", fastFailure: false } as const;
   const statusOf = (agent: Agent, name: string) => agent.members().find((member) => member.name === name)?.status;
 
   test("-strict ends with 1 if the examination is incomplete, and not because of a note", async () => {
@@ -322,6 +322,8 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
     const { a, b, rpc } = await startPair({ bind }, ofFirst);
     await b.shutdown();
     await waitFor(() => statusOf(a, "b") === status, { what: `b to be ${status}` });
+    // A push/pull with the address would make the stranger a member.
+    for (const part of ["pushPull", "joinSync"] as const) a.serf.memberlist[part].stop();
     const stranger = await start("stranger", { bind });
     const result = await expectFinding(rpc, "address-reused", ["b"], "stranger has this address");
     expect(result.ids).toEqual(ids);

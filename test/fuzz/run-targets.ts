@@ -26,6 +26,13 @@ const server = new RunServer({
   startScript: () => assert(false, "a request alone starts no script") as never,
 });
 const report = { version: "1", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
+const surroundings = {
+  outsideSeeds: [],
+  hasMemberSeed: true,
+  failed: [],
+  unmet: [{ name: "a", address: "" }],
+  isLeftAlone: false,
+};
 
 export const runTargets: Readonly<Record<string, FuzzTarget>> = {
   "run-request": {
@@ -50,6 +57,8 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     seeds: [
       { digest: "5f", peers: ["a"] },
       { report, alive: ["a"] },
+      { digest: "5f", seeds: ["10.0.0.1:1"] },
+      { report: { ...report, surroundings }, seeds: [{ address: "10.0.0.1:1", shared: 0, others: ["a"] }] },
     ].map((it) => utf8Encode(JSON.stringify(it))),
     decode: (input) => [decodeRequest, decodeAnswer].map((decode) => unlessInvalid(() => decode(input))),
     isRefusal: (results) => (results as unknown[]).every((result) => result === undefined),

@@ -175,6 +175,22 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
     await stop();
   });
 
+  test("an address in the wrong network is found with the right one, and a floating one is a note", async () => {
+    const { network, rpc, start, stop } = await createCluster(env);
+    const [a, b, c] = (await network.addHosts(3)) as [NetworkHost, NetworkHost, NetworkHost];
+    await start("a", a);
+    await ip(b, "address add 10.77.0.100/32 dev eth0");
+    await start("b", b, { listen: ["-advertise=10.77.0.100"] });
+    expect(await expectFinding(rpc("a"), "address-doubtful", ["b"], "10.77.0.2 is stable")).toMatchObject({ code: 0 });
+    await ip(c, "link add eth1 up type veth peer name other");
+    await ip(c, "link set other up");
+    await ip(c, "address add 192.168.5.3/24 dev eth1");
+    await start("c", c, { listen: ["-advertise=192.168.5.3"] });
+    const evidence = "c advertises 192.168.5.3, but its route to the members starts at 10.77.0.3";
+    expect((await expectFinding(rpc("c"), "address-wrong", ["c"], evidence)).ids).not.toContain("udp-blocked");
+    await stop();
+  });
+
   test("late, reordered and doubled packets are not lost", async () => {
     const { network, rpc, start, stop } = await createCluster(env);
     for (const name of ["a", "b"]) await start(name, await network.addHost(), { profile: "lan" });

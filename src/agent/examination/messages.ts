@@ -49,6 +49,9 @@ const surroundings = v.object({
   unmet: namedAddresses,
   isLeftAlone: v.boolean(),
   offline: v.exactOptional(v.string()),
+  betterAddress: v.exactOptional(
+    v.object({ address: v.string(), reason: v.picklist(["route", "stable"]), isConfigured: v.boolean() }),
+  ),
 });
 const report = v.object({
   version: v.string(),

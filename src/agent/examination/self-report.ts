@@ -50,7 +50,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
     ),
     checkAndPluginFaults(parts.agent, isTrusted),
   ]);
-  return { ...state, faults: faults.flat(), surroundings: describeSurroundings(parts, await seeds) };
+  return { ...state, faults: faults.flat(), surroundings: await describeSurroundings(parts, await seeds) };
 }
 
 export function fingerprint(content: Uint8Array | string): string {

@@ -1,0 +1,86 @@
+/** Compares the address that an agent advertises with those of its machine. */
+
+import { createSocket } from "node:dgram";
+import { isIPv6 } from "node:net";
+import type { Endpoint } from "../../base/address.ts";
+import {
+  chooseAddress,
+  isAnyAddress,
+  isLoopback,
+  isStable,
+  locate,
+  type Machine,
+} from "../../host/advertised-address.ts";
+import { readMachine } from "../../host/machine-addresses.ts";
+import type { Surroundings } from "../../rpc/examination.ts";
+import type { ExaminedParts } from "./examined-parts.ts";
+
+/** The limit on the members whose routes are looked up. */
+const routesMax = 8;
+
+/** Returns nothing if the process is out of open files, or in a sandbox that hides the interfaces. */
+export async function examineAddress(parts: ExaminedParts): Promise<Pick<Surroundings, "offline" | "betterAddress">> {
+  let machine: Machine;
+  try {
+    machine = readMachine();
+  } catch {
+    return {};
+  }
+  const offline = whyOffline(parts, machine);
+  if (offline !== undefined) return { offline };
+  const betterAddress = await findBetter(parts, machine);
+  return betterAddress === undefined ? {} : { betterAddress };
+}
+
+function isChosenByAgent({ config, host }: ExaminedParts): boolean {
+  return isAnyAddress(host.transport.bound.address) && config().advertise === "";
+}
+
+/** Node lists only interfaces that are up and have a carrier. A configured address may belong to a NAT router. */
+function whyOffline(parts: ExaminedParts, { interfaces }: Machine): string | undefined {
+  const { address } = isChosenByAgent(parts) ? parts.agent.serf.localMember : parts.host.transport.bound;
+  if (!isAnyAddress(address) && !isLoopback(address) && locate(address, interfaces) === undefined)
+    return `no connected interface has its address ${address}`;
+  const isConnected = Object.values(interfaces).some((entries) => entries?.some(({ internal }) => !internal));
+  return isConnected ? undefined : "its machine has no connected interface";
+}
+
+async function findBetter(parts: ExaminedParts, machine: Machine): Promise<Surroundings["betterAddress"]> {
+  const { serf } = parts.agent;
+  const { address: current } = serf.localMember;
+  const place = locate(current, machine.interfaces);
+  if (place === undefined || isLoopback(current)) return undefined;
+  const remote = serf
+    .members()
+    .filter(({ address, status }) => status !== "left" && !isLoopback(address) && !locate(address, machine.interfaces));
+  const sources = (await Promise.all(remote.slice(0, routesMax).map(sourceFor))).flatMap((source) => source ?? []);
+  const situation = { listensOn: "::", current, sources, isMember: true, isUnreached: true };
+  const isConfigured = !isChosenByAgent(parts);
+  const choice = chooseAddress(machine, situation);
+  const isElsewhere = locate(choice.address, machine.interfaces)?.interfaceName !== place.interfaceName;
+  // A floating address is a network of its own, so no route starts there.
+  if (choice.reason === "route" && (isElsewhere || isStable(place, machine)))
+    return { address: choice.address, reason: "route", isConfigured };
+  if (isStable(place, machine)) return undefined;
+  const interfaces = {
+    [place.interfaceName]: machine.interfaces[place.interfaceName]?.filter(({ family }) => family === place.family),
+  };
+  const best = locate(chooseAddress({ ...machine, interfaces }, { listensOn: "::" }).address, interfaces);
+  return best && isStable(best, machine) ? { address: best.address, reason: "stable", isConfigured } : undefined;
+}
+
+/** The local address of the system's route to a member. Connecting a UDP socket sends nothing. */
+function sourceFor({ address, port }: Endpoint): Promise<string | undefined> {
+  return new Promise((done) => {
+    const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
+    const finish = (error?: unknown) => {
+      done(error ? undefined : socket.address().address);
+      socket.close();
+    };
+    try {
+      socket.once("error", finish).connect(port, address, finish);
+    } catch (error) {
+      finish(error);
+    }
+  });
+}

@@ -61,7 +61,7 @@ function diagnose({ names = "abcd", left = "", ...network }: Network) {
 const failed = { status: "failed" } as const;
 const dead = { tcp: "unreachable", udp: false } as const;
 const closed = { tcp: "closed", udp: false, detail: "Check that both have the same label" } as const;
-const loses = (lost: number) => ({ loss: { sent: 50, lost } });
+const loses = (lost: number) => ({ loss: { sent: 5, lost } });
 const at = (name: string, facts: Partial<PathFacts>) => (from: string, to: string) =>
   [from, to].includes(name) && facts;
 const towards = (names: string, facts: Partial<PathFacts>) => (_: string, to: string) => names.includes(to) && facts;
@@ -100,20 +100,25 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
   ["a member that has left is not missing", { names: "a", sees: { a: { unmet: [e] } }, left: "e" }, []],
   ["only others saw a failure", { sees: { a: { unmet: [e] }, b: { failed: [e] } } }, ["member-failed e"]],
 
-  ["loss concerns the member on all lossy paths", { path: at("c", loses(15)) }, ["packet-loss c"], "90 of 300"],
-  ["a few lost pings are not a problem", { path: at("c", loses(5)) }, []],
-  ["loss on one path names both ends", { names: "ab", path: at("b", loses(6)) }, ["packet-loss a,b"], "either end"],
+  ["loss concerns the member on all lossy paths", { path: at("c", loses(3)) }, ["packet-loss c"], "18 of 30"],
+  ["a few lost pings are not a problem", { path: (_, to) => loses(to === "c" ? 1 : 0) }, []],
+  [
+    "the asked agent can be the one that loses packets",
+    { path: (from, to) => loses([from, to].includes("a") ? 2 : 0) },
+    ["packet-loss a"],
+  ],
+  ["loss on one path names both ends", { names: "ab", path: at("b", loses(3)) }, ["packet-loss a,b"], "either end"],
   [
     "loss explains a slow connection and a bad health score",
     {
-      path: (from, to) => [from, to].includes("c") && { ...loses(15), ...(from === "b" && { tcp: "unreachable" }) },
+      path: (from, to) => [from, to].includes("c") && { ...loses(2), ...(from === "b" && { tcp: "unreachable" }) },
       reports: { c: { healthScore: 5 } },
     },
     ["packet-loss c"],
   ],
   [
     "loss does not hide a firewall that stops all connections",
-    { path: towards("c", { ...loses(15), tcp: "unreachable" }) },
+    { path: towards("c", { ...loses(2), tcp: "unreachable" }) },
     ["packet-loss c", "tcp-blocked c", "members-unexamined c"],
     "Packet loss can also cause this",
   ],

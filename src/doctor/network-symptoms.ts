@@ -4,6 +4,7 @@ import { formatEndpoint } from "../base/address.ts";
 import { closedText, refusedText } from "./address-symptoms.ts";
 import type { FindingId, Symptom } from "./catalog.ts";
 import { type Facts, type Path, pathsOf, reportsOf } from "./facts.ts";
+import { lossSymptoms } from "./loss-symptoms.ts";
 import { groupNames, listNames } from "./names.ts";
 
 /** Something that fails from one member to another. */
@@ -17,9 +18,6 @@ interface Break {
 
 /** The cause of these can be at either end. */
 const twoSided: readonly FindingId[] = ["udp-blocked", "tcp-blocked", "large-packets-dropped"];
-
-/** Of 50 pings. A network that loses 1 % of its packets reaches this on one measured path in 2,000. */
-const lostShareMin = 0.12;
 
 /** The addresses of the members in `displaced` lead to something else. That explains all but a lack of any answer. */
 export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): Symptom[] {
@@ -56,26 +54,6 @@ export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): S
     );
   const ofKind = (id: FindingId) => breaks.filter((one) => one.id === id);
   return [...losses, ...[...new Set(breaks.map(({ id }) => id))].flatMap((id) => summarize(id, ofKind(id), place))];
-}
-
-/** A lost ping and a lost ack look the same, so the end with more such paths is named. */
-function lossSymptoms(paths: readonly Path[], place: (name: string) => string): Symptom[] {
-  const lossy = paths.flatMap(({ from, to, loss }) =>
-    loss && loss.lost >= lostShareMin * loss.sent ? { from, to, ...loss } : [],
-  );
-  const counts = countPartners(lossy);
-  const blamed = lossy.map((path) => {
-    const [name, other] = [path.from, path.to].sort((a, b) => counts.get(b)! - counts.get(a)! || (a < b ? -1 : 1));
-    return { ...path, name: name!, other: other! };
-  });
-  return groupNames(blamed.map(({ name, other }) => [name, other])).map(([name, others]) => {
-    const sum = (field: "sent" | "lost") => blamed.reduce((all, one) => all + (one.name === name ? one[field] : 0), 0);
-    const tied = others.filter((other) => counts.get(other) === counts.get(name));
-    const result = `${sum("lost")} of ${sum("sent")} UDP pings get no answer`;
-    const ends = tied.length > 0 ? ". The cause can be at either end, or between them" : "";
-    const evidence = `Between ${place(name)} and ${listNames(others)}: ${result}${ends}`;
-    return { id: "packet-loss", members: [name, ...tied], evidence };
-  });
 }
 
 function judgePath(path: Path, reverse: Path | undefined): Break[] {

@@ -23,7 +23,7 @@ export interface PathFacts {
   readonly sizeLimit?: { readonly lostBytes: number; readonly passedBytes: number };
   /** If the other member tested at the same time: whether its UDP pings arrived. */
   readonly heard?: boolean;
-  /** If a small ping was lost: the result of a further series. Late answers do not count as lost. */
+  /** If UDP works: the result of a series of small pings. Late answers do not count as lost. */
   readonly loss?: { readonly sent: number; readonly lost: number };
 }
 

@@ -6,7 +6,7 @@ import type { Memberlist } from "../../memberlist/memberlist.ts";
 import { type Examination, examinedMax, type PathFacts, type SeedList } from "../../rpc/examination.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
-import { LossTests } from "./loss-tests.ts";
+import { testLoss } from "./loss-test.ts";
 import { type Answer, decodeAnswer, decodeRequest, peersMax, type Request, seedsMax } from "./messages.ts";
 import { stepLimitMs, testTcp, testUdp } from "./network-tests.ts";
 import { findOccupant } from "./occupant.ts";
@@ -26,16 +26,8 @@ const settleMs = 1_000;
  * members, the examination itself would overload a busy agent.
  */
 const startGapMs = 3;
-/** The limits on the paths whose loss is measured. In a network that loses packets everywhere, a few show it. */
-const lossyPathsMax = { asker: 8, member: 2 };
 /** The limit on the addresses whose occupants one examination looks for. Each can cost a whole member list. */
 const occupantsMax = 16;
-
-/** What the members of one examination share. */
-interface Allowance {
-  readonly loss: LossTests;
-  occupants: number;
-}
 
 type Failure = NonNullable<Examination["failure"]>;
 
@@ -66,13 +58,14 @@ export class Examiner {
     const self = this.serf.options.nodeName;
     const others = names.filter((name) => name !== self && this.serf.member(name)?.status === "alive");
     const digest = digestOf(this.alive());
-    const allowance = { loss: new LossTests(this.memberlist, lossyPathsMax.asker), occupants: occupantsMax };
+    let occupantsLeft = occupantsMax;
+    const mayLookCloser = () => occupantsLeft-- > 0;
     const examineOne = async (name: string): Promise<Examination> => {
       if (name === self) return { name, report: { ...(await reportSelf(this.parts, true)), paths: [] } };
       const at = others.indexOf(name);
       const peers = [...others.slice(at + 1), ...others.slice(0, Math.max(0, at))].slice(0, peersMax);
       const member = this.find(name);
-      return member === undefined ? { name } : this.examineMember(member, { digest, peers }, allowance);
+      return member === undefined ? { name } : this.examineMember(member, { digest, peers }, mayLookCloser);
     };
     let turn = Promise.resolve();
     const examinations = await Promise.all(
@@ -84,15 +77,20 @@ export class Examiner {
     return this.followSeeds(examinations);
   }
 
-  private async examineMember(member: ChannelPeer, request: Request, allowance: Allowance): Promise<Examination> {
+  private async examineMember(
+    member: ChannelPeer,
+    request: Required<Pick<Request, "digest" | "peers">>,
+    mayLookCloser: () => boolean,
+  ): Promise<Examination> {
     const { name } = member;
+    const pathCount = request.peers.length + 1;
     const tcp = await testTcp(this.memberlist, member);
     if (tcp.tcp !== "ok") {
       const [udp, occupant] = await Promise.all([
         testUdp(this.memberlist, member),
-        tcp.tcp === "closed" && allowance.occupants-- > 0 ? findOccupant(this.parts, member) : undefined,
+        tcp.tcp === "closed" && mayLookCloser() ? findOccupant(this.parts, member) : undefined,
       ]);
-      const path = { to: name, ...tcp, ...udp, ...(await allowance.loss.test(member, udp)) };
+      const path = { to: name, ...tcp, ...udp, ...(await testLoss(this.memberlist, member, udp, pathCount)) };
       return { name, path, ...(occupant && { occupant }) };
     }
     const stopListening = this.listenTo(name);
@@ -103,7 +101,7 @@ export class Examiner {
     let udp = await testUdp(this.memberlist, member);
     // The member can tell that pings do not arrive only if some are sent while it listens.
     while (!udp.udp && !isAnswered) udp = await Promise.race([testUdp(this.memberlist, member), asked.then(() => udp)]);
-    const [answer, loss] = await Promise.all([asked, allowance.loss.test(member, udp)]);
+    const [answer, loss] = await Promise.all([asked, testLoss(this.memberlist, member, udp, pathCount)]);
     const path = { to: name, ...tcp, ...udp, ...loss, heard: stopListening() };
     if ("kind" in answer) return { name, path, failure: answer };
     const { report, alive } = answer;
@@ -197,22 +195,22 @@ export class Examiner {
     const list = digestOf(alive) === digest ? {} : { alive };
     if (seeds !== undefined) return { seeds: await readSeedLists(this.parts, seeds) };
     if (peers === undefined) return list;
-    const loss = new LossTests(this.memberlist, lossyPathsMax.member);
     const [report, ...paths] = await Promise.all([
       reportSelf(this.parts, this.serf.encrypted),
       ...[asker, ...peers]
         .flatMap((name) => this.find(name) ?? [])
-        .map((member) => this.testPath(member, member.name === asker, loss)),
+        .map((member) => this.testPath(member, member.name === asker, peers.length + 1)),
     ]);
     return { ...list, report: { ...report, paths } };
   }
 
-  private async testPath(member: ChannelPeer, isTestingToo: boolean, loss: LossTests): Promise<PathFacts> {
+  private async testPath(member: ChannelPeer, isTestingToo: boolean, pathCount: number): Promise<PathFacts> {
     const stopListening = this.listenTo(member.name);
     const tcp = await testTcp(this.memberlist, member);
     const udp = await testUdp(this.memberlist, member);
     const heard = stopListening();
-    return { to: member.name, ...tcp, ...udp, ...(await loss.test(member, udp)), ...(isTestingToo && { heard }) };
+    const loss = await testLoss(this.memberlist, member, udp, pathCount);
+    return { to: member.name, ...tcp, ...udp, ...loss, ...(isTestingToo && { heard }) };
   }
 
   /** Returns a function that stops, and returns whether a UDP ping of that member arrived. */

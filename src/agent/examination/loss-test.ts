@@ -1,0 +1,49 @@
+/** Counts the pings that a path loses. Their number is fixed, so a bad network causes hardly any more traffic. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Timer } from "../../base/host.ts";
+import type { ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { Memberlist } from "../../memberlist/memberlist.ts";
+import type { PathFacts } from "../../rpc/examination.ts";
+
+/** Each member spreads these over its paths, and gets as many. */
+const pingsPerMember = 15;
+const pingGapMs = 10;
+/** The time by which a packet may be overtaken. */
+const reorderMs = 250;
+/** Longer than any test. The end of the test cancels its pings. */
+const pingLifeMs = 60_000;
+
+/**
+ * `pathCount` is the number of paths that a member tests. A busy agent answers late, but in order. So a ping counts as
+ * lost only after the answer to a later one.
+ */
+export async function testLoss(
+  { paths }: Memberlist,
+  peer: ChannelPeer,
+  { udp, sizeLimit }: Pick<PathFacts, "udp" | "sizeLimit">,
+  pathCount: number,
+): Promise<Pick<PathFacts, "loss">> {
+  if (!udp || sizeLimit !== undefined) return {};
+  const sent = Math.ceil(pingsPerMember / pathCount);
+  const pings: Timer[] = [];
+  let lost = sent;
+  let complete = () => {};
+  const completed = new Promise<void>((done) => {
+    complete = done;
+  });
+  const noteAnswer = (isAnswered: boolean) => isAnswered && --lost === 0 && complete();
+  const awaitAnswers = () => Promise.race([completed, sleep(reorderMs, undefined, { ref: false })]);
+  try {
+    while (pings.length < sent) {
+      if (pings.length > 0) await sleep(pingGapMs, undefined, { ref: false });
+      pings.push(paths.testUdp(peer, { pings: 1, waitMs: pingLifeMs }, noteAnswer));
+    }
+    await awaitAnswers();
+    if (lost > 0 && !(await new Promise<boolean>((done) => paths.testUdp(peer, {}, done)))) return {};
+    await awaitAnswers();
+    return { loss: { sent, lost } };
+  } finally {
+    for (const ping of pings) ping.cancel();
+  }
+}

@@ -1,0 +1,45 @@
+/** Judges lost pings. One path has too few of them, so each member is judged by all of its paths. */
+
+import type { Symptom } from "./catalog.ts";
+import type { Path } from "./facts.ts";
+import { listNames } from "./names.ts";
+
+/** A member has about 30 pings. If the network loses 1 % of its packets, one member in 3,000 loses this many. */
+const lostMin = 5;
+/** For the asked agent, which has more pings. */
+const lostShareMin = 0.12;
+
+interface Link {
+  readonly other: string;
+  readonly sent: number;
+  readonly lost: number;
+}
+
+/** A lost ping and a lost ack look the same. So the member with the worst paths comes first, and explains those. */
+export function lossSymptoms(paths: readonly Path[], place: (name: string) => string): Symptom[] {
+  const linksOf = new Map<string, Link[]>();
+  const add = (name: string, link: Link) => linksOf.get(name)?.push(link) ?? linksOf.set(name, [link]);
+  for (const { from, to, loss } of paths) {
+    if (loss === undefined) continue;
+    add(from, { other: to, ...loss });
+    add(to, { other: from, ...loss });
+  }
+  const worstFirst = [...linksOf]
+    .map(([name, links]) => ({ name, links, share: sum(links, "lost") / sum(links, "sent") }))
+    .sort((a, b) => b.share - a.share || b.links.length - a.links.length);
+  const named = new Set<string>();
+  return worstFirst.flatMap(({ name, links: all }): Symptom[] => {
+    const links = all.filter(({ other }) => !named.has(other));
+    const [lost, sent] = [sum(links, "lost"), sum(links, "sent")];
+    if (lost < lostMin || lost < lostShareMin * sent) return [];
+    named.add(name);
+    const others = [...new Set(links.flatMap((link) => (link.lost > 0 ? link.other : [])))];
+    const ends = others.length === 1 ? ". The cause can be at either end, or between them" : "";
+    const evidence = `Between ${place(name)} and ${listNames(others)}: ${lost} of ${sent} UDP pings get no answer${ends}`;
+    return [{ id: "packet-loss", members: others.length === 1 ? [name, ...others] : [name], evidence }];
+  });
+}
+
+function sum(links: readonly Link[], field: "sent" | "lost"): number {
+  return links.reduce((all, link) => all + link[field], 0);
+}

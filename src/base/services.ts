@@ -7,6 +7,7 @@
  * svc.api=9000:up          with a check: starting, up or down
  * check=down               a check of the whole node fails, so all its services are down
  * serf.maint=REASON        the node is in maintenance
+ * serf.unreachable=        no member can connect to the node. It also shows check=down
  * ```
  */
 
@@ -39,6 +40,8 @@ export interface ServiceInstance {
 export const healthTag = "check";
 /** The tag of a node in maintenance. Its value is the reason, which can be empty. */
 export const maintenanceTag = "serf.maint";
+/** The tag of a node that no member can connect to. */
+export const unreachableTag = "serf.unreachable";
 const serviceTagPrefix = "svc.";
 
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
@@ -54,6 +57,11 @@ export function serviceTag(name: string, port: number, verdict: ServiceVerdict):
 /** Returns the reason of a member's maintenance, or undefined if it is not in maintenance. */
 export function maintenanceOf({ tags }: Pick<ServiceProvider, "tags">): string | undefined {
   return Object.hasOwn(tags, maintenanceTag) ? tags[maintenanceTag] : undefined;
+}
+
+/** Returns whether a member has found out that no other can connect to it. */
+export function isCutOff({ tags }: Pick<ServiceProvider, "tags">): boolean {
+  return Object.hasOwn(tags, unreachableTag);
 }
 
 /** Returns false for a member in maintenance, or if a check of the whole node fails. */

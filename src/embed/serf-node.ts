@@ -230,7 +230,7 @@ export class SerfNode extends ClusterNode {
 
   /** Removes tags of this node, then sets others. Other tags stay. Rejects as `setTags` does. */
   async updateTags(set: Tags, remove: readonly string[] = []): Promise<void> {
-    return this.setTags(this.editTags(this.tags, toTags("tags", set), remove));
+    return this.setTags(this.editTags(this.serf.tags.own, toTags("tags", set), remove));
   }
 
   /**

@@ -12,8 +12,8 @@ function watch(address: string, first: string, { size = 3, listensOn = "::", isC
   const node = {
     localMember: { address, port: 7946 },
     membership: { size },
+    reach: { isUnanswered: false },
     memberlist: {
-      reach: { isUnreached: false },
       names: { own: { holder: undefined as (Endpoint & { state: string }) | undefined } },
     },
     move(to: Endpoint) {
@@ -69,6 +69,23 @@ test("a lone node takes the address of a late VPN when it connects to a seed thr
   expect(node.localMember.address).toBe("203.0.113.5");
   watcher.screen(remote, "outgoing", "10.0.0.3");
   expect(node.localMember.address).toBe("10.0.0.3");
+});
+
+test.each([
+  ["no stream", undefined, "10.0.1.2"],
+  ["only a stream to its other address", "10.0.1.2", "10.0.1.2"],
+  ["a stream", "10.0.0.2", "10.0.0.2"],
+])("a member that gets no ack and %s at its address ends at the right one", (_, accepted, expected) => {
+  const both = `*${eth0}; eth1 10.0.1.2/24`;
+  const { addressWith, watcher, node } = watch("10.0.0.2", both);
+  const member = { address: "10.0.1.9", port: 7946 };
+  watcher.screen(member, "outgoing", "10.0.1.2");
+  watcher.screen(member, "incoming", accepted);
+  expect(addressWith(both)).toBe("10.0.0.2");
+  node.reach.isUnanswered = true;
+  expect(addressWith(both)).toBe(expected);
+  node.reach.isUnanswered = false;
+  expect(addressWith(both)).toBe(expected);
 });
 
 test("a member keeps its address while the machine has it", () => {

@@ -29,6 +29,7 @@ const explanations: Partial<Record<Choice["reason"], string>> = {
 export interface MovableNode {
   readonly localMember: Endpoint;
   readonly membership: { readonly size: number };
+  readonly reach: { readonly isUnanswered: boolean };
   readonly memberlist: {
     readonly names: { readonly own: { readonly holder: (Endpoint & { readonly state: string }) | undefined } };
   };
@@ -63,6 +64,8 @@ export class AddressWatch {
   private sources: readonly string[] = [];
   /** The addresses of the machine when it last had that of the node. */
   private addresses: readonly string[] = [];
+  /** Another machine has connected to the address of the node. */
+  private hasAccepted = false;
   private lostAtMs: number | undefined;
   /** The addresses that this process has announced to members before. */
   private givenUp: readonly string[] = [];
@@ -93,12 +96,11 @@ export class AddressWatch {
 
   /**
    * Returns why this node must not talk to `remote`: another machine would get a loopback address for it.
-   * `localAddress` is the one that the system has chosen for an outgoing stream.
+   * `localAddress` is this machine's end of the stream.
    */
   screen(remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string): string | undefined {
     if (isLoopback(remote.address)) return undefined;
-    if (localAddress !== undefined && localAddress !== remote.address)
-      this.sources = [...this.sources, localAddress].slice(-rememberedMax);
+    if (localAddress !== undefined && localAddress !== remote.address) this.noteStream(direction, localAddress);
     const { node, source } = this;
     const isFree = !source.isConfigured && isAnyAddress(this.deps.listening().address);
     // The network that carries this stream may be younger than the last look.
@@ -111,6 +113,11 @@ export class AddressWatch {
     this.warn(`Another machine has connected, but ${problem}`);
     // Connections to a port that a container publishes on its host's loopback come from the gateway.
     return source.isConfigured ? undefined : problem;
+  }
+
+  private noteStream(direction: "incoming" | "outgoing", localAddress: string): void {
+    if (direction === "outgoing") this.sources = [...this.sources, localAddress].slice(-rememberedMax);
+    else if (localAddress === this.node.localMember.address) this.hasAccepted = true;
   }
 
   private lookRegularly(): void {
@@ -128,7 +135,7 @@ export class AddressWatch {
   }
 
   private followMachine(listensOn: string, machine: Machine, isUrgent: boolean): void {
-    const { localMember, membership } = this.node;
+    const { localMember, membership, reach } = this.node;
     const { address: current } = localMember;
     const loss = this.noteAddresses(current, machine);
     const { address, reason } = chooseAddress(machine, {
@@ -137,6 +144,7 @@ export class AddressWatch {
       own: this.own,
       sources: this.sources,
       isMember: membership.size > 1,
+      isUnreached: reach.isUnanswered && !this.hasAccepted,
       listed: this.listedAddress(),
       loss: isUrgent ? undefined : loss,
     });
@@ -198,6 +206,7 @@ export class AddressWatch {
     this.deps.logger.log("INFO", `serf: The address of this node has changed ${change}${explanation}`);
     if (this.node.membership.size > 1) this.givenUp = [...this.givenUp, from.address].slice(-rememberedMax);
     this.lostAtMs = undefined;
+    this.hasAccepted = false;
     this.node.move(to);
   }
 

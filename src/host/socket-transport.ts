@@ -203,7 +203,8 @@ export class SocketTransport implements Transport {
     }
     const remote = this.fromSocket({ address: remoteAddress, port: remotePort });
     const stream = new SocketStream(socket, remote, this.streams);
-    if (this.screen(remote, "incoming") === undefined) stream.handle(this.receiver.acceptStream(stream));
+    const local = this.fromSocket({ address: socket.localAddress ?? "", port: 0 });
+    if (this.screen(remote, "incoming", local.address) === undefined) stream.handle(this.receiver.acceptStream(stream));
     else stream.destroy();
   }
 

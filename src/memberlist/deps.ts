@@ -13,6 +13,7 @@ import type { Directory } from "./members/directory.ts";
 import { MemberTable } from "./members/member-table.ts";
 import { Peers } from "./members/peers.ts";
 import type { MemberlistOptions } from "./options.ts";
+import { Arrivals } from "./paths/arrivals.ts";
 import { AckWaiters } from "./probe/ack-waiters.ts";
 import { Awareness } from "./probe/awareness.ts";
 import { Strain } from "./probe/strain.ts";
@@ -37,6 +38,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly strain: Strain;
   readonly allowed: AllowedNetworks;
   readonly acks: AckWaiters;
+  readonly arrivals: Arrivals;
   readonly crashBackoff: CrashBackoff;
   readonly channels: Channels;
   readonly packets: PacketSender;
@@ -84,6 +86,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     strain,
     allowed: new AllowedNetworks(options.allowedNetworks),
     acks: new AckWaiters(timers, () => strain.noteLateAck()),
+    arrivals: new Arrivals(() => advertised),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
     defaultPort,
     knownPort: (given) => (options.protocolVersion >= 2 && given !== 0 ? given : defaultPort),

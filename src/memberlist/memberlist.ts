@@ -46,6 +46,7 @@ export interface MemberlistInside {
   readonly broadcasts: Pick<BroadcastQueue, "length" | "droppedCount">;
   readonly acks: Pick<AckWaiters, "size">;
   readonly inbox: Pick<Inbox, "length">;
+  readonly arrivals: Readonly<Pick<Deps["arrivals"], "count" | "ackCount">>;
   suspicionCount(): number;
 }
 
@@ -304,9 +305,9 @@ export class Memberlist implements TransportReceiver {
 
   /** A live view of the inner state. */
   inspect(): MemberlistInside {
-    const { table, broadcasts, acks } = this.deps;
+    const { table, broadcasts, acks, arrivals } = this.deps;
     const { inbox, membership } = this;
-    return { table, broadcasts, acks, inbox, suspicionCount: () => membership.suspicions.size };
+    return { table, broadcasts, acks, arrivals, inbox, suspicionCount: () => membership.suspicions.size };
   }
 
   /** Called by the transport. */
@@ -325,6 +326,7 @@ export class Memberlist implements TransportReceiver {
 
   /** Pings and acks measure time, so they are handled at once. All other messages wait in the inbox. */
   private receive(from: Endpoint, message: PacketMessage, atMs: number, isUdp: boolean): void {
+    if (isUdp) this.deps.arrivals.noteUdp(from, message.kind);
     switch (message.kind) {
       case "ping":
         this.pings.receivePing(from, message, isUdp);

@@ -20,11 +20,11 @@ import { HeldEvents } from "./join/held-events.ts";
 import { HeldSends } from "./join/held-sends.ts";
 import { Joining } from "./join/joining.ts";
 import { LeaveIntents } from "./members/leave-intents.ts";
+import { LocalTags } from "./members/local-tags.ts";
 import type { SerfMember, Tags } from "./members/member.ts";
 import { NameConflicts } from "./members/name-conflicts.ts";
 import { checkNodeName, nodeNameDelegates } from "./members/node-names.ts";
 import { SerfMembership } from "./members/serf-membership.ts";
-import { checkTags, encodeTags } from "./members/tags.ts";
 import { encodeSerfMessage } from "./messages.ts";
 import { memberlistOptionsOf, type SerfOptions, serfOptions } from "./options.ts";
 import type { ExchangedState } from "./push-pull-state.ts";
@@ -32,6 +32,7 @@ import type { QueryParams, SentQuery } from "./queries/open-queries.ts";
 import type { QueryListener } from "./queries/open-query.ts";
 import { Queries } from "./queries/queries.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
+import { Reach } from "./reach/reach.ts";
 import { restoreSnapshot } from "./snapshots/restore.ts";
 import type { Snapshot } from "./snapshots/snapshot.ts";
 import { collectStats, type SerfInside } from "./stats.ts";
@@ -61,6 +62,10 @@ export class Serf {
   readonly joining: Joining;
   /** @internal */
   readonly heldEvents: HeldEvents;
+  /** @internal */
+  readonly reach: Reach;
+  /** @internal */
+  readonly tags: LocalTags;
 
   private readonly host: Host;
   private readonly pipeline: EventPipeline;
@@ -72,7 +77,6 @@ export class Serf {
   private readonly sends: HeldSends;
   private readonly leaveIntents: LeaveIntents;
   private readonly upkeep: Upkeep;
-  private tags: Tags;
   private currentState: SerfState = "alive";
   private reportShutdown: () => void = () => undefined;
   private keepKeys: ((keys: readonly Uint8Array[]) => string | undefined) | undefined;
@@ -85,7 +89,7 @@ export class Serf {
     this.host = host;
     this.options = resolveOptions(serfOptions, options);
     checkNodeName(this.options);
-    this.tags = checkTags(this.options.tags, this.options.protocolVersion);
+    this.tags = new LocalTags(this.options, () => this.reach.isUnreachable);
     const memberlistOptions = memberlistOptionsOf(this.options);
 
     this.pipeline = new EventPipeline(this.options, host, listener);
@@ -108,14 +112,13 @@ export class Serf {
     const isStaying = () => this.currentState === "alive";
     this.sends = new HeldSends({ ...deps, queries, leaveIntents, isStaying }, host);
     this.upkeep = new Upkeep(deps, host);
+    this.reach = new Reach(deps, host, () => isStaying() && this.setTags(this.tags.own, () => undefined));
   }
 
   /** Joins the network. This node is the first member. Called once. */
   start(): void {
     this.memberlist.start();
-    this.upkeep.start();
-    this.snapshot?.start();
-    this.joining.start();
+    for (const part of [this.upkeep, this.reach, this.snapshot, this.joining]) part?.start();
   }
 
   /**
@@ -195,7 +198,7 @@ export class Serf {
    */
   setTags(tags: Tags, done: SerfDone): void {
     this.expectRunning();
-    this.tags = checkTags(tags, this.options.protocolVersion);
+    this.tags.set(tags);
     this.memberlist.updateMeta(this.options.broadcastTimeoutMs, done);
   }
 
@@ -206,7 +209,9 @@ export class Serf {
 
   /** Announces this node at another address, where it must already listen. */
   move(to: Endpoint): void {
-    if (this.currentState === "alive") this.upkeep.move(to);
+    if (this.currentState !== "alive") return;
+    this.reach.noteMove();
+    this.upkeep.move(to);
   }
 
   /**
@@ -217,9 +222,7 @@ export class Serf {
     if (this.currentState === "shutdown") return;
     if (this.currentState !== "left") this.host.logger.log("WARN", "serf: Shutdown without a Leave");
     this.currentState = "shutdown";
-    this.upkeep.stop();
-    this.snapshot?.stop();
-    this.queries.stop();
+    for (const part of [this.upkeep, this.reach, this.snapshot, this.queries]) part?.stop();
     this.heldEvents.stop();
     this.joining.stop();
     this.leaveIntents.stop();
@@ -344,12 +347,12 @@ export class Serf {
   }
 
   private createQueries(deps: SerfDeps): Queries {
-    const tags = () => this.tags;
+    const tags = () => this.tags.announced;
     return new Queries({ ...deps, tags, keyStore: () => this.keepKeys, shutdown: () => this.shutdown() }, this.host);
   }
 
   private createGossip(deps: NodeDeps): GossipDelegate {
-    const nodeMeta = () => encodeTags(this.tags, this.options.protocolVersion);
+    const nodeMeta = () => this.tags.encode();
     const receiveResponse = (response: QueryResponse) => this.queries.receiveResponse(response);
     return new GossipDelegate(
       { ...deps, ...this.exchangedState, lone: this.events.lone, nodeMeta, receiveResponse },

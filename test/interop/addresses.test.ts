@@ -1,9 +1,10 @@
 /** Which address an agent listens at and tells others, on hosts that have only some kinds of address. Joined by Debian's agent where it can. */
 
 import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { type Agent, waitForView } from "../support/agent.ts";
-import { type NetworkHost, whyNoNetworks } from "../support/netns.ts";
+import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/netns.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -139,7 +140,8 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
 
   async function startSeed() {
     const network = await sandbox.network();
-    const seed = await sandbox.startAgent({ kind: "debian", name: "seed", host: await network.addHost(), place });
+    const seedHost = await network.addHost();
+    const seed = await sandbox.startAgent({ kind: "debian", name: "seed", host: seedHost, place });
     const expectAt = (address: string, agent: Agent) =>
       waitFor(
         async () => {
@@ -149,7 +151,7 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
         },
         { what: `the agent to answer at ${address}`, deadlineMs: 90_000, witnesses: [seed, agent] },
       );
-    return { network, seed, expectAt };
+    return { network, seed, seedHost, expectAt };
   }
 
   test("an agent that starts before its network joins with the address that comes", async () => {
@@ -171,6 +173,77 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
     onHost(host, "ip", "address", "add", "10.77.0.77/24", "dev", "eth0");
     await expectAt("10.77.0.77", agent);
     expect(await agent.leave()).toBe(0);
+  });
+
+  /** The first address of this host is in a network that the seed has no route to. */
+  async function addHostWithTwoNetworks(network: HostNetwork) {
+    const host = await network.addHost();
+    onHost(host, "ip", "address", "flush", "dev", "eth0");
+    for (const address of ["10.99.0.5", host.address])
+      onHost(host, "ip", "address", "add", `${address}/24`, "dev", "eth0");
+    return host;
+  }
+
+  test("an agent that is not reached takes the address that leads to its seed, also after a crash", async () => {
+    const { network, seed, expectAt } = await startSeed();
+    const host = await addHostWithTwoNetworks(network);
+    const start = () => sandbox.startAgent({ kind: "ours", name: "twice", host, listen: [], place, join: [seed] });
+    const first = await start();
+    await expectAt(host.address, first);
+    expect(first.log).toContain("which leads to the members");
+    await first.kill();
+    const second = await start();
+    await waitFor(() => second.log.includes(`to ${host.address}:7946`), {
+      what: "the move",
+      witnesses: [seed, second],
+    });
+    await expectAt(host.address, second);
+  });
+
+  test("an agent keeps an address that its seed reaches, although another one leads there", async () => {
+    const { network, seed, seedHost, expectAt } = await startSeed();
+    const host = await addHostWithTwoNetworks(network);
+    onHost(seedHost, "ip", "route", "add", "10.99.0.0/24", "via", host.address);
+    const agent = await sandbox.startAgent({ kind: "ours", name: "routed", host, listen: [], place, join: [seed] });
+    // An agent that is not reached moves within 8 seconds.
+    await sleep(10_000);
+    await expectAt("10.99.0.5", agent);
+    expect(agent.log).not.toContain("has changed");
+  });
+
+  test("an agent prefers a stable IPv6 address to a deprecated one", async () => {
+    const host = await (await sandbox.network()).addHost({ families: "ipv6" });
+    onHost(host, "ip", "address", "add", "fd77::abcd/64", "dev", "eth0", "nodad", "preferred_lft", "0");
+    const agent = await sandbox.startAgent({ kind: "ours", name: "six", host, listen: [], place });
+    expect(await addressOf(agent, "six")).toBe(`[${host.address6}]:7946`);
+  });
+
+  test("an agent that no member can connect to is not offered as a service, until they can", async () => {
+    const network = await sandbox.network();
+    const [here, there] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
+    const profile = "-profile=local";
+    const seed = await sandbox.startAgent({ kind: "ours", name: "seed", host: here, place, args: [profile] });
+    const args = [profile, "-advertise=10.77.0.200", "-service=web:80"];
+    const web = await sandbox.startAgent({
+      kind: "ours",
+      name: "web",
+      host: there,
+      listen: [],
+      place,
+      args,
+      join: [seed],
+    });
+    const witnesses = [seed, web];
+    const expectListed = (health: string) =>
+      waitFor(async () => expect((await seed.command(["services"])).stdout).toContain(`10.77.0.200:80  ${health}`), {
+        what: `the service to be ${health}`,
+        deadlineMs: 45_000,
+        witnesses,
+      });
+    await expectListed("down");
+    expect(web.log).toMatch(/No member can connect to this node at 10.77.0.200:7946.*-advertise/);
+    onHost(there, "ip", "address", "add", "10.77.0.200/24", "dev", "eth0");
+    await expectListed("unchecked");
   });
 
   test("an agent on loopback does not join another machine", async () => {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isAvailable, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+import { isAvailable, isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
 import type { CheckStatus } from "../../plugins/check/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
@@ -65,6 +65,7 @@ export class AgentHealth {
     const { localMember: self, state } = this.agent.serf;
     if (state !== "alive") return "the agent is stopping";
     if (maintenanceOf(self) !== undefined) return "the node is in maintenance";
+    if (isCutOff(self)) return "no member can connect to the node";
     if (!isServing(self)) return "the node has the tag check=down";
     const missing = servicesOf(self).filter((instance) => !isAvailable(instance));
     return missing.map(({ service, health }) => `${service} is ${health}`).join("; ");

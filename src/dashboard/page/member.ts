@@ -1,4 +1,4 @@
-import { isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+import { isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
 
 /** A member as the API sends it. */
 export interface Member {
@@ -50,6 +50,7 @@ const failingTexts = new WeakMap<Member, string>();
 /** "api is down". Empty unless a check fails on a member that is alive and in service. */
 export function describeFailing(member: Member): string {
   if (member.status !== "alive" || maintenanceOf(member) !== undefined) return "";
+  if (isCutOff(member)) return "No member can connect to it";
   if (!isServing(member)) return "A check fails";
   let text = failingTexts.get(member);
   if (text === undefined) {

@@ -72,6 +72,11 @@ export class ChannelEnd implements Channel, StreamHandler {
     this.handler = handler;
   }
 
+  /** @internal */
+  get remoteAddress(): string | undefined {
+    return this.stream?.remote.address;
+  }
+
   /** From now on this end closes `stream` when it is over. */
   own(stream: Stream): void {
     this.stream = stream;

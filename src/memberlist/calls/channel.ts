@@ -11,6 +11,8 @@ export interface ChannelPeer extends Endpoint {
 export interface Channel {
   /** For an accepted channel: the name and the advertised address that the opener claims. */
   readonly peer: ChannelPeer;
+  /** @internal The address at the other end of the connection. Behind NAT, it is not the advertised one. */
+  readonly remoteAddress?: string | undefined;
   /**
    * Sends one message, and owns its bytes from now on. Messages wait until the channel is open and the peer has room.
    * Returns false if this one waits: send the next after `drained`.

@@ -1,7 +1,6 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { mark } from "../../base/marks.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { Ack } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
@@ -11,6 +10,7 @@ import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
 import { streamSequence } from "../probe/pings.ts";
 import type { PushPull } from "../sync/push-pull.ts";
+import { BlockAdvice, describeDetour } from "./block-advice.ts";
 import { Detour, packetService } from "./detour.ts";
 import type { PathTests } from "./path-tests.ts";
 
@@ -43,10 +43,12 @@ export class TcpFallback {
   private readonly detours = new Map<string, Detour>();
   private readonly incoming = new Map<string, Channel>();
   private readonly budget: TokenBucket;
+  private readonly advice: BlockAdvice;
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: TcpFallbackDeps, receive: (from: Endpoint, packet: Uint8Array, atMs: number) => void) {
     this.deps = deps;
+    this.advice = new BlockAdvice(deps);
     this.receive = (from, packet) => receive(from, packet, deps.clock.monotonicMs());
     this.budget = new TokenBucket(deps.clock, budget.perSecond, budget.atOnce);
     const { fallbackStreamsMax, streamPings } = deps.options;
@@ -85,6 +87,7 @@ export class TcpFallback {
   }
 
   stop(): void {
+    this.advice.stop();
     for (const detour of this.detours.values()) detour.stop();
     for (const channel of this.incoming.values()) channel.abort();
     for (const map of [this.detours, this.incoming, this.deps.packets.streams]) map.clear();
@@ -180,22 +183,21 @@ export class TcpFallback {
     } else {
       mark("packets go over TCP");
       packets.streams.set(key, channel);
-      if (before === undefined) this.report(channel.peer);
+      if (before === undefined) this.report(channel.peer, this.incoming.has(key));
     }
     metrics.gauge("memberlist.fallback.streams", packets.streams.size);
   }
 
   /** One firewall causes many streams. Only the first gets a warning, and a push/pull for the gossip that was lost. */
-  private report(peer: ChannelPeer): void {
-    const { advertised, clock, logger, pushPull } = this.deps;
-    const fact = `memberlist: ${escapeUnprintable(peer.name)} answers over TCP but not over UDP, sending its packets over TCP`;
+  private report(peer: ChannelPeer, isIncoming: boolean): void {
+    const { clock, logger, pushPull } = this.deps;
     if (clock.monotonicMs() - this.warnedAtMs < warningIntervalMs) {
-      logger.log("INFO", fact);
+      logger.log("INFO", describeDetour(peer));
       return;
     }
     this.warnedAtMs = clock.monotonicMs();
-    const ports = [peer, advertised()].map(({ address, port }) => `UDP port ${port} on ${address}`);
-    logger.log("WARN", `${fact}. Open ${ports.join(" and ")}`);
+    if (isIncoming) this.advice.warnAsAcceptor(peer);
+    else this.advice.warnAsOpener(peer);
     pushPull.exchangeNow(
       () => undefined,
       (name) => name === peer.name,

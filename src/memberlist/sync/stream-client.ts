@@ -32,6 +32,11 @@ export function isRefused(outcome: StreamOutcome): boolean {
   return outcome.kind === "failed" && !outcome.opened && outcome.failure?.kind === "refused";
 }
 
+/** True if the peer's host has accepted the stream, and no answer has come in time. */
+export function isSlow(outcome: StreamOutcome): boolean {
+  return outcome.kind === "failed" && outcome.opened && outcome.failure?.kind === "timeout";
+}
+
 export interface StreamRequest {
   readonly to: Endpoint;
   /** Called when the stream is open. Returns the message to send. */

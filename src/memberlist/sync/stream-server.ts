@@ -189,6 +189,7 @@ class IncomingStream implements StreamHandler {
       return;
     }
     const { sequence, sourceNode } = ping;
+    if (ping.node !== "") this.server.deps.arrivals.noteStreamPing();
     const channel = channels.answer(this.stream, ping, () => this.release());
     if (channel !== undefined) {
       this.channel = channel.handler;

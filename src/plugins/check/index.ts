@@ -1,7 +1,7 @@
 /** Checks services on this node, and shows their health to the cluster in a tag. */
 
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { healthTag, maintenanceOf } from "../../base/services.ts";
+import { healthTag, isCutOff, maintenanceOf } from "../../base/services.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type RunningPlugin } from "../plugin.ts";
 import { HealthCheck } from "./health-check.ts";
 import { type CheckPluginOptions, checkCheckOptions, checkPluginOptions } from "./options.ts";
@@ -49,8 +49,9 @@ class HealthWatch implements RunningPlugin {
         ),
     );
     this.sentTags = new Map(Object.entries(members.self().tags));
-    // Maintenance hides the value that this plugin has set before.
-    if (maintenanceOf(members.self()) !== undefined) this.sentTags.set(healthTag, undefined);
+    // Maintenance and an unreachable address hide the value that this plugin has set before.
+    if (maintenanceOf(members.self()) !== undefined || isCutOff(members.self()))
+      this.sentTags.set(healthTag, undefined);
   }
 
   /** Resolves when every check has run once. */

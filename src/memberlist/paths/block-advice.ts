@@ -1,0 +1,64 @@
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import type { Timer } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { ChannelPeer } from "../calls/channel.ts";
+import type { Deps } from "../deps.ts";
+import { isSlow } from "../sync/stream-client.ts";
+import type { PathTests } from "./path-tests.ts";
+
+/**
+ * Warns of a member whose packets go over a stream, and names the remedy. The stream shows only that its acceptor can be
+ * reached. If the opener cannot, its address is the likely cause, and not a closed UDP port.
+ */
+export class BlockAdvice {
+  private readonly deps: Deps & { readonly paths: PathTests };
+  private timer: Timer | undefined;
+
+  constructor(deps: Deps & { readonly paths: PathTests }) {
+    this.deps = deps;
+  }
+
+  /** The member has opened the stream. */
+  warnAsAcceptor(peer: ChannelPeer): void {
+    const { options, packets, paths } = this.deps;
+    paths.testTcp(peer, options.streamTimeoutMs, (outcome) => {
+      if (outcome.kind === "reply" || isSlow(outcome)) this.warnOfUdp(peer);
+      else if (packets.streamTo(peer, peer.name) !== undefined) this.warnOfAddress(escapeUnprintable(peer.name), peer);
+    });
+  }
+
+  /** This node has opened the stream. It waits for traffic from any member. */
+  warnAsOpener(peer: ChannelPeer): void {
+    const { advertised, arrivals, clock, options, timers } = this.deps;
+    const { count } = arrivals;
+    const untilMs = clock.monotonicMs() + options.streamTimeoutMs + 10 * options.probeIntervalMs;
+    const look = () => {
+      if (arrivals.count > count) this.warnOfUdp(peer);
+      else if (clock.monotonicMs() >= untilMs) this.warnOfAddress("This node", advertised());
+      else this.timer = timers.after(options.probeTimeoutMs, look);
+    };
+    this.stop();
+    look();
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+  }
+
+  private warnOfUdp(peer: ChannelPeer): void {
+    const ports = [peer, this.deps.advertised()].map(({ address, port }) => `UDP port ${port} on ${address}`);
+    this.deps.logger.log("WARN", `${describeDetour(peer)}. Open ${ports.join(" and ")}`);
+  }
+
+  private warnOfAddress(node: string, place: Endpoint): void {
+    const fact = `${node} opens connections, but was not reached at ${formatEndpoint(place)} by UDP or TCP`;
+    this.deps.logger.log("WARN", `memberlist: ${fact}. ${addressAdvice}`);
+  }
+}
+
+/** The next step for a node that others cannot connect to. */
+export const addressAdvice = "Set its -advertise to an address that members can reach, or check its firewall";
+
+export function describeDetour({ name }: ChannelPeer): string {
+  return `memberlist: ${escapeUnprintable(name)} answers over TCP but not over UDP, sending its packets over TCP`;
+}

@@ -1,0 +1,43 @@
+import { healthTag, isCutOff, serviceNamesIn, serviceTag, unreachableTag } from "../../base/services.ts";
+import type { Tags } from "./member.ts";
+import { checkTags, encodedTagsBytesMax, encodeTags } from "./tags.ts";
+
+/** The tags of this node: those that were set, and the marks of a node that no member can connect to. */
+export class LocalTags {
+  /** The tags that were set. */
+  own: Tags;
+  private readonly protocolVersion: number;
+  private readonly isUnreachable: () => boolean;
+
+  /** Throws TAGS_TOO_LARGE. */
+  constructor(options: { readonly tags: Tags; readonly protocolVersion: number }, isUnreachable: () => boolean) {
+    this.own = checkTags(options.tags, options.protocolVersion);
+    this.protocolVersion = options.protocolVersion;
+    this.isUnreachable = isUnreachable;
+  }
+
+  /** Throws TAGS_TOO_LARGE. */
+  set(tags: Tags): void {
+    this.own = checkTags(isCutOff({ tags }) ? this.withoutMarks(tags) : tags, this.protocolVersion);
+  }
+
+  /** The tags that members see. Released readers know `check=down`. If the marks do not fit, services are left out. */
+  get announced(): Tags {
+    const { own, protocolVersion } = this;
+    if (!this.isUnreachable()) return own;
+    const serviceKeys = serviceNamesIn(own).map((name) => serviceTag(name, 0, "down")[0]);
+    const withoutServices = Object.fromEntries(Object.entries(own).filter(([key]) => !serviceKeys.includes(key)));
+    const marked = [own, withoutServices].map((kept) => ({ ...kept, [healthTag]: "down", [unreachableTag]: "" }));
+    return marked.find((set) => encodeTags(set, protocolVersion).length <= encodedTagsBytesMax) ?? withoutServices;
+  }
+
+  encode(): Uint8Array {
+    return encodeTags(this.announced, this.protocolVersion);
+  }
+
+  /** A program may pass back the tags that its node announces. The marks must not become its own tags then. */
+  private withoutMarks({ [unreachableTag]: _, [healthTag]: health, ...rest }: Tags): Tags {
+    const own = health === "down" ? this.own[healthTag] : health;
+    return own === undefined ? rest : { ...rest, [healthTag]: own };
+  }
+}

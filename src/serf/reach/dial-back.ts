@@ -1,0 +1,120 @@
+import { isSameEndpoint } from "../../base/address.ts";
+import type { Host, Stream } from "../../base/host.ts";
+import { servicesOf } from "../../base/services.ts";
+import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/calls/channel.ts";
+import { isSlow } from "../../memberlist/sync/stream-client.ts";
+import type { SerfDeps } from "../deps.ts";
+import type { SerfMember } from "../members/member.ts";
+import type { Answer } from "./reach-verdict.ts";
+
+const service = "dial-back";
+/** The only message of the channel is one byte: an index of this list. */
+const sentAnswers: readonly Answer[] = ["unclear", "reached", "failed"];
+const channelsMax = 8;
+const servicePortsMax = 8;
+/** A failure counts only if no other step has been slow by this part of the time to connect. */
+const slowShare = 1 / 4;
+
+/** Asks members to connect to this node, and does the same for them. */
+export class DialBack {
+  private readonly deps: SerfDeps;
+  private readonly host: Host;
+  private readonly streams = new Set<Stream>();
+
+  constructor(deps: SerfDeps, host: Host) {
+    this.deps = deps;
+    this.host = host;
+  }
+
+  start(): void {
+    this.deps.memberlist().channels.serve(service, { channelsMax, accept: (channel) => this.accept(channel) });
+  }
+
+  stop(): void {
+    for (const stream of this.streams) stream.destroy();
+  }
+
+  /** `done` is called once, never synchronously. */
+  ask(member: SerfMember, done: (answer: Answer) => void): void {
+    const { clock } = this.host;
+    const { channels, options } = this.deps.memberlist();
+    const startedMs = clock.monotonicMs();
+    let wasSlow = false;
+    let answer: Answer = "unclear";
+    const channel = channels.open(member, service, {
+      messageBytesMax: 64,
+      opened: () => {
+        wasSlow = clock.monotonicMs() - startedMs > slowShare * options.streamTimeoutMs;
+        channel.stayIdle();
+        channel.end();
+      },
+      received: ([index = 0]) => {
+        answer = sentAnswers[index] ?? "unclear";
+      },
+      closed: (failure) => done(answerOf(failure) ?? (wasSlow && answer === "failed" ? "unclear" : answer)),
+    });
+  }
+
+  /** Connects only to the listed address of a member, and to the ports in its tags. */
+  private accept(channel: Channel): ChannelHandler | string {
+    const member = this.deps.membership.member(channel.peer.name);
+    if (member === undefined || !isSameEndpoint(member, channel.peer)) return "no member has this name and address";
+    channel.stayIdle();
+    this.dial(member, channel.remoteAddress === member.address, (answer) => {
+      channel.send(Uint8Array.of(sentAnswers.indexOf(answer)));
+      channel.end();
+    });
+    return { messageBytesMax: 64, received: () => undefined, closed: () => undefined };
+  }
+
+  /**
+   * If the member connects from the address that it advertises, that address is right. A firewall may then close only the
+   * gossip port, so only the ports of its services can show that it is of no use.
+   */
+  private dial(member: SerfMember, isAtAddress: boolean, done: (answer: Answer) => void): void {
+    const { clock } = this.host;
+    const { options, paths } = this.deps.memberlist();
+    const limitMs = options.streamTimeoutMs;
+    const ports = [...new Set(servicesOf({ ...member, status: "alive" }).map(({ port }) => port))].slice(
+      0,
+      servicePortsMax,
+    );
+    const startedMs = clock.monotonicMs();
+    const answers: Answer[] = [];
+    const note = (answer: Answer) => {
+      const isLate = clock.monotonicMs() - startedMs > (1 + slowShare) * limitMs;
+      if (answers.includes("reached")) return;
+      answers.push(answer === "failed" && isLate ? "unclear" : answer);
+      if (answer === "reached") done(answer);
+      else if (answers.length > ports.length) done(answers.includes("unclear") ? "unclear" : "failed");
+    };
+    paths.testTcp(member, limitMs, (outcome) => {
+      if (outcome.kind === "reply") note("reached");
+      else if (isAtAddress && ports.length === 0) note("unclear");
+      else if (outcome.kind === "failed" && !outcome.opened) note("failed");
+      // A busy member answers late or closes the stream. Another node at that address also closes it.
+      else note(isAtAddress || isSlow(outcome) ? "unclear" : "failed");
+    });
+    for (const port of ports) this.connect(member.address, port, limitMs, note);
+  }
+
+  private connect(address: string, port: number, limitMs: number, done: (answer: Answer) => void): void {
+    const finish = (answer: Answer) => {
+      stream.destroy();
+      this.streams.delete(stream);
+      done(answer);
+    };
+    const stream = this.host.transport.openStream({ address, port }, limitMs, {
+      opened: () => finish("reached"),
+      received: () => undefined,
+      ended: () => undefined,
+      closed: () => finish("failed"),
+    });
+    this.streams.add(stream);
+  }
+}
+
+function answerOf(failure: ChannelFailure | undefined): Answer | undefined {
+  if (failure?.kind === "unsupported") return "probes";
+  return failure?.kind === "no-service" ? "unable" : undefined;
+}

@@ -1,0 +1,33 @@
+/** Whether members can connect to a node, from their answers to its requests for a dial-back. */
+
+/**
+ * - `reached`: the member has connected to the gossip port or to a service.
+ * - `failed`: it could connect to none of them.
+ * - `unclear`: either side was too slow or too busy, or the address is right and the node has no service to try.
+ * - `probes`: HashiCorp Serf, or serf-ts before 0.3.0. It has no dial-back, but each of its probes tries UDP and TCP.
+ * - `unable`: it has no dial-back, and may probe over a stream that this node has opened.
+ */
+export type Answer = "reached" | "failed" | "unclear" | "probes" | "unable";
+
+/** The answers of one round, by member. */
+export type Round = ReadonlyMap<string, Answer>;
+
+/**
+ * True if two rounds in a row have failed. One member may be behind a firewall of its own. So two must fail, unless all
+ * the node's other members would have reached it with their probes.
+ */
+export function isUnreachable(before: Round, last: Round, otherMembers: number): boolean {
+  const namesWith = (wanted: Answer) =>
+    new Set([...before, ...last].flatMap(([name, answer]) => (answer === wanted ? [name] : []))).size;
+  if (namesWith("reached") > 0 || !hasFailure(before) || !hasFailure(last)) return false;
+  // Members that were asked and did not answer may be the ones that can connect.
+  if (namesWith("unclear") >= namesWith("failed")) return false;
+  return namesWith("failed") >= 2 || namesWith("failed") + namesWith("probes") >= Math.min(otherMembers, roundWidth);
+}
+
+export function hasFailure(round: Round): boolean {
+  return [...round.values()].includes("failed");
+}
+
+/** The number of members that a node asks at once, after a first one has not reached it. */
+export const roundWidth = 5;

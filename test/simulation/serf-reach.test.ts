@@ -98,6 +98,22 @@ test("a member with a wrong address and no services leaves pools by tag", () => 
   cluster.expectSoon(() => members[0]!.serf.member("web")?.tags["check"] === "down", "web is withdrawn", 30_000);
 });
 
+test("a withdrawn member offers its service again when it is the last one", () => {
+  const { cluster, members, web } = start(2, { memberlist: elsewhere });
+  cluster.expectSoon(() => web.serf.reach.isUnreachable, "web is withdrawn");
+  for (const { serf } of members) serf.shutdown();
+  cluster.expectSoon(() => offeredAt(web).length === 1, "web is back");
+});
+
+test("a node does not dial back to a stranger", () => {
+  const { cluster, members } = start(1);
+  const stranger = cluster.start("stranger");
+  const failure = cluster.settle((closed) =>
+    stranger.serf.memberlist.channels.open(members[0]!.serf.localMember, "dial-back", { received() {}, closed }),
+  );
+  expect(failure).toEqual({ kind: "refused", detail: "no member has this name and address" });
+});
+
 test("a partition withdraws no service", () => {
   const { network, hosts, web, expectNoChange } = start(3);
   network.partition(hosts, [web.host]);

@@ -1,4 +1,4 @@
-import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Timer } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { ChannelPeer } from "../calls/channel.ts";
@@ -22,8 +22,9 @@ export class BlockAdvice {
   warnAsAcceptor(peer: ChannelPeer): void {
     const { options, packets, paths } = this.deps;
     paths.testTcp(peer, options.streamTimeoutMs, (outcome) => {
+      if (packets.streamTo(peer, peer.name) === undefined) return;
       if (outcome.kind === "reply" || isSlow(outcome)) this.warnOfUdp(peer);
-      else if (packets.streamTo(peer, peer.name) !== undefined) this.warnOfAddress(escapeUnprintable(peer.name), peer);
+      else this.warnOfAddress(escapeUnprintable(peer.name), peer);
     });
   }
 
@@ -32,9 +33,12 @@ export class BlockAdvice {
     const { advertised, arrivals, clock, options, timers } = this.deps;
     const { count } = arrivals;
     const untilMs = clock.monotonicMs() + options.streamTimeoutMs + 10 * options.probeIntervalMs;
+    const place = advertised();
     const look = () => {
+      // A node that has moved to a better address has had no problem with UDP.
+      if (!isSameEndpoint(place, advertised())) return;
       if (arrivals.count > count) this.warnOfUdp(peer);
-      else if (clock.monotonicMs() >= untilMs) this.warnOfAddress("This node", advertised());
+      else if (clock.monotonicMs() >= untilMs) this.warnOfAddress("This node", place);
       else this.timer = timers.after(options.probeTimeoutMs, look);
     };
     this.stop();

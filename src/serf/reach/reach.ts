@@ -96,7 +96,9 @@ export class Reach {
     this.lookAfter(hasTraffic && this.hasAck ? intervals.healthy : 1);
     if (aliveCount > 1 || this.looksAsMember > 0) this.looksAsMember += 1;
     if (hasTraffic) this.noteReached(Math.max(this.waits, intervals.silent));
-    else if (aliveCount > 1 && this.round === undefined && --this.waits <= 0) this.ask();
+    // The last node of a cluster must not keep its own pools empty.
+    else if (aliveCount <= 1) this.noteReached(intervals.silent);
+    else if (this.round === undefined && --this.waits <= 0) this.ask();
   }
 
   private ask(): void {

@@ -134,6 +134,11 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
     { names: "ab", sees: better("route"), path: () => ({ udp: false }), found: { b: { report: undefined as never } } },
     ["address-wrong a", "members-unexamined b"],
   ],
+  [
+    "a member that no other can connect to has no failed check",
+    { members: { c: { tags: { "serf.unreachable": "", check: "down" } } } },
+    ["address-unreachable c"],
+  ],
   ["a routed address that the agent has chosen is a note", { sees: better("route") }, ["address-doubtful a"]],
   ["a routed address that the operator has chosen is right", { sees: better("route", true) }, []],
   ["an address that is not stable is a note", { sees: better("stable") }, ["address-doubtful a"], "10.8.0.1 is stable"],

@@ -1,6 +1,6 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { isServing, maintenanceOf, servicesOf } from "../base/services.ts";
+import { isCutOff, isServing, maintenanceOf, servicesOf } from "../base/services.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
@@ -13,7 +13,7 @@ const flapsMin = 2;
 
 /** The network explains the health scores of the members in `missesAcks`. */
 export function memberSymptoms(facts: Facts, missesAcks: ReadonlySet<string>): Symptom[] {
-  const finders = [maintenance, faults, unguarded, keys, lists, flaps, checks, versions, gaps];
+  const finders = [maintenance, cutOff, faults, unguarded, keys, lists, flaps, checks, versions, gaps];
   return [...finders.flatMap((find) => find(facts)), ...load(facts, missesAcks)];
 }
 
@@ -23,6 +23,14 @@ function maintenance({ members }: Facts): Symptom[] {
   return grouped(
     "maintenance",
     resting.map((member) => [maintenanceOf(member) || "out of pools and DNS", member.name]),
+  );
+}
+
+function cutOff({ members }: Facts): Symptom[] {
+  const unreached = members.filter((member) => member.status === "alive" && isCutOff(member));
+  return grouped(
+    "address-unreachable",
+    unreached.map(({ name }) => ["has found that no member can connect to it, and offers no service", name]),
   );
 }
 
@@ -125,7 +133,8 @@ function checks(facts: Facts): Symptom[] {
   const pairs = facts.members
     .filter((member) => member.status === "alive" && maintenanceOf(member) === undefined && !reported.has(member.name))
     .flatMap((member): [string, string][] => {
-      if (!isServing(member)) return [["has the tag check=down", member.name]];
+      // A member that is cut off has this tag without a failed check.
+      if (!isServing(member) && !isCutOff(member)) return [["has the tag check=down", member.name]];
       const down = servicesOf(member).filter(({ health }) => health === "down");
       return down.map(({ service }) => [`the service ${service} is down`, member.name]);
     });

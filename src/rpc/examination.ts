@@ -59,7 +59,7 @@ export interface Surroundings {
   /** Whether one of its seeds is a live member. */
   readonly hasMemberSeed: boolean;
   readonly failed: readonly NamedAddress[];
-  /** The members of its snapshot of which it has not heard since its start. */
+  /** The members from before its start of which it has not heard since. */
   readonly unmet: readonly NamedAddress[];
   /** It was in a cluster before its start, has met no member since, and looks for none. */
   readonly isLeftAlone: boolean;

@@ -17,7 +17,7 @@ export async function describeSurroundings(
     outsideSeeds,
     hasMemberSeed,
     failed: firstByName(failed),
-    unmet: firstByName(joining.rejoiner?.unmet ?? []),
+    unmet: firstByName(joining.unmet),
     isLeftAlone: !joining.hasJoined && !joining.isLooking && wasInCluster(parts.config().dataDir),
     ...(await examineAddress(parts)),
   };

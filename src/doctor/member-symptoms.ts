@@ -133,8 +133,9 @@ function checks(facts: Facts): Symptom[] {
   const pairs = facts.members
     .filter((member) => member.status === "alive" && maintenanceOf(member) === undefined && !reported.has(member.name))
     .flatMap((member): [string, string][] => {
-      // A member that is cut off has this tag without a failed check.
-      if (!isServing(member) && !isCutOff(member)) return [["has the tag check=down", member.name]];
+      // Its services are down without a failed check.
+      if (isCutOff(member)) return [];
+      if (!isServing(member)) return [["has the tag check=down", member.name]];
       const down = servicesOf(member).filter(({ health }) => health === "down");
       return down.map(({ service }) => [`the service ${service} is down`, member.name]);
     });

@@ -10,6 +10,7 @@ import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
+const fileName = "joined";
 /** One that answers is enough. */
 const membersMax = 8;
 /** A seed whose former members are silent for this time works as a cluster of one. They may all be switched off. */
@@ -47,7 +48,7 @@ export class FormerCluster {
 
   /** `seeds`: those of the configuration. Call it right after the node's start. */
   constructor(dataDir: string, seeds: readonly string[], serf: Serf, host: Host) {
-    this.path = join(dataDir, "joined");
+    this.path = join(dataDir, fileName);
     this.serf = serf;
     this.host = host;
     serf.joining.watch(() => this.review());
@@ -113,6 +114,10 @@ export class FormerCluster {
     if (!this.hasWarned) this.host.logger.log("WARN", `agent: ${text}`);
     this.hasWarned = true;
   }
+}
+
+export function wasInCluster(dataDir: string): boolean {
+  return dataDir !== "" && existsSync(join(dataDir, fileName));
 }
 
 function keyOf(seeds: readonly string[]): string {

@@ -82,6 +82,11 @@ export class Joining {
   }
 
   /** True once the node has met a member. */
+  /** @internal The former members of which it has not heard since its start. */
+  get unmet(): FormerMembers["formerAlive"] {
+    return this.rejoiner?.unmet ?? [];
+  }
+
   get hasJoined(): boolean {
     return this.hasMet;
   }

@@ -58,6 +58,11 @@ export class Rejoiner {
     return this.missing.some((member) => this.expected.has(member) && this.isUnknown(member));
   }
 
+  /** The former members of which this node has not heard since its start. */
+  get unmet(): readonly PreviousMember[] {
+    return this.missing.filter((one) => this.isUnknown(one) && !this.deps.membership.hasHeardOfLeave(one.name));
+  }
+
   /** True until the first call of `start` has ended. */
   get isTrying(): boolean {
     return this.isOnFirstTry;

@@ -121,15 +121,16 @@ export const catalog = {
     "Seeds, keys, member lists, load, handlers and plugins of some members",
     "Read their logs. Only current serf-ts agents that TCP reaches can report their state.",
   ),
-  "members-older": unexamined(
-    "Packet loss, splits, missing members and the choice of address, as some members see them",
-    "Upgrade these members, and the agent that you ask, to serf-ts 0.4.0 or later.",
-  ),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
   "seeds-skipped": unexamined(
     "Some seeds",
     "Run serf doctor again. Remove addresses that are not members from the seeds.",
+  ),
+  // Not "unexamined": `-strict` between the steps of an upgrade would stop it.
+  "members-older": note(
+    "Some members cannot report packet loss, splits, missing members or their choice of address",
+    "Upgrade these members, and the agent that you ask, to serf-ts 0.4.0 or later.",
   ),
   "address-doubtful": note(
     "A member may have a better address",

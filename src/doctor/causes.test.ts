@@ -226,7 +226,7 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
     ["member-failed b", "agent-unsupported a"],
     "or the network of a is cut",
   ],
-  ["a report of 0.3.0 is incomplete", { found: { b: { report: { ...healthy, paths: [] } } } }, ["members-older b"]],
+  ["a report of 0.3.0 gets a note", { found: { b: { report: { ...healthy, paths: [] } } } }, ["members-older b"]],
 ])("%s", (_, network, expected, evidence) => {
   const { findings } = diagnose(network);
   expect(findings.map(({ id, members }) => `${id} ${members}`)).toEqual(expected);

@@ -3,7 +3,7 @@
 import { concatBytes, viewBytes } from "../base/bytes.ts";
 import { unreachable } from "../base/errors.ts";
 import { isRejected, type Rejected, rejected } from "../base/rejected.ts";
-import { ip } from "./ip-schema.ts";
+import { ip, ipAsSent, keepingAddressForm } from "./ip-schema.ts";
 import {
   type Ack,
   type Alive,
@@ -55,14 +55,16 @@ export const suspectSchema: Schema<Suspect> = message("suspect", {
   from: field("From", text),
 });
 
-export const aliveSchema: Schema<Alive> = message("alive", {
-  incarnation: field("Incarnation", u32),
-  node: field("Node", text),
-  address: field("Addr", ip),
-  port: field("Port", u16),
-  meta: field("Meta", bytes),
-  versions: field("Vsn", versionVector),
-});
+export const aliveSchema: Schema<Alive> = keepingAddressForm(
+  message("alive", {
+    incarnation: field("Incarnation", u32),
+    node: field("Node", text),
+    address: field("Addr", ipAsSent),
+    port: field("Port", u16),
+    meta: field("Meta", bytes),
+    versions: field("Vsn", versionVector),
+  }),
+);
 
 export const deadSchema: Schema<Dead> = message("dead", {
   incarnation: field("Incarnation", u32),

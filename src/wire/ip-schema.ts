@@ -1,5 +1,6 @@
 import { bytesToIp, ipToBytes } from "../base/address.ts";
 import { readUint32, viewBytes } from "../base/bytes.ts";
+import type { AddressForm } from "./messages.ts";
 import type { MsgpackReader } from "./msgpack-reader.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
 import { Schema } from "./schema.ts";
@@ -48,3 +49,51 @@ class IpSchema extends Schema<string> {
 const cacheSlots = 1024;
 
 export const ip: Schema<string> = new IpSchema();
+
+const longPrefix = "::ffff:";
+
+/** As `ip`, but IPv4 in 16 bytes stands as "::ffff:a.b.c.d". Only for use inside of `keepingAddressForm`. */
+class IpAsSentSchema extends IpSchema {
+  override read(reader: MsgpackReader): string {
+    const start = reader.position;
+    const address = super.read(reader);
+    return reader.position - start > 16 && address !== "" && !address.includes(":") ? longPrefix + address : address;
+  }
+
+  override write(writer: MsgpackWriter, value: string): void {
+    const short = value.startsWith(longPrefix) ? ipToBytes(value.slice(longPrefix.length)) : undefined;
+    if (short?.length === 4) writer.raw(Uint8Array.of(...new Uint8Array(10), 0xff, 0xff, ...short));
+    else super.write(writer, value);
+  }
+}
+
+export const ipAsSent: Schema<string> = new IpAsSentSchema();
+
+type WithAddress = { readonly address: string };
+
+class AddressFormSchema<T extends WithAddress> extends Schema<T & AddressForm> {
+  readonly zero: T;
+  private readonly inner: Schema<T>;
+
+  constructor(inner: Schema<T>) {
+    super();
+    this.inner = inner;
+    this.zero = inner.zero;
+  }
+
+  read(reader: MsgpackReader): T & AddressForm {
+    const value = this.inner.read(reader);
+    if (!value.address.startsWith(longPrefix) || !value.address.includes(".")) return value;
+    return { ...value, address: value.address.slice(longPrefix.length), isAddressLong: true };
+  }
+
+  write(writer: MsgpackWriter, value: T & AddressForm): void {
+    const isLong = value.isAddressLong === true && !value.address.includes(":");
+    this.inner.write(writer, isLong ? { ...value, address: longPrefix + value.address } : value);
+  }
+}
+
+/** For a structure whose `address` is `ipAsSent`. The address is canonical, and `isAddressLong` keeps its form. */
+export function keepingAddressForm<T extends WithAddress>(inner: Schema<T>): Schema<T & AddressForm> {
+  return new AddressFormSchema(inner);
+}

@@ -92,7 +92,20 @@ export interface Suspect {
   readonly from: string;
 }
 
-export interface Alive {
+/**
+ * HashiCorp's memberlist compares addresses byte by byte, and announces IPv4 in 16 bytes if it has chosen the address
+ * itself. In the other form, a member would look like a second node with its name, and could lose the vote.
+ */
+export interface AddressForm {
+  readonly isAddressLong?: true;
+}
+
+/** The form alone, to copy it. */
+export function addressFormOf({ isAddressLong }: AddressForm): AddressForm | undefined {
+  return isAddressLong && { isAddressLong };
+}
+
+export interface Alive extends AddressForm {
   readonly kind: "alive";
   readonly incarnation: number;
   readonly node: string;
@@ -135,7 +148,7 @@ export const nodeStates = ["alive", "suspect", "dead", "left"] as const;
 export type NodeState = (typeof nodeStates)[number];
 
 /** One node in a state exchange. */
-export interface NodeStateRecord {
+export interface NodeStateRecord extends AddressForm {
   readonly name: string;
   readonly address: string;
   readonly port: number;

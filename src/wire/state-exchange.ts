@@ -1,7 +1,7 @@
 /** A push/pull on a stream: a header with counts, one record for each node, and the user state as plain bytes. */
 
 import { type Rejected, rejected } from "../base/rejected.ts";
-import { ip } from "./ip-schema.ts";
+import { ipAsSent, keepingAddressForm } from "./ip-schema.ts";
 import { exchangedNodesMax, userStateBytesMax } from "./limits.ts";
 import { messageTypes, type NodeState, type NodeStateRecord, nodeStates, type StateExchange } from "./messages.ts";
 import { MsgpackReader } from "./msgpack-reader.ts";
@@ -67,15 +67,17 @@ class ZeroIfMalformed<T> extends Schema<T> {
   }
 }
 
-export const nodeRecordSchema = struct({
-  name: field("Name", new ZeroIfMalformed(text)),
-  address: field("Addr", new ZeroIfMalformed(ip)),
-  port: field("Port", u16),
-  meta: field("Meta", bytes),
-  incarnation: field("Incarnation", u32),
-  state: field("State", new NodeStateSchema()),
-  versions: field("Vsn", versionVector),
-});
+export const nodeRecordSchema = keepingAddressForm(
+  struct({
+    name: field("Name", new ZeroIfMalformed(text)),
+    address: field("Addr", new ZeroIfMalformed(ipAsSent)),
+    port: field("Port", u16),
+    meta: field("Meta", bytes),
+    incarnation: field("Incarnation", u32),
+    state: field("State", new NodeStateSchema()),
+    versions: field("Vsn", versionVector),
+  }),
+);
 
 /** False if the record must be ignored. One invalid record does not affect the others. */
 export function isUsableRecord(record: ReturnType<typeof nodeRecordSchema.read>): record is NodeStateRecord {

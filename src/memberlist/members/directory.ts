@@ -1,10 +1,10 @@
 import { bytesEqual } from "../../base/bytes.ts";
 import { assert } from "../../base/errors.ts";
-import type { VersionVector } from "../../wire/messages.ts";
+import { type AddressForm, addressFormOf, type VersionVector } from "../../wire/messages.ts";
 import { sameVersions } from "../../wire/versions.ts";
 
 /** The data that a member announces about itself. Immutable, and shared by all tables. */
-export interface Descriptor {
+export interface Descriptor extends AddressForm {
   readonly name: string;
   /** IP literal. */
   readonly address: string;
@@ -69,7 +69,7 @@ export class Directory {
     const { address, port, meta, versions } = content;
     // The string that is already in memory, not the copy of this message.
     const held = known === undefined ? content.name : this.entry(known.descriptorIds[0]!).descriptor.name;
-    const descriptor = Object.freeze({ name: held, address, port, meta, versions });
+    const descriptor = Object.freeze({ name: held, address, port, meta, versions, ...addressFormOf(content) });
     const id = this.freeDescriptorIds.pop() ?? this.entries.length;
     this.entries[id] = { descriptor, nameId: name.nameId, references: 1 };
     name.descriptorIds.push(id);
@@ -116,6 +116,10 @@ export class Directory {
 
 function sameDescriptor(a: Descriptor, b: Descriptor): boolean {
   return (
-    a.address === b.address && a.port === b.port && bytesEqual(a.meta, b.meta) && sameVersions(a.versions, b.versions)
+    a.address === b.address &&
+    a.isAddressLong === b.isAddressLong &&
+    a.port === b.port &&
+    bytesEqual(a.meta, b.meta) &&
+    sameVersions(a.versions, b.versions)
   );
 }

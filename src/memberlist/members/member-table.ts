@@ -93,8 +93,17 @@ export class MemberTable {
 
   /** The member as it is now. */
   view(row: number): Member {
-    const { name, address, port, meta, versions } = this.descriptorOf(row);
-    return { name, address, port, meta, versions, state: this.stateOf(row), incarnation: this.incarnations[row]! };
+    const { name, address, port, meta, versions, isAddressLong } = this.descriptorOf(row);
+    const member = {
+      name,
+      address,
+      port,
+      meta,
+      versions,
+      state: this.stateOf(row),
+      incarnation: this.incarnations[row]!,
+    };
+    return isAddressLong ? { ...member, isAddressLong } : member;
   }
 
   /** Adds a member that is not listed, and returns its row. The table must not be full. */

@@ -1,9 +1,15 @@
 import { copyBytes } from "../../base/bytes.ts";
-import type { Alive, NodeState, VersionVector } from "../../wire/messages.ts";
+import {
+  type AddressForm,
+  type Alive,
+  addressFormOf,
+  type NodeState,
+  type VersionVector,
+} from "../../wire/messages.ts";
 import { unknownVersions } from "../../wire/versions.ts";
 
 /** A member in the view of this node, at the time when the object was created. */
-export interface Member {
+export interface Member extends AddressForm {
   readonly name: string;
   /** IP literal. */
   readonly address: string;
@@ -18,5 +24,5 @@ export interface Member {
 /** The member that an alive message describes. The meta is copied, because the message's is a view of the packet. */
 export function claimedMember(alive: Alive): Member {
   const { node: name, address, port, meta, incarnation, versions = unknownVersions } = alive;
-  return { name, address, port, meta: copyBytes(meta), incarnation, versions, state: "alive" };
+  return { name, address, port, meta: copyBytes(meta), incarnation, versions, state: "alive", ...addressFormOf(alive) };
 }

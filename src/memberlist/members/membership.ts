@@ -3,11 +3,12 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { assert, unreachable } from "../../base/errors.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import {
+  type AddressForm,
   type Alive,
+  addressFormOf,
   type Dead,
   type NodeState,
   type NodeStateRecord,
-  nodeStates,
   type Suspect,
 } from "../../wire/messages.ts";
 import { createVersionVector } from "../../wire/versions.ts";
@@ -15,6 +16,7 @@ import { FailureLog } from "../crash/failure-log.ts";
 import type { Deps } from "../deps.ts";
 import type { BroadcastOrigin } from "../gossip/broadcast-queue.ts";
 import { Suspicions } from "../probe/suspicions.ts";
+import { conflictLine, reclaimLine, refutationLine } from "./alive-lines.ts";
 import { claimedMember, type Member } from "./member.ts";
 import { checkReturningAddress } from "./shared-address.ts";
 import {
@@ -126,7 +128,13 @@ export class Membership {
     const versions = createVersionVector(options.protocolVersion, { min, max, current });
     const { address, port } = this.deps.advertised();
     const alive: Alive = { kind: "alive", incarnation, node: options.nodeName, address, port, meta, versions };
-    this.judgeAlive(alive, "bootstrap", finished);
+    this.judgeAlive(row < 0 ? alive : { ...alive, ...addressFormOf(this.self) }, "bootstrap", finished);
+  }
+
+  /** This node replaces one whose address the members have in this form. */
+  takeAddressForm(form: AddressForm): void {
+    const { options, table } = this.deps;
+    table.setDescriptor(table.find(options.nodeName), { ...this.self, ...addressFormOf(form) });
   }
 
   /** Changes the address of this node here. `OwnName` announces it. */
@@ -141,8 +149,8 @@ export class Membership {
 
   /** Repeats the last announcement of this node. */
   introduceSelf(): void {
-    const { incarnation, name: node, address, port, meta, versions } = this.self;
-    this.broadcast({ kind: "alive", incarnation, node, address, port, meta, versions });
+    const { self } = this;
+    this.broadcast({ ...self, kind: "alive", node: self.name });
   }
 
   /** Announces that this node leaves. `finished` is as for `announceSelf`. */
@@ -266,7 +274,7 @@ export class Membership {
         this.applyNew(alive, source, finished);
         return;
       case "reclaim":
-        this.logReclaim(row, alive);
+        this.deps.logger.log("INFO", reclaimLine(table.view(row), alive));
         this.applyAlive(row, alive, "joined", finished);
         return;
       case "update":
@@ -346,9 +354,7 @@ export class Membership {
   private refuteAlive(row: number, alive: Alive, accused: number): void {
     const { logger, metrics, table } = this.deps;
     this.refute(accused);
-    const metas = `meta:([${alive.meta.join(" ")}] VS [${table.descriptorOf(row).meta.join(" ")}])`;
-    const place = `'${alive.node}' (${alive.address}:${alive.port})`;
-    logger.log("WARN", `memberlist: Refuting an alive message for ${place} ${metas}`);
+    logger.log("WARN", refutationLine(table.view(row), alive));
     metrics.increment("memberlist.msg.alive");
   }
 
@@ -356,19 +362,8 @@ export class Membership {
     const { limitedLog, table, crashBackoff } = this.deps;
     crashBackoff.note(alive.node);
     const existing = table.view(row);
-    const mine = `${existing.address}:${existing.port}`;
-    const theirs = `${alive.address}:${alive.port}`;
-    const state = nodeStates.indexOf(existing.state);
-    const line = `Conflicting address for ${alive.node}. Mine: ${mine} Theirs: ${theirs} Old state: ${state}`;
-    limitedLog.log("ERR", `conflict ${alive.node} ${theirs}`, `memberlist: ${line}`);
+    limitedLog.log("ERR", `conflict ${alive.node} ${alive.address}:${alive.port}`, conflictLine(existing, alive));
     this.conflict(existing, claimedMember(alive));
-  }
-
-  private logReclaim(row: number, alive: Alive): void {
-    const { logger, table } = this.deps;
-    const { address, port } = table.descriptorOf(row);
-    const move = `from ${address}:${port} to ${alive.address}:${alive.port}`;
-    logger.log("INFO", `memberlist: Updating address for left or failed node ${alive.node} ${move}`);
   }
 
   /** Logs once a minute, because gossip brings many copies of a wrong message. */

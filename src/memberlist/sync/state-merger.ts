@@ -88,6 +88,8 @@ export class StateMerger {
       isLone: state.nodes.length === 1,
       isAnswer: state.isAnswer === true,
     };
+    if (own?.isAddressLong && membership.size === 1 && own.address === membership.self.address)
+      membership.takeAddressForm(own);
     this.deps.names.receiveListing(own && this.asMember(own), source);
     this.deps.delegates.userData?.notePeers?.(state.nodes);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";

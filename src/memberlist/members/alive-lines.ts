@@ -1,0 +1,24 @@
+/** Lines of the log about an alive message that differs from the listed member, in the words of HashiCorp's memberlist. */
+
+import type { Endpoint } from "../../base/address.ts";
+import { type Alive, nodeStates } from "../../wire/messages.ts";
+import type { Member } from "./member.ts";
+
+export function refutationLine(listed: Member, alive: Alive): string {
+  const metas = `meta:([${alive.meta.join(" ")}] VS [${listed.meta.join(" ")}])`;
+  return `memberlist: Refuting an alive message for '${alive.node}' (${placeOf(alive)}) ${metas}`;
+}
+
+export function conflictLine(listed: Member, alive: Alive): string {
+  const places = `Mine: ${placeOf(listed)} Theirs: ${placeOf(alive)}`;
+  return `memberlist: Conflicting address for ${alive.node}. ${places} Old state: ${nodeStates.indexOf(listed.state)}`;
+}
+
+export function reclaimLine(listed: Member, alive: Alive): string {
+  const move = `from ${placeOf(listed)} to ${placeOf(alive)}`;
+  return `memberlist: Updating address for left or failed node ${alive.node} ${move}`;
+}
+
+function placeOf({ address, port }: Endpoint): string {
+  return `${address}:${port}`;
+}

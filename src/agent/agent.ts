@@ -164,6 +164,7 @@ export class Agent extends ClusterNode implements ServedAgent {
 
   /** Leaves the cluster, then shuts down, even if the leave failed: the caller wants the agent to stop. */
   async leave(): Promise<void> {
+    this.formerCluster?.forgetMembers();
     try {
       await this.leaveCluster();
     } finally {

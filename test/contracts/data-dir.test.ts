@@ -270,7 +270,7 @@ describe("two agents with one data directory", () => {
 
 describe("the record of the cluster", () => {
   /** The seed has left a member that does not know it as a seed, and so does not knock. */
-  async function afterFirstRun() {
+  async function afterFirstRun(leave = (seed: Agent) => seed.leaveCluster()) {
     const dataDir = await sandbox.folder();
     const address = `127.0.0.1:${await sandbox.port()}`;
     const options = { nodeName: "seed", bind: address, dataDir, retryJoin: [address] };
@@ -278,7 +278,7 @@ describe("the record of the cluster", () => {
     await start({ nodeName: "web", startJoin: [address] });
     const path = join(dataDir, "joined");
     await waitFor(() => existsSync(path) && readFileSync(path, "utf8").includes("web"), { what: "the saved member" });
-    await seed.leave();
+    await leave(seed);
     await seed.shutdown();
     return options;
   }
@@ -294,6 +294,23 @@ describe("the record of the cluster", () => {
     const seed = await start(options);
     await seed.joined;
     expect(seed.members().map(({ name, status }) => `${name} ${status}`)).toContain("web alive");
+  });
+
+  test("has no members after the operator has made the seed leave", async () => {
+    expect(triesOf(await start(await afterFirstRun((seed) => seed.leave())))).toEqual([]);
+  });
+
+  test("keeps the members that a seed has not met again, and does not wait for them a second time", async () => {
+    const dataDir = await sandbox.folder();
+    const address = `127.0.0.1:${await sandbox.port()}`;
+    const web = { name: "web", address: `127.0.0.1:${await sandbox.port()}` };
+    const path = join(dataDir, "joined");
+    writeFileSync(path, JSON.stringify({ version: 1, seed: { address, seeds: [address], alive: [web], failed: [] } }));
+    await start({ bind: address, dataDir, retryJoin: [address] });
+    const saved = () => JSON.parse(readFileSync(path, "utf8")).seed;
+    await expect.poll(saved, { timeout: 20_000 }).toMatchObject({ alive: [], failed: [web] });
+    await start({ nodeName: "new", startJoin: [address] });
+    await expect.poll(saved, { timeout: 20_000 }).toMatchObject({ alive: [{ name: "new" }], failed: [web] });
   });
 
   test("does not stop the agent if it is damaged", async () => {

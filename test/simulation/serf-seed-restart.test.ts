@@ -130,11 +130,17 @@ test("a young seed does not join a member that pings it while it leaves", () => 
 });
 
 /** Starts a node again as an agent with a data directory does. */
-function restartWithMemory(cluster: SerfCluster, nodes: readonly SimulatedNode[], index: number, seeds: string[]) {
+function restartWithMemory(
+  cluster: SerfCluster,
+  nodes: readonly SimulatedNode[],
+  index: number,
+  seeds: string[],
+  options = {},
+) {
   const { name, host } = nodes[index]!;
   const others = nodes.filter((node) => node.name !== name);
   const formerAlive = others.map((node) => ({ name: node.name, address: `${node.host.address}:${node.host.port}` }));
-  const seed = cluster.start(name, {}, host.address);
+  const seed = cluster.start(name, options, host.address);
   seed.serf.joining.recall({ formerAlive, formerFailed: [], patienceMs: 60_000 });
   keep(seed, seeds);
   return seed;
@@ -236,4 +242,19 @@ test("after a partition, the first node gets the events that members without age
   cluster.network.run(10_000);
   cluster.network.heal();
   cluster.expectSoon(() => userEventsOf(nodes[0]!).length === 1, "it gets the event", 300_000);
+});
+
+test.each([
+  ["another name", "stranger"],
+  ["the same name", "node-2"],
+])("a seed does not join a node with the cluster's key and %s at a remembered address", (_, name) => {
+  const options = { memberlist: { keys: [new Uint8Array(16)] } };
+  const { cluster, nodes } = startCluster(1, 2, [], options);
+  for (const node of nodes) ends["a kill"](cluster, node);
+  const heir = cluster.start(name, options, "10.0.0.2");
+  const seed = restartWithMemory(cluster, nodes, 0, ["10.0.0.1"], options);
+  cluster.network.run(3_001);
+  expect(stateOf(seed)).toBe("first");
+  cluster.network.run(100_000);
+  expect([seed, heir].map(({ serf }) => serf.members().length)).toEqual([1, 1]);
 });

@@ -17,6 +17,7 @@ const membersMax = 8;
 const patienceMs = 60_000;
 /** The shortest time between two changes of the file. */
 const pauseMs = 1_000;
+const retryMs = 30_000;
 
 const members = v.array(v.object({ name: v.string(), address: v.string() }));
 const file = {
@@ -45,6 +46,7 @@ export class FormerCluster {
   private hasChanged = false;
   private hasWarned = false;
   private isStopped = false;
+  private isRecalled = false;
 
   /** `seeds`: those of the configuration. Call it right after the node's start. */
   constructor(dataDir: string, seeds: readonly string[], serf: Serf, host: Host) {
@@ -56,23 +58,30 @@ export class FormerCluster {
     serf.joining.expectKnocks();
     this.saved = this.read();
     const { seed } = this.saved ?? {};
-    if (seed?.address === formatEndpoint(serf.localMember) && keyOf(seed.seeds) === keyOf(seeds))
-      serf.joining.recall({ formerAlive: seed.alive, formerFailed: seed.failed, patienceMs });
+    if (seed?.address !== formatEndpoint(serf.localMember) || keyOf(seed.seeds) !== keyOf(seeds)) return;
+    this.isRecalled = true;
+    serf.joining.recall({ formerAlive: seed.alive, formerFailed: seed.failed, patienceMs });
   }
 
   /** The members may have changed. */
   review(): void {
+    const { state } = this.serf.joining.status;
+    const hasGivenUp = state === "first" && this.isRecalled;
     this.hasChanged = this.pause !== undefined;
-    if (this.hasChanged || this.isStopped || this.serf.joining.status.state !== "joined") return;
+    if (this.hasChanged || this.isStopped || (state !== "joined" && !hasGivenUp)) return;
     const content = this.describe();
     if (JSON.stringify(content) === JSON.stringify(this.saved)) return;
-    const problem = writeStateFile(this.path, content);
-    if (problem === undefined) this.saved = content;
-    else this.warn(`Failed to note the join in the data directory: ${problem}`);
-    this.pause = this.host.timers.after(pauseMs, () => {
+    this.hasChanged = !this.write(content);
+    this.pause = this.host.timers.after(this.hasChanged ? retryMs : pauseMs, () => {
       this.pause = undefined;
       if (this.hasChanged) this.review();
     });
+  }
+
+  /** The operator takes the agent out of its cluster. */
+  forgetMembers(): void {
+    this.stop();
+    if (this.saved?.seed !== undefined) this.write({ version: 1 });
   }
 
   stop(): void {
@@ -80,9 +89,16 @@ export class FormerCluster {
     this.pause?.cancel();
   }
 
+  private write(content: Saved): boolean {
+    const problem = writeStateFile(this.path, content);
+    if (problem === undefined) this.saved = content;
+    else this.warn(`Failed to note the join in the data directory: ${problem}`);
+    return problem === undefined;
+  }
+
   private describe(): Saved {
     const { joining, localMember, memberlist } = this.serf;
-    if (!memberlist.joiner.hasReachedSelf) return { version: 1 };
+    if (!memberlist.joiner.hasReachedSelf && !this.isRecalled) return { version: 1 };
     // The saved ones come first, so that the file rarely changes.
     const kept = new Set(this.saved?.seed?.alive.map(({ name }) => name));
     const choose = (status: SerfMember["status"], count: number) =>
@@ -93,7 +109,8 @@ export class FormerCluster {
         .slice(0, count)
         .map((member) => ({ name: member.name, address: formatEndpoint(member) }));
     const alive = choose("alive", membersMax);
-    const failed = choose("failed", membersMax - alive.length);
+    // Those that it has not met since its start may be behind a partition.
+    const failed = [...joining.unmet, ...choose("failed", membersMax)].slice(0, membersMax - alive.length);
     return {
       version: 1,
       seed: { address: formatEndpoint(localMember), seeds: [...joining.status.seeds], alive, failed },

@@ -1,6 +1,7 @@
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import { assert } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
+import type { StateExchange } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
 import { lookUpJoinAddress } from "./join-lookup.ts";
 import type { JoinSync } from "./join-sync.ts";
@@ -34,6 +35,8 @@ export interface JoinResult {
 export interface Search {
   /** Whether a node with this name will do in place of the one that an address names. */
   accepts(name: string): boolean;
+  /** If there is this method, it takes the place of `accepts`: it judges the node's state before that learns anything. */
+  approves?(index: number, state: StateExchange): boolean;
   trying(index: number): void;
   reached(index: number): void;
 }
@@ -173,7 +176,13 @@ class JoinAttempt {
     const exchange = () => this.running.has(step) && pushPull.exchange(endpoint, nodeName, true, count, mergeAnswer);
     const checked = (problem: string | undefined) => (problem === undefined ? exchange() : fail(problem));
     const accepts = search?.accepts ?? ((name: string) => this.isMemberAt(name, endpoint));
-    if (nodeName !== "") pushPull.checkName(endpoint, nodeName, checked, accepts);
+    if (search?.approves !== undefined)
+      pushPull.readState(endpoint, (state) => {
+        if (typeof state === "string") fail(state);
+        else
+          checked(search.approves!(step.index, state) ? undefined : "the node at this address does not know this one");
+      });
+    else if (nodeName !== "") pushPull.checkName(endpoint, nodeName, checked, accepts);
     else if (options.requireNodeNames)
       fail("memberlist: node names are required by configuration but one was not provided");
     else exchange();

@@ -76,10 +76,17 @@ export class PushPull {
     this.ask(to, encodePing(this.deps, streamSequence, name), (outcome) => {
       const problem = nameProblem(outcome, name);
       if (!isHungUp(outcome)) return done(problem);
-      this.ask(to, encodeStateExchange({ join: false, nodes: [], userState: emptyBytes }), (answer) => {
-        const nodes = answer.kind === "reply" && answer.message.kind === "push-pull" ? answer.message.nodes : [];
-        done(nodes.some(isWanted) ? undefined : problem);
-      });
+      this.readState(to, (state) =>
+        done(typeof state !== "string" && state.nodes.some(isWanted) ? undefined : problem),
+      );
+    });
+  }
+
+  /** Gets the state of the node at `to`, or the problem, with an empty push/pull. `done` is called as in `exchange`. */
+  readState(to: Endpoint, done: (state: StateExchange | string) => void): void {
+    this.ask(to, encodeStateExchange({ join: false, nodes: [], userState: emptyBytes }), (outcome) => {
+      if (outcome.kind !== "reply") done(failureText(outcome));
+      else done(outcome.message.kind === "push-pull" ? outcome.message : `received ${outcome.message.kind}`);
     });
   }
 

@@ -81,12 +81,12 @@ export class Joining {
     return { state, sinceMs, seeds: this.loop.addresses, attempts, lastFailure };
   }
 
-  /** True once the node has met a member. */
   /** @internal The former members of which it has not heard since its start. */
   get unmet(): FormerMembers["formerAlive"] {
     return this.rejoiner?.unmet ?? [];
   }
 
+  /** True once the node has met a member. */
   get hasJoined(): boolean {
     return this.hasMet;
   }
@@ -136,9 +136,10 @@ export class Joining {
     this.rejoin(snapshot, () => undefined);
   }
 
-  /** Tries these members too, unless the snapshot had some. Call it right after the start. */
+  /** Tries these members too, unless the snapshot had some, also before a leave. Call it right after the start. */
   recall(former: FormerMembers): void {
-    if (this.rejoiner?.isEmpty !== false) this.rejoin(former, () => this.deps.announce());
+    if (this.rejoiner?.isEmpty === false || this.deps.snapshot?.hadLeftMembers) return;
+    this.rejoin(former, () => this.deps.announce());
   }
 
   /** The node has asked the network for addresses to join. The wait for answers counts as a first attempt. */

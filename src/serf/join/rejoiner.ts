@@ -1,9 +1,12 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
+import { isRejected } from "../../base/rejected.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
+import type { StateExchange } from "../../wire/messages.ts";
 import type { SerfDeps } from "../deps.ts";
+import { decodePushPull } from "../push-pull-message.ts";
 import type { PreviousMember } from "../snapshots/snapshot.ts";
 import { isClosed } from "./knock-rule.ts";
 
@@ -14,7 +17,10 @@ const triesAloneMax = 8;
 export interface FormerMembers {
   readonly formerAlive: readonly PreviousMember[];
   readonly formerFailed: readonly PreviousMember[];
-  /** If set, the node counts on a member only for this time, and not if its machine refuses the connection. */
+  /**
+   * Set if the operator has not asked for a rejoin. The node then joins only a member that still lists it. It counts on
+   * one only for this time, and only while that is silent.
+   */
   readonly patienceMs?: number;
   forget?(name: string): void;
 }
@@ -125,6 +131,9 @@ export class Rejoiner {
     let reached: PreviousMember | undefined;
     const search: Search = {
       accepts: (name) => this.belongsToCluster(name),
+      ...(this.deps.former.patienceMs !== undefined && {
+        approves: (index: number, state: StateExchange) => this.approves(targets[index]!, state),
+      }),
       trying: (index) => this.log("INFO", `Attempting re-join to ${describe(index)}`),
       reached: (index) => {
         reached = targets[index];
@@ -137,6 +146,16 @@ export class Rejoiner {
         if (reason.endsWith("connection refused")) this.expected.delete(targets[addresses.indexOf(address)]!);
       done(reached);
     });
+  }
+
+  private approves(member: PreviousMember, { nodes, userState }: StateExchange): boolean {
+    const remote = decodePushPull(userState);
+    const isThere = nodes.some((node) => node.name === member.name && formatEndpoint(node) === member.address);
+    if (isThere && !isRejected(remote) && remote.statusTimes.has(this.deps.options.nodeName)) return true;
+    mark("a former member's address has a node that does not know the seed");
+    this.expected.delete(member);
+    this.missing = this.missing.filter((one) => one !== member);
+    return false;
   }
 
   private belongsToCluster(name: string): boolean {

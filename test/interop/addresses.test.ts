@@ -221,9 +221,9 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
   test("an agent that no member can connect to is not offered as a service, until they can", async () => {
     const network = await sandbox.network();
     const [here, there] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
-    const profile = "-profile=local";
-    const seed = await sandbox.startAgent({ kind: "ours", name: "seed", host: here, place, args: [profile] });
-    const args = [profile, "-advertise=10.77.0.200", "-service=web:80"];
+
+    const seed = await sandbox.startAgent({ kind: "ours", name: "seed", host: here, place });
+    const args = ["-advertise=10.77.0.200", "-service=web:80"];
     const web = await sandbox.startAgent({
       kind: "ours",
       name: "web",
@@ -235,11 +235,14 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
     });
     const witnesses = [seed, web];
     const expectListed = (health: string) =>
-      waitFor(async () => expect((await seed.command(["services"])).stdout).toContain(`10.77.0.200:80  ${health}`), {
-        what: `the service to be ${health}`,
-        deadlineMs: 45_000,
-        witnesses,
-      });
+      waitFor(
+        async () => expect((await seed.command(["services"], "ours")).stdout).toContain(`10.77.0.200:80  ${health}`),
+        {
+          what: `the service to be ${health}`,
+          deadlineMs: 45_000,
+          witnesses,
+        },
+      );
     await expectListed("down");
     expect(web.log).toMatch(/No member can connect to this node at 10.77.0.200:7946.*-advertise/);
     onHost(there, "ip", "address", "add", "10.77.0.200/24", "dev", "eth0");

@@ -77,6 +77,18 @@ test.each([1_000, 3_000, 6_000])("without UDP, connections with a latency of %i 
   expectNoChange(300_000);
 });
 
+test.each([300, 3_000, 12_000].flatMap((connectionMs) => [0, 1].map((loss) => [connectionMs, loss])))(
+  "a cluster that needs %i ms for each connection withdraws no service (loss of UDP: %i)",
+  (connectionMs, loss) => {
+    const { network, nodes, expectNoChange } = start(4);
+    network.setLink(undefined, undefined, { loss });
+    for (const { host } of nodes) host.process.processor.slow({ connectionMs, packetMs: connectionMs / 10 });
+    expectNoChange(180_000);
+    for (const { host } of nodes) host.process.processor.restore();
+    expectNoChange(60_000);
+  },
+);
+
 test("a member keeps a service whose port is open, although its gossip port is not", () => {
   const { network, web, expectNoChange } = start(2, { memberlist: elsewhere });
   const handler = { opened() {}, received() {}, ended() {}, closed() {} };

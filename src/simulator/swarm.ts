@@ -320,6 +320,13 @@ const faults: Readonly<Record<string, Draw>> = {
     begin: [{ kind: "pause", nodes: swarm.some(0.3), forMs: swarm.between(500, 40_000) }],
     end: [],
   }),
+  /** The processors are short of time, mostly all of them. An idle node handles about 5 packets a second. */
+  slow: (swarm) => {
+    const packetMs = swarm.pick([5, 50, 150, 400]);
+    const nodes = swarm.chance(0.7) ? ["all"] : swarm.some(0.5);
+    const processor = { packetMs, connectionMs: 10 * packetMs };
+    return { begin: [{ kind: "slow", nodes, processor, forMs: swarm.between(2_000, 60_000) }], end: [] };
+  },
   drift: (swarm) => ({
     begin: [{ kind: "drift", nodes: swarm.some(0.3), rate: swarm.pick([0.5, 0.9, 1.1, 2]) }],
     end: [{ kind: "drift", nodes: ["all"], rate: 1 }],

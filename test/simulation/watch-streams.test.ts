@@ -84,6 +84,19 @@ describe("a stream to a member that is closely watched", () => {
     expect(streamsOf(first!)).toBe(2 * watchers);
   });
 
+  it("is opened half a minute later if the member was too slow to answer", () => {
+    const cluster = grown(5);
+    const last = cluster.nodes.at(-1)!;
+    last.host.pause();
+    last.host.transport.resetStreams();
+    cluster.run(1_000);
+    last.host.resume();
+    cluster.run(25_000);
+    expect(streamsOf(last)).toBe(watchers);
+    cluster.run(5_000);
+    expect(streamsOf(last)).toBe(2 * watchers);
+  });
+
   it("is tried once with members that do not keep it, as HashiCorp's, and costs them no pings", () => {
     const cluster = grown(4, 1, { pushPullIntervalMs: 0 });
     const others = ["10.0.1.1", "10.0.1.2", "10.0.1.3"].map((address) => new Puppet(cluster.network, address));

@@ -1,4 +1,5 @@
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
+import { Backoff } from "../../base/backoff.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Deps } from "../deps.ts";
 import type { Member } from "../members/member.ts";
@@ -16,6 +17,8 @@ const endToRetrySpreadMs = 60;
 const endToEndMinMs = 10_000;
 /** HashiCorp's agents do not keep streams. Asking them again only matters after an upgrade, and costs a connection. */
 const retryMs = 300_000;
+/** A member that did not answer in time may only be slow for a while. The wait doubles up to `retryMs`. */
+const retryAfterTimeoutMs = 30_000;
 
 /**
  * A member that this node watches by means of a stream that both keep open. When the member's process dies, its kernel
@@ -25,6 +28,7 @@ export class WatchedPeer {
   private readonly deps: Deps;
   private readonly member: Member;
   private readonly refused: () => void;
+  private readonly timeouts = new Backoff(retryAfterTimeoutMs, retryMs);
   private stream: StreamConversation | undefined;
   private timer: Timer | undefined;
   private lastEndMs = Number.NEGATIVE_INFINITY;
@@ -62,7 +66,9 @@ export class WatchedPeer {
     const nowMs = clock.monotonicMs();
     const hasEnded = outcome.kind === "closed" && nowMs - this.lastEndMs >= endToEndMinMs;
     if (hasEnded) this.lastEndMs = nowMs;
-    const delayMs = hasEnded ? endToRetryMs + endToRetrySpreadMs * random.fraction() : retryMs;
+    const isTimeout = outcome.kind === "failed" && outcome.failure?.kind === "timeout";
+    const restMs = isTimeout ? this.timeouts.nextMs() : retryMs;
+    const delayMs = hasEnded ? endToRetryMs + endToRetrySpreadMs * random.fraction() : restMs;
     this.timer = timers.after(delayMs, () => this.open());
     if (isRefused(outcome)) this.refused();
   }

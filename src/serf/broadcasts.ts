@@ -77,7 +77,8 @@ export class Broadcasts {
 
   /** Passes on a message of another node. Large messages come to each member from their sender. */
   passOn(queue: BroadcastQueue, message: Uint8Array): void {
-    if (!this.large.isLarge(message.length)) queue.queue({ message, origin: "elsewhere" });
+    if (!this.large.isLarge(message.length))
+      queue.queue({ message, origin: "elsewhere", isAboutMember: queue === this.intents });
   }
 
   /** As `LargeMessages.drain`. */

@@ -13,6 +13,9 @@ const choiceStream = 0xd000_0000;
 /** All nodes start within this time. */
 const startMs = 1_000;
 const sampleMs = 100;
+/** The longest wait for the gossip about the joins to end, before the idle traffic is measured. */
+const joinNewsMsMax = 10_000;
+
 /** The work of each phase, relative to one second of the quiet phase. Measured with 300 nodes. */
 const formedWork = 15;
 const joiningWork = 60;
@@ -201,6 +204,10 @@ export class Forecast {
 
   private *measureTraffic(): Generator<void, void> {
     this.enter("quiet");
+    const hasNews = ({ memberlistInside, serfInside }: SimulatedNode) =>
+      memberlistInside.broadcasts.length + serfInside.broadcasts.intents.length > 0;
+    // A lone node keeps its news, and on a bad network there is always some.
+    if (this.options.nodes > 1) yield* this.passUntil(() => !this.simulation.running.some(hasNews), joinNewsMsMax);
     const { traffic } = this.simulation.network;
     const { packets, packetBytes, streamBytes } = traffic;
     const { nodes, quietMs } = this.options;

@@ -13,6 +13,11 @@ export interface Broadcast {
   readonly key?: string;
   /** "here" if it is not given. */
   readonly origin?: BroadcastOrigin;
+  /**
+   * True if a message of the layer above is about a member, as all of memberlist's own are.
+   * @internal
+   */
+  readonly isAboutMember?: boolean;
   /** @deprecated Without effect. */
   readonly isArrival?: boolean;
   /** The broadcast was sent often enough, replaced or dropped. Called once; it may queue broadcasts. */

@@ -26,6 +26,10 @@ const rounds = [
   { afterMs: 36, share: 0.75 },
 ] as const;
 
+/** More updates about members than this, without a pause of `churnPauseMs` between them, are churn. */
+const churnUpdates = 8;
+const churnPauseMs = 2_000;
+
 /** When this number of members has had a turn, all get one again. In a larger cluster, random choices rarely repeat. */
 const turnMax = 64;
 /** The limit on gossip rounds at a shutdown. */
@@ -41,6 +45,8 @@ export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
  * copies of every new broadcast to random members, at once and a few milliseconds later. With "eager" and "timer", a
  * few random members get a packet every gossip interval, as in HashiCorp's memberlist. The timer runs only while
  * something is pending.
+ *
+ * Updates about members multiply when a cluster is short of processor time, so they can lose that haste: see `canWait`.
  */
 export class Dissemination {
   private readonly deps: Deps;
@@ -56,6 +62,8 @@ export class Dissemination {
   private roundTimer: Timer | undefined;
   /** The names of the members that have had their turn to get a copy. */
   private readonly reached = new Set<string>();
+  /** The updates about members that other nodes have sent since the last pause. */
+  private readonly updates = { count: 0, lastMs: Number.NEGATIVE_INFINITY };
 
   constructor(deps: Deps) {
     const { broadcasts, clock, delegates, options, random, timers } = deps;
@@ -107,16 +115,33 @@ export class Dissemination {
   }
 
   /** Returns the number of transmissions besides those from the queue: see `QueuedListener`. */
-  private queued({ message, origin = "here" }: Broadcast, isUser: boolean): number {
+  private queued(broadcast: Broadcast, isUser: boolean): number {
+    const { message, origin = "here" } = broadcast;
     if (this.kind === "none") return 0;
     this.gossipTimer.start();
     this.hasQueuedOwn ||= isUser && origin === "here" && !this.sendsDirectly;
-    if (this.kind === "timer" || origin === "everywhere") return 0;
+    if (this.kind === "timer" || origin === "everywhere" || this.canWait(broadcast, isUser)) return 0;
     // After the current call, so that all broadcasts of one call share packets.
     this.directTimer ??= this.deps.timers.after(0, () => this.sendBegun());
     if (origin === "elsewhere" || !this.sendsDirectly) return 0;
     this.begun.push(isUser ? encodeMessage({ kind: "user", payload: message }) : message);
     return 1;
+  }
+
+  /**
+   * Whether a broadcast is left to the gossip timer, which has a fixed rate and lets updates share packets. A node that
+   * sees slowness leaves its own suspicions to it, since they are probably wrong. Updates of other nodes about members
+   * wait then too, and during churn if their origin has reached all members.
+   */
+  private canWait({ message, origin = "here", isAboutMember }: Broadcast, isUser: boolean): boolean {
+    const { clock, strain, table } = this.deps;
+    if (isUser && !isAboutMember) return false;
+    if (origin === "here") return !isUser && message[0] === messageTypes.suspect && strain.factor > 1;
+    const { updates } = this;
+    const nowMs = clock.monotonicMs();
+    updates.count = nowMs - updates.lastMs < churnPauseMs ? updates.count + 1 : 1;
+    updates.lastMs = nowMs;
+    return strain.factor > 1 || (updates.count > churnUpdates && table.length <= directMax);
   }
 
   private sendBegun(): void {

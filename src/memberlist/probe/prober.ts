@@ -214,7 +214,6 @@ export class Prober {
     const stillOpen = probe.fallback?.isOpen === true;
     this.release(probe);
     this.current = undefined;
-    awareness.applyDelta(verdict.healthDelta);
     metrics.sample("memberlist.probeNode", clock.monotonicMs() - probe.startedMs);
     const { incarnation, name } = probe.target;
     if (verdict.kind === "suspect") {
@@ -226,6 +225,8 @@ export class Prober {
       const advice = "other probes failed, network may be misconfigured";
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }
+    // After the suspicion, which spreads as the health before this probe allows. Any failed member worsens it.
+    awareness.applyDelta(verdict.healthDelta);
     if (this.turnMissed) {
       this.turnMissed = false;
       this.handleTurn();

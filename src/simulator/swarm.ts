@@ -1,11 +1,13 @@
 import type { MemberlistOptions } from "../memberlist/options.ts";
 import type { Scenario, Step } from "./scenario.ts";
 import { SeededRandom } from "./seeded-random.ts";
+import { addSlowness } from "./swarm-slowness.ts";
 
 /** The random number stream for scenarios. */
 const swarmStream = 0xa000_0000;
-/** A separate stream, so that the number of hosts does not affect the rest of the scenario. */
+/** Separate streams, so that the number of hosts and slow processors do not affect the rest of the scenario. */
 const hostsStream = 0xa800_0000;
+const slownessStream = 0xac00_0000;
 /** The share of scenarios in which nodes share hosts, and the possible numbers of hosts. */
 const sharedHosts = { share: 0.2, counts: [1, 1, 2, 3] } as const;
 /** The gossip interval of the LAN profile. */
@@ -38,7 +40,9 @@ type Draw = (swarm: Swarm) => Episode;
  */
 export function drawScenario(seed: number, { ticks }: SwarmOptions): Scenario {
   const swarm = new Swarm(new SeededRandom(seed, swarmStream));
-  return { ...swarm.draw(ticks * tickMs), hosts: drawHosts(new SeededRandom(seed, hostsStream)) };
+  const scenario = swarm.draw(ticks * tickMs);
+  const steps = addSlowness(scenario.steps, new SeededRandom(seed, slownessStream));
+  return { ...scenario, steps, hosts: drawHosts(new SeededRandom(seed, hostsStream)) };
 }
 
 /** Returns undefined if each node has its own host. */
@@ -320,13 +324,6 @@ const faults: Readonly<Record<string, Draw>> = {
     begin: [{ kind: "pause", nodes: swarm.some(0.3), forMs: swarm.between(500, 40_000) }],
     end: [],
   }),
-  /** The processors are short of time, mostly all of them. An idle node handles about 5 packets a second. */
-  slow: (swarm) => {
-    const packetMs = swarm.pick([5, 50, 150, 400]);
-    const nodes = swarm.chance(0.7) ? ["all"] : swarm.some(0.5);
-    const processor = { packetMs, connectionMs: 10 * packetMs };
-    return { begin: [{ kind: "slow", nodes, processor, forMs: swarm.between(2_000, 60_000) }], end: [] };
-  },
   drift: (swarm) => ({
     begin: [{ kind: "drift", nodes: swarm.some(0.3), rate: swarm.pick([0.5, 0.9, 1.1, 2]) }],
     end: [{ kind: "drift", nodes: ["all"], rate: 1 }],

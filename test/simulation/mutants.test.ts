@@ -334,7 +334,8 @@ describe("a planted bug is found:", () => {
 
   test("a node that does not announce its new address", () => {
     mutate(OwnName.prototype, "move", () => undefined);
-    expectOnlyWithBug("agreement", { steps: [...formed, { kind: "move", nodes: ["n2"] }, { kind: "calm" }] });
+    const calm: Step = { kind: "calm", withinMs: 60_000 };
+    expectOnlyWithBug("agreement", { steps: [...formed, { kind: "move", nodes: ["n2"] }, calm] });
   });
 
   test("a member that accepts no call", () => {

@@ -131,7 +131,7 @@ export class Dissemination {
   /**
    * Whether a broadcast is left to the gossip timer, which has a fixed rate and lets updates share packets. A node that
    * sees slowness leaves its own suspicions to it, since they are probably wrong. Updates of other nodes about members
-   * wait then too, and during churn if their origin has reached all members.
+   * wait then too, and during churn if their origin has reached all members, except for deaths.
    */
   private canWait({ message, origin = "here", isAboutMember }: Broadcast, isUser: boolean): boolean {
     const { clock, strain, table } = this.deps;
@@ -141,7 +141,8 @@ export class Dissemination {
     const nowMs = clock.monotonicMs();
     updates.count = nowMs - updates.lastMs < churnPauseMs ? updates.count + 1 : 1;
     updates.lastMs = nowMs;
-    return strain.factor > 1 || (updates.count > churnUpdates && table.length <= directMax);
+    const isDeath = !isUser && message[0] === messageTypes.dead;
+    return strain.factor > 1 || (updates.count > churnUpdates && table.length <= directMax && !isDeath);
   }
 
   private sendBegun(): void {

@@ -7,7 +7,7 @@ const nat = { address: "10.0.2.15", port: 7946 };
 const advice = "Set -advertise on both machines to an address that other members can reach";
 
 function warnings(node: ClusterNode): readonly string[] {
-  return linesWith(node, "-advertise");
+  return linesWith(node, advice);
 }
 
 describe("two machines that advertise one address", () => {

@@ -1,11 +1,13 @@
 import type { MemberlistOptions } from "../memberlist/options.ts";
 import type { Scenario, Step } from "./scenario.ts";
 import { SeededRandom } from "./seeded-random.ts";
+import { addSlowness } from "./swarm-slowness.ts";
 
 /** The random number stream for scenarios. */
 const swarmStream = 0xa000_0000;
-/** A separate stream, so that the number of hosts does not affect the rest of the scenario. */
+/** Separate streams, so that the number of hosts and slow processors do not affect the rest of the scenario. */
 const hostsStream = 0xa800_0000;
+const slownessStream = 0xac00_0000;
 /** The share of scenarios in which nodes share hosts, and the possible numbers of hosts. */
 const sharedHosts = { share: 0.2, counts: [1, 1, 2, 3] } as const;
 /** The gossip interval of the LAN profile. */
@@ -38,7 +40,9 @@ type Draw = (swarm: Swarm) => Episode;
  */
 export function drawScenario(seed: number, { ticks }: SwarmOptions): Scenario {
   const swarm = new Swarm(new SeededRandom(seed, swarmStream));
-  return { ...swarm.draw(ticks * tickMs), hosts: drawHosts(new SeededRandom(seed, hostsStream)) };
+  const scenario = swarm.draw(ticks * tickMs);
+  const steps = addSlowness(scenario.steps, new SeededRandom(seed, slownessStream));
+  return { ...scenario, steps, hosts: drawHosts(new SeededRandom(seed, hostsStream)) };
 }
 
 /** Returns undefined if each node has its own host. */

@@ -1,12 +1,11 @@
 /** Judges the tests of the paths between members. */
 
 import { formatEndpoint } from "../base/address.ts";
-import type { PathFacts } from "../rpc/examination.ts";
+import { closedText, refusedText } from "./address-symptoms.ts";
 import type { FindingId, Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { type Facts, type Path, pathsOf, reportsOf } from "./facts.ts";
+import { lossSymptoms } from "./loss-symptoms.ts";
 import { groupNames, listNames } from "./names.ts";
-
-type Path = PathFacts & { readonly from: string };
 
 /** Something that fails from one member to another. */
 interface Break {
@@ -14,18 +13,17 @@ interface Break {
   readonly from: string;
   readonly to: string;
   readonly what: string;
+  readonly mayBeLoss?: boolean;
 }
 
 /** The cause of these can be at either end. */
 const twoSided: readonly FindingId[] = ["udp-blocked", "tcp-blocked", "large-packets-dropped"];
 
-export function networkSymptoms(facts: Facts): Symptom[] {
+/** The addresses of the members in `displaced` lead to something else. That explains all but a lack of any answer. */
+export function networkSymptoms(facts: Facts, displaced: ReadonlySet<string>): Symptom[] {
   const reports = reportsOf(facts);
   const alive = new Map(facts.members.filter(({ status }) => status === "alive").map((one) => [one.name, one]));
-  const paths: Path[] = [
-    ...facts.examinations.flatMap(({ path }) => (path === undefined ? [] : { ...path, from: facts.agent })),
-    ...reports.flatMap(({ name, paths }) => paths.map((path) => ({ ...path, from: name }))),
-  ].filter(({ to }) => alive.has(to));
+  const paths = pathsOf(facts).filter(({ to }) => alive.has(to));
   const byPair = new Map(paths.map((path) => [pairKey(path.from, path.to), path]));
   const tested = paths.flatMap((path) => judgePath(path, byPair.get(pairKey(path.to, path.from))));
   // Streams show blocks between members that no test covered.
@@ -33,24 +31,29 @@ export function networkSymptoms(facts: Facts): Symptom[] {
   const streams = reports.flatMap(({ name: from, overTcp }) =>
     overTcp
       .filter((to) => alive.has(to) && !known.has(pairKey(from, to)))
-      .map((to): Break => ({ id: "udp-blocked", from, to, what: "packets go over TCP instead" })),
+      .map((to): Break => ({ id: "udp-blocked", from, to, what: "packets go over TCP instead", mayBeLoss: true })),
   );
   // Acks go to the advertised address. If that is wrong, UDP fails without being blocked.
   const reached = new Set(paths.filter(({ tcp }) => tcp === "ok").map(({ to }) => to));
   const lost = new Set(
     tested.filter(({ id, to }) => id === "address-unreachable" && !reached.has(to)).map(({ to }) => to),
   );
-  const breaks = [...tested, ...streams].filter(
-    ({ id, from, to }) => id !== "udp-blocked" || !(lost.has(from) || lost.has(to)),
-  );
   const place = (name: string) => (alive.has(name) ? `${name} (${formatEndpoint(alive.get(name)!)})` : name);
-  return [...new Set(breaks.map(({ id }) => id))].flatMap((id) =>
-    summarize(
-      id,
-      breaks.filter((one) => one.id === id),
-      place,
-    ),
-  );
+  const losses = lossSymptoms(paths, place);
+  const lossy = new Set(losses.flatMap(({ members }) => members));
+  const touches = (names: ReadonlySet<string>, { from, to }: Break) => names.has(from) || names.has(to);
+  // Packet loss also delays connections, and makes members use streams. A firewall would stop all connections.
+  const fitsLoss = (one: Break) =>
+    one.mayBeLoss && touches(lossy, one) && (one.id !== "tcp-blocked" || reached.has(one.to));
+  const breaks = [...tested, ...streams]
+    .filter((one) => one.id !== "udp-blocked" || !(touches(lost, one) || touches(displaced, one)))
+    .filter(({ id, to }) => id === "address-unreachable" || !displaced.has(to))
+    .filter((one) => !fitsLoss(one))
+    .map((one) =>
+      one.mayBeLoss && touches(lossy, one) ? { ...one, what: `${one.what}. Packet loss can also cause this` } : one,
+    );
+  const ofKind = (id: FindingId) => breaks.filter((one) => one.id === id);
+  return [...losses, ...[...new Set(breaks.map(({ id }) => id))].flatMap((id) => summarize(id, ofKind(id), place))];
 }
 
 function judgePath(path: Path, reverse: Path | undefined): Break[] {
@@ -70,28 +73,31 @@ function judgePath(path: Path, reverse: Path | undefined): Break[] {
   return breaks;
 }
 
-function judgeTcp({ tcp, udp, detail }: Path): Pick<Break, "id" | "what"> {
-  if (tcp === "silent")
-    return { id: "overloaded", what: "the host accepts connections, but the agent does not answer" };
+function judgeTcp({ tcp, udp, detail }: Path): Omit<Break, "from" | "to"> {
+  if (tcp === "silent") {
+    const causes = udp ? "" : ". It is overloaded or stopped, or it is down behind a proxy";
+    return {
+      id: "overloaded",
+      what: `the host accepts connections, but the agent does not answer${causes}`,
+      mayBeLoss: udp,
+    };
+  }
   if (tcp === "closed" && udp)
     return { id: "overloaded", what: "the agent answers over UDP, but closes new connections" };
-  if (tcp === "closed" || tcp === "rejected") return { id: "member-rejects", what: detail };
+  if (tcp === "closed") return { id: "member-rejects", what: closedText };
+  if (tcp === "rejected") return { id: "member-rejects", what: detail };
   const connections = `TCP connections ${tcp === "refused" ? "are refused" : "get no answer"}`;
   return udp
-    ? { id: "tcp-blocked", what: `${connections}, but UDP works` }
-    : { id: "address-unreachable", what: `${connections}, and UDP pings get no answer` };
+    ? { id: "tcp-blocked", what: `${connections}, but UDP works`, mayBeLoss: tcp === "unreachable" }
+    : {
+        id: "address-unreachable",
+        what: `${connections}, and UDP pings get no answer${tcp === "refused" ? `. ${refusedText}` : ""}`,
+      };
 }
 
 /** Attributes each break to the end that has more of them, so that one firewall concerns one member and not all. */
 function summarize(id: FindingId, breaks: readonly Break[], place: (name: string) => string): Symptom[] {
-  const ends = breaks.flatMap(
-    ({ from, to }) =>
-      [
-        [from, to],
-        [to, from],
-      ] as const,
-  );
-  const counts = new Map(groupNames(ends).map(([name, others]) => [name, new Set(others).size]));
+  const counts = countPartners(breaks);
   const isAtSender = ({ from, to }: Break) => twoSided.includes(id) && counts.get(from)! > counts.get(to)!;
   // If both ends have as many breaks, the tests cannot tell them apart.
   const isTied = (name: string, other: string) => twoSided.includes(id) && counts.get(name) === counts.get(other);
@@ -108,6 +114,12 @@ function summarize(id: FindingId, breaks: readonly Break[], place: (name: string
       evidence: `From ${from} to ${to}: ${what}`,
     };
   });
+}
+
+/** For each member, the number of others with which it has such a path. */
+function countPartners(paths: readonly Pick<Break, "from" | "to">[]): Map<string, number> {
+  const ends = paths.flatMap(({ from, to }) => [[from, to] as const, [to, from] as const]);
+  return new Map(groupNames(ends).map(([name, others]) => [name, new Set(others).size]));
 }
 
 function pairKey(from: string, to: string): string {

@@ -43,7 +43,8 @@ export interface SocketTransportOptions {
 export class SocketTransport implements Transport {
   bound: Endpoint;
   /** Returns the reason to close a new stream before it carries any data. */
-  screen: (remote: Endpoint, direction: "incoming" | "outgoing") => string | undefined = () => undefined;
+  screen: (remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string) => string | undefined = () =>
+    undefined;
   private udp: UdpSocket;
   private tcp: Server;
   private readonly options: SocketTransportOptions;
@@ -149,7 +150,9 @@ export class SocketTransport implements Transport {
       return stream;
     }
     stream.handle(handler);
-    stream.awaitConnection(timeoutMs, dialTimeoutText(formatEndpoint(to)), () => this.screen(to, "outgoing"));
+    stream.awaitConnection(timeoutMs, dialTimeoutText(formatEndpoint(to)), () =>
+      this.screen(to, "outgoing", socket.localAddress),
+    );
     return stream;
   }
 
@@ -200,7 +203,8 @@ export class SocketTransport implements Transport {
     }
     const remote = this.fromSocket({ address: remoteAddress, port: remotePort });
     const stream = new SocketStream(socket, remote, this.streams);
-    if (this.screen(remote, "incoming") === undefined) stream.handle(this.receiver.acceptStream(stream));
+    const local = this.fromSocket({ address: socket.localAddress ?? "", port: 0 });
+    if (this.screen(remote, "incoming", local.address) === undefined) stream.handle(this.receiver.acceptStream(stream));
     else stream.destroy();
   }
 

@@ -1,0 +1,29 @@
+/** Collects what an agent knows of its network, and of nodes that are not live members. */
+
+import { formatEndpoint } from "../../base/address.ts";
+import { type NamedAddress, namesMax, type Surroundings } from "../../rpc/examination.ts";
+import { wasInCluster } from "../data-dir/former-cluster.ts";
+import type { ExaminedParts } from "./examined-parts.ts";
+import { examineAddress } from "./own-address.ts";
+import type { SeedFacts } from "./seed-tests.ts";
+
+export async function describeSurroundings(
+  parts: ExaminedParts,
+  { outsideSeeds, hasMemberSeed }: SeedFacts,
+): Promise<Surroundings> {
+  const { joining, membership } = parts.agent.serf;
+  const failed = membership.withStatus("failed").map((one) => ({ name: one.name, address: formatEndpoint(one) }));
+  return {
+    outsideSeeds,
+    hasMemberSeed,
+    failed: firstByName(failed),
+    unmet: firstByName(joining.unmet),
+    isLeftAlone: !joining.hasJoined && !joining.isLooking && wasInCluster(parts.config().dataDir),
+    ...(await examineAddress(parts)),
+  };
+}
+
+/** All members choose the same ones, so that their reports can be compared. */
+function firstByName(members: readonly NamedAddress[]): NamedAddress[] {
+  return [...members].sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, namesMax);
+}

@@ -71,6 +71,12 @@ describe("a push/pull", () => {
       { ...sinceStart, gossip: { fromMs: 1_100, untilMs: 10_010 } },
       false,
     ],
+    [
+      "without ages after a noticed restart trusts the gossip before it",
+      { isFirst: true, own: newcomer, listing: "gone", hasAges: false },
+      { ...sinceStart, gossip: { fromMs: 1_100, untilMs: nowMs } },
+      false,
+    ],
     ["with ages after such a restart needs no gossip", { isFirst: true, listing: "living" }, sinceStart, false],
     ["between members skips nothing more", { listing: "living" }, joined, false],
     ["of a late return skips by time", { listing: "gone", returnTime: 8 }, { ...joined, sinceTime: 8 }, false],

@@ -19,7 +19,7 @@ export interface Horizon {
   readonly sinceMs: number;
   /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
   readonly sinceTime: number;
-  /** The members send no ages, and did not notice this node's restart. What they gossip to it in this period is new. */
+  /** The members send no ages, and knew this node before its restart. What they gossip to it in this period is new. */
   readonly gossip?: {
     readonly fromMs: number;
     readonly untilMs: number;
@@ -110,12 +110,12 @@ export function moveHorizon(
   const lacksAges = events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
   if (isFirst) {
     const sinceMs = own !== undefined && listing === "none" ? own.beganMs : startedMs;
-    const gossip = { fromMs: startedMs + repeatMs, untilMs: nowMs + inFlightMs };
+    const gossip = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
     return {
       restoredTime: horizon.restoredTime,
       sinceMs,
       sinceTime,
-      ...(listing === "living" && lacksAges && eventTime - earlyTime < backlogTimes && { gossip }),
+      ...(listing !== "none" && lacksAges && eventTime - earlyTime < backlogTimes && { gossip }),
     };
   }
   if (returnTime !== undefined) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, returnTime) };

@@ -42,8 +42,8 @@ export class SeedKnocks {
     const memberlist = this.deps.memberlist();
     const { random } = this.host;
     if (random.below(memberlist.aliveCount) >= knockersMax) return;
-    const alive = memberlist.members().filter(({ state }) => state === "alive");
-    const byPlace = new Map(alive.map((member) => [formatEndpoint(member), member]));
+    // A suspected seed may only be slow, so it gets packets, and no streams.
+    const byPlace = new Map(memberlist.members().map((member) => [formatEndpoint(member), member]));
     const find = (endpoint: Endpoint) => byPlace.get(formatEndpoint(endpoint));
     const addresses = [...this.found.keys()];
     // Of several seeds that are alive, a restarted one finds the others by itself. So one of them is enough.

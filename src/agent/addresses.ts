@@ -1,10 +1,10 @@
 import { promises as dns } from "node:dns";
 import { canonicalIp, type Endpoint, memberPortDefault } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
-import type { AddressSource } from "../host/address-watch.ts";
 import { isAnyAddress } from "../host/advertised-address.ts";
 import { chooseInterfaceAddress } from "../host/interface-address.ts";
 import { chooseFirstAddress } from "../host/machine-addresses.ts";
+import type { AddressSource } from "../host/movable-node.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
 
 /** The addresses of an agent: where it listens, and what it advertises to other members. */

@@ -15,6 +15,7 @@ import {
   type Situation,
 } from "./advertised-address.ts";
 import { readMachine } from "./machine-addresses.ts";
+import type { AddressSource, MovableNode } from "./movable-node.ts";
 
 /** Node has no event for a changed address. This is less than members need to mark a node as failed. */
 const lookEveryMs = 2_000;
@@ -24,25 +25,6 @@ const explanations: Partial<Record<Choice["reason"], string>> = {
   route: ", which leads to the members. To set the address yourself, use -advertise",
   listed: ", at which the members know it",
 };
-
-/** The node whose address is watched. */
-export interface MovableNode {
-  readonly localMember: Endpoint;
-  readonly membership: { readonly size: number };
-  readonly reach: { readonly isUnanswered: boolean };
-  readonly memberlist: {
-    readonly names: { readonly own: { readonly holder: (Endpoint & { readonly state: string }) | undefined } };
-  };
-  move(to: Endpoint): void;
-}
-
-/** Where a node's addresses come from. */
-export interface AddressSource {
-  /** The operator has set the advertised address. It never changes. */
-  readonly isConfigured: boolean;
-  /** The node has taken its bind address from this interface. */
-  readonly interfaceName?: string | undefined;
-}
 
 export interface AddressWatchDeps extends Pick<Host, "clock" | "logger" | "timers"> {
   /** Where the sockets listen. "::" includes all IPv4 addresses. */

@@ -1,8 +1,9 @@
 import type { Host, Logger, Metrics } from "../base/host.ts";
-import { type AddressSource, AddressWatch, type MovableNode } from "./address-watch.ts";
+import { AddressWatch } from "./address-watch.ts";
 import { type BoundSockets, bindDualStack, bindSockets } from "./bind-sockets.ts";
 import { FileStorage } from "./file-storage.ts";
 import { type MethodLogger, silentLogger, silentMetrics, singleLineLogger, toLogger } from "./loggers.ts";
+import type { AddressSource, MovableNode } from "./movable-node.ts";
 import { nodeClock } from "./node-clock.ts";
 import { NodeRandom } from "./node-random.ts";
 import { NodeResolver } from "./node-resolver.ts";

@@ -1,0 +1,22 @@
+/** What the watch over a node's address needs to know of the node. */
+
+import type { Endpoint } from "../base/address.ts";
+
+/** The node whose address is watched. */
+export interface MovableNode {
+  readonly localMember: Endpoint;
+  readonly membership: { readonly size: number };
+  readonly reach: { readonly isUnanswered: boolean };
+  readonly memberlist: {
+    readonly names: { readonly own: { readonly holder: (Endpoint & { readonly state: string }) | undefined } };
+  };
+  move(to: Endpoint): void;
+}
+
+/** Where a node's addresses come from. */
+export interface AddressSource {
+  /** The operator has set the advertised address. It never changes. */
+  readonly isConfigured: boolean;
+  /** The node has taken its bind address from this interface. */
+  readonly interfaceName?: string | undefined;
+}

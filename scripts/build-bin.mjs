@@ -22,6 +22,7 @@ const bundles = [
   "serf-plugin-thread",
   "serf-plugins",
   "serf-re2js",
+  "serf-dns-packet",
 ];
 
 run(process.execPath, join(root, "scripts/prepare.mjs"), "--command");

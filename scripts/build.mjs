@@ -3,7 +3,7 @@
 // - serf-agent.cjs: `serf agent` and `serf dev`. They are large, so the other commands do not load them.
 // - serf-simulate.cjs and serf-dashboard.cjs: `serf simulate` and `serf dashboard`, separate for the same reason.
 // - serf-plugin-thread.cjs: the code of a plugin's thread, with the built-in plugins.
-// - serf-re2js.cjs: regular expressions for the agent.
+// - serf-re2js.cjs and serf-dns-packet.cjs: regular expressions and multicast DNS for the agent.
 // - serf-plugins.cjs: `serf-ts/plugins`, for plugins without their own copy.
 // - the library, see build-library.mjs.
 // - man: the manual pages.
@@ -80,6 +80,7 @@ const lateModules = {
   ...Object.fromEntries(Object.entries(lateFunctions).map(([path, names]) => [path, forwardCalls(path, names)])),
   "node:worker_threads":
     'export function Worker(...given) { return new (require("node:worker_threads").Worker)(...given); }',
+  "dns-packet": forwardCalls("./serf-dns-packet.cjs", ["decode", "encode"]),
   re2js: 'export const RE2JS = { compile: (expression) => require("./serf-re2js.cjs").RE2JS.compile(expression) };',
 };
 /** The command only needs this module for a remote agent, because the executable has its own sockets. */
@@ -103,10 +104,13 @@ function loadedLate(modules) {
   return {
     name: "loaded-late",
     setup(bundle) {
-      bundle.onResolve({ filter: /^(node:|re2js$)/ }, ({ path, kind }) =>
+      bundle.onResolve({ filter: /^(node:|re2js$|dns-packet$)/ }, ({ path, kind }) =>
         kind === "import-statement" && path in modules ? { path, namespace } : undefined,
       );
-      bundle.onResolve({ filter: /^\.\/serf-re2js\.cjs$/, namespace }, ({ path }) => ({ path, external: true }));
+      bundle.onResolve({ filter: /^\.\/serf-(re2js|dns-packet)\.cjs$/, namespace }, ({ path }) => ({
+        path,
+        external: true,
+      }));
       bundle.onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: modules[path], resolveDir: root }));
     },
   };
@@ -124,6 +128,7 @@ const bundles = [
   "serf-plugin-thread",
   "serf-plugins",
   "serf-re2js",
+  "serf-dns-packet",
   "serf-agent",
   "serf-simulate",
   "serf-dashboard",
@@ -138,8 +143,11 @@ await bundle(undefined, "serf-agent", {
   stdin: { contents: 'module.exports = require("./src/cli/commands/agent-bundle.ts");', resolveDir: root },
   plugins: [...plugins, loadedLate(lateModules)],
 });
-// V8 keeps the source text of loaded modules in memory. This module is large, and few agents need it.
-await bundle(undefined, "serf-re2js", { stdin: { contents: 'module.exports = require("re2js");', resolveDir: root } });
+// V8 keeps the source text of loaded modules in memory. These modules are large, and few agents need them.
+for (const name of ["re2js", "dns-packet"])
+  await bundle(undefined, `serf-${name}`, {
+    stdin: { contents: `module.exports = require("${name}");`, resolveDir: root },
+  });
 await bundle("src/plugins/thread/main.ts", "serf-plugin-thread", {
   supported: {}, // import() stays: a plugin may be a module
   plugins: [dashboardApart],

@@ -58,6 +58,7 @@ const promised: Readonly<Record<string, string>> = {
     type AskedQuery, type CheckedWorld, type Checker, type CheckerFactory, type Deliveries, type Detection, type Dissemination,
     type Distribution, Forecast, type ForecastOptions, type ForecastPhase, type ForecastReport, type Latency,
     type LinkConditions, type Load, type LogLine, type MadeCall, type MemberChange, type NodeCondition, Observations, type Place,
+    type ProcessorCosts,
     type RecordingLogger, type RecordingMetrics, type Report, type RunOptions, type RunReport, type Sample,
     type SampleSummary, type Scenario, ScenarioRun, type Seen, type SentEvent, type SimulatedDisk, type SimulatedHost,
     SimulatedNetwork, type SimulatedNetworkOptions, type SimulatedNode, Simulation, type SimulationOptions, type Step,

@@ -101,7 +101,7 @@ const expectedMessages: Readonly<Record<string, PacketMessage>> = {
   nack: { kind: "nack", sequence: 65_535 },
   suspect: { kind: "suspect", incarnation: 3, node: "b", from: "a" },
   alive: { ...alive, incarnation: 70_000, port: 7946, meta: utf8Encode("meta") },
-  "alive, IPv4 in 16 bytes": { ...alive, port: 7946 },
+  "alive, IPv4 in 16 bytes": { ...alive, port: 7946, isAddressLong: true },
   "alive, IPv6": { ...alive, address: "fe80::1", port: 7946, meta: utf8Encode("x".repeat(300)) },
   "alive, no versions": { ...alive, port: 7946, versions: undefined },
   "alive, three versions": { ...alive, port: 7946, versions: undefined },
@@ -115,7 +115,7 @@ const expectedMessages: Readonly<Record<string, PacketMessage>> = {
 };
 
 /** Forms that the library takes but that neither we nor it writes of its own accord: the shorter form means the same. */
-const otherForms = new Set(["ack, empty payload", "alive, IPv4 in 16 bytes", "alive, three versions"]);
+const otherForms = new Set(["ack, empty payload", "alive, three versions"]);
 
 describe("the library's messages", () => {
   test("are all expected", () => {

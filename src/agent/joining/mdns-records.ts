@@ -5,11 +5,13 @@
 
 import { createHash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
-import { type Answer, AUTHORITATIVE_ANSWER, type DecodedPacket, decode, encode, type Question } from "dns-packet";
+import { type Answer, type DecodedPacket, decode, encode, type Question } from "dns-packet";
 import { canonicalIp, type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { type Rejected, rejected } from "../../base/rejected.ts";
 import { isLoopback } from "../../host/advertised-address.ts";
 
+/** The flag AA in the header of a message. */
+const authoritativeAnswer = 1 << 10;
 /** The port of all responders. Queries from another port expect plain DNS answers. */
 export const mdnsPort = 5353;
 
@@ -120,7 +122,7 @@ export class ServiceRecords {
     return encode({
       type: "response",
       id: isPlainDns ? (query.id ?? 0) : 0,
-      flags: AUTHORITATIVE_ANSWER,
+      flags: authoritativeAnswer,
       questions: isPlainDns ? questions.filter((question) => this.recordsFor(question).length > 0).slice(0, 1) : [],
       answers: [...answers],
       additionals,

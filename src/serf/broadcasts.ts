@@ -66,6 +66,8 @@ export class Broadcasts {
   /** Sends a message of this node to all members. */
   send(queue: BroadcastQueue, message: Uint8Array): void {
     if (this.large.isLarge(message.length)) this.large.send(message);
+    // Gossip can bring a member before the moment at which a new message goes to all of them.
+    else if (this.isWithheld(queue)) queue.queue({ message, origin: "everywhere" });
     else queue.queue({ message });
   }
 
@@ -95,7 +97,7 @@ export class Broadcasts {
     const messages: Uint8Array[] = [];
     let bytesLeft = bytesMax;
     for (const queue of this.inOrder) {
-      if (queue.length === 0 || (queue === this.events && this.options.withholdsEvents?.())) continue;
+      if (queue.length === 0 || this.isWithheld(queue)) continue;
       for (const message of queue.take(overheadBytes, bytesLeft)) {
         bytesLeft -= overheadBytes + message.length;
         this.host.metrics.sample("serf.msgs.sent", message.length);
@@ -123,5 +125,9 @@ export class Broadcasts {
       );
       queue.prune(depthMax);
     }
+  }
+
+  private isWithheld(queue: BroadcastQueue): boolean {
+    return queue === this.events && this.options.withholdsEvents?.() === true;
   }
 }

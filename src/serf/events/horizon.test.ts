@@ -63,7 +63,12 @@ describe("a push/pull", () => {
       true,
     ],
     ["of a first join with replay skips nothing", { isFirst: true, own: newcomer, replay: true }, openHorizon, false],
-    ["of a rejoin skips all before the start", { isFirst: true, own: newcomer, listing: "gone" }, sinceStart, false],
+    [
+      "of a rejoin skips all before the start",
+      { isFirst: true, own: newcomer, listing: "gone" },
+      { ...sinceStart, reserve: { fromMs: 1_100, untilMs: nowMs } },
+      false,
+    ],
     ["that a member begins with a new node skips all before its start", { isFirst: true }, sinceStart, false],
     [
       "without ages after an unnoticed restart also trusts gossip",
@@ -77,7 +82,12 @@ describe("a push/pull", () => {
       { ...sinceStart, gossip: { fromMs: 1_100, untilMs: nowMs } },
       false,
     ],
-    ["with ages after such a restart needs no gossip", { isFirst: true, listing: "living" }, sinceStart, false],
+    [
+      "with ages after such a restart keeps gossip in reserve",
+      { isFirst: true, listing: "living" },
+      { ...sinceStart, reserve: { fromMs: 1_100, untilMs: 10_010 } },
+      false,
+    ],
     ["between members skips nothing more", { listing: "living" }, joined, false],
     ["of a late return skips by time", { listing: "gone", returnTime: 8 }, { ...joined, sinceTime: 8 }, false],
     ["that strangers begin skips nothing more: they may be a lost half", {}, joined, false],

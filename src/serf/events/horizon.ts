@@ -26,6 +26,8 @@ export interface Horizon {
     /** The Lamport times of the events that came earlier. */
     readonly repeats?: { readonly oldest: number; readonly newest: number };
   };
+  /** The first member had ages, which are better evidence. This becomes `gossip` if a later one has none. */
+  readonly reserve?: NonNullable<Horizon["gossip"]>;
   /** This node has joined another cluster, whose history reaches further back than its answer. */
   readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
 }
@@ -98,30 +100,37 @@ export function isIntroduction({ isFirst, listing, own, replay }: Meeting): bool
   return own !== undefined && !replay && listing === "none" && (isFirst || !own.isNewcomer);
 }
 
+function lacksAges(events: PushPullMessage["events"]): boolean {
+  return events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
+}
+
 /** Returns the horizon for the events of this push/pull, and for later ones. */
 export function moveHorizon(
-  horizon: Horizon,
+  before: Horizon,
   meeting: Meeting,
   { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
 ): Horizon {
-  const { earlyTime = eventTime, isFirst, listing, nowMs, own, replay, returnTime, startedMs } = meeting;
-  if (replay) return { ...openHorizon, restoredTime: horizon.restoredTime, sinceTime: horizon.sinceTime };
-  const sinceTime = Math.max(horizon.sinceTime, eventTime);
-  const lacksAges = events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
-  if (isFirst) {
-    const sinceMs = own !== undefined && listing === "none" ? own.beganMs : startedMs;
-    const gossip = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
-    return {
-      restoredTime: horizon.restoredTime,
-      sinceMs,
-      sinceTime,
-      ...(listing !== "none" && lacksAges && eventTime - earlyTime < backlogTimes && { gossip }),
-    };
-  }
+  const { isFirst, listing, own, replay, returnTime } = meeting;
+  if (replay) return { ...openHorizon, restoredTime: before.restoredTime, sinceTime: before.sinceTime };
+  const hasAges = !lacksAges(events);
+  const { reserve, ...moved } = isFirst ? firstHorizon(before, meeting, eventTime) : before;
+  const horizon = { ...moved, ...(reserve && (hasAges ? { reserve } : { gossip: reserve })) };
+  if (isFirst) return horizon;
   if (returnTime !== undefined) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, returnTime) };
   // A member loses no event of its own cluster by a join.
   if (own === undefined || (listing !== "none" && !own.isNewcomer)) return horizon;
-  if (lacksAges) return { ...horizon, sinceTime };
+  if (!hasAges) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, eventTime) };
   const [oldest] = events;
   return oldest ? { ...horizon, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : horizon;
+}
+
+function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, eventTime: number): Horizon {
+  const { earlyTime = eventTime, listing, nowMs, own, startedMs } = meeting;
+  const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
+  return {
+    restoredTime,
+    sinceMs: own !== undefined && listing === "none" ? own.beganMs : startedMs,
+    sinceTime: Math.max(sinceTime, eventTime),
+    ...(listing !== "none" && eventTime - earlyTime < backlogTimes && { reserve }),
+  };
 }

@@ -13,6 +13,8 @@ import { EventOrder } from "./event-order.ts";
 import type { SerfEvent, UserEvent } from "./events.ts";
 import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, noteRepeat, openHorizon } from "./horizon.ts";
 
+const doubtedMax = 512;
+
 /** How an event of another member arrived. */
 export type EventSource = "gossip" | "push-pull";
 
@@ -39,6 +41,8 @@ export class ReceivedEvents {
   private readonly counter: NamedCounter;
   private readonly host: Host;
   private horizon: Horizon = openHorizon;
+  /** Gossip that was taken for old in the period of the horizon's `reserve`. It is judged again if that comes into force. */
+  private readonly doubted: { readonly message: UserEventMessage; readonly arrivedMs: number }[] = [];
 
   constructor(deps: ReceivedEventsDeps, host: Host) {
     this.deps = deps;
@@ -81,6 +85,8 @@ export class ReceivedEvents {
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
   receive(message: UserEventMessage, arrivedMs = this.host.clock.monotonicMs()): boolean {
     if (isOld({ by: "gossip", lamportTime: message.lamportTime, arrivedMs }, this.horizon)) {
+      if (arrivedMs <= (this.horizon.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
+        this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
       this.horizon = noteRepeat(this.horizon, message.lamportTime, arrivedMs);
       return false;
     }
@@ -119,6 +125,8 @@ export class ReceivedEvents {
     this.order.takeAll(newEvents);
     if (isFirst) this.order.settleBefore(eventTime);
     this.antiEntropy.notePushPull();
+    if (this.horizon.reserve !== undefined) return;
+    for (const { message, arrivedMs } of this.doubted.splice(0)) this.receive(message, arrivedMs);
   }
 
   /** Continues after the last event that a former process of this node reported. */

@@ -50,7 +50,7 @@ export class Joining {
   private readonly listeners = new Set<() => void>();
   private current: JoinState = "standalone";
   private sinceMs: number;
-  private hasMet = false;
+  private metMs: number | undefined;
   /** The first member that it has met did not know it, and the time for the former ones to answer is not over. */
   private awaitsFormer = false;
   /** The attempts under way that are not retries and began before the node had joined. */
@@ -88,12 +88,12 @@ export class Joining {
 
   /** True once the node has met a member. */
   get hasJoined(): boolean {
-    return this.hasMet;
+    return this.metMs !== undefined;
   }
 
   /** True while it has met only members that did not know it, and still tries its former ones. */
   get isReturning(): boolean {
-    return this.hasMet && this.current !== "joined";
+    return this.hasJoined && this.current !== "joined";
   }
 
   /** True while the node knows of a cluster that it has not met. */
@@ -195,7 +195,7 @@ export class Joining {
     // A member that leaves still probes until it shuts down.
     const isFromMember = known !== undefined && known.status !== "failed" && isSameEndpoint(known, sender);
     const knock = { isByName, isFromMember };
-    const state = this.hasMet ? "joined" : this.current;
+    const state = this.hasJoined ? "joined" : this.current;
     if (!joinsKnocker({ state, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
     this.nextKnockerMs = nowMs + knockerPauseMs;
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
@@ -211,10 +211,10 @@ export class Joining {
   /** This node has merged the state of another one, whichever of them began the exchange. */
   noteExchange(wasListed = false): void {
     if (this.isReturning) this.review();
-    if (this.hasMet || this.deps.memberlist().aliveCount <= 1) return;
+    if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
     this.lastFailure = "";
     this.deps.met(wasListed);
-    this.hasMet = true;
+    this.metMs = this.host.clock.monotonicMs();
     if (!wasListed && !this.isStopped) this.awaitFormer();
     this.review();
     if (!this.isStopped) this.loop.reviewKnocks();
@@ -292,7 +292,12 @@ export class Joining {
     };
     this.running.add(join);
     const memberlist = this.deps.memberlist();
-    const merge = (state: Uint8Array) => this.deps.merge(state, join);
+    const merge = (state: Uint8Array) => {
+      // An attempt can go on for long after its first answer. By then, the node's events are those of a member.
+      const nowMs = this.host.clock.monotonicMs();
+      const isLate = nowMs - (this.metMs ?? nowMs) > memberlist.options.streamTimeoutMs;
+      return this.deps.merge(state, isLate ? { ...join, isNewcomer: false } : join);
+    };
     if (search === undefined) memberlist.join(addresses, finish, merge);
     else memberlist.joiner.join(addresses, finish, merge, search);
   }

@@ -171,3 +171,16 @@ test("a healthy cluster asks for no dial-back", () => {
   cluster.network.run(60_000);
   expect(services).toContain("dial-back");
 });
+
+test.each([3, 6])("%i members with wrong addresses all leave the pools of two sound ones", (count) => {
+  const cluster = new SerfCluster(1);
+  const [seed] = cluster.startJoined(2) as [SimulatedNode];
+  const containers = Array.from({ length: count }, (_, index) => {
+    const advertise = { address: `172.17.0.${2 + index}`, port: 7946 };
+    const container = cluster.start(`web-${index}`, { tags, memberlist: { advertise } });
+    cluster.join(container, seed);
+    return container;
+  });
+  const isWithdrawn = () => containers.every(({ serf }) => serf.reach.isUnreachable) && offeredAt(seed).length === 0;
+  cluster.expectSoon(isWithdrawn, "they are withdrawn", 150_000);
+});

@@ -116,5 +116,5 @@ export class DialBack {
 
 function answerOf(failure: ChannelFailure | undefined): Answer | undefined {
   if (failure?.kind === "unsupported") return "probes";
-  return failure?.kind === "no-service" ? "unable" : undefined;
+  return failure?.kind === "no-service" || failure?.kind === "unreachable" ? "unable" : undefined;
 }

@@ -5,7 +5,8 @@
  * - `failed`: it could connect to none of them.
  * - `unclear`: either side was too slow or too busy, or the address is right and the node has no service to try.
  * - `probes`: HashiCorp Serf, or serf-ts before 0.3.0. It has no dial-back, but each of its probes tries UDP and TCP.
- * - `unable`: it has no dial-back, and may probe over a stream that this node has opened.
+ * - `unable`: it has no dial-back, and may probe over a stream that this node has opened. Or this node cannot connect
+ *   to it, as when many members have the same wrong set-up.
  */
 export type Answer = "reached" | "failed" | "unclear" | "probes" | "unable";
 

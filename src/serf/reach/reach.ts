@@ -23,6 +23,8 @@ const intervals = {
   probation: 5,
 };
 
+const informantsMax = 2;
+
 /**
  * Finds out whether members can connect to this node. Its own streams can keep it a member if they cannot. A node that
  * gets traffic sends nothing for this. After some seconds of silence, it asks members for a dial-back.
@@ -46,6 +48,8 @@ export class Reach {
   private lastRound: Round | undefined;
   /** The member that has last reached this node. It is asked first. */
   private witness: string | undefined;
+  /** The members that have tried in vain since then. They are asked next, because most others may be unreachable too. */
+  private readonly informants = new Set<string>();
 
   constructor(deps: SerfDeps, host: Host, changed: () => void) {
     this.deps = deps;
@@ -112,6 +116,7 @@ export class Reach {
         round.set(member.name, answer);
         if (answer === "reached") this.witness = member.name;
         if (round !== this.round) return;
+        if (answer === "failed" && this.informants.size < informantsMax) this.informants.add(member.name);
         if (answer === "reached") this.noteReached(intervals.rest);
         else if (round.size === asked.length) this.conclude(round, others.length);
       });
@@ -119,6 +124,7 @@ export class Reach {
 
   private choose(others: readonly SerfMember[], count: number): readonly SerfMember[] {
     const chosen = this.isUnreachable ? [] : others.filter(({ name }) => name === this.witness);
+    if (count > 1) chosen.push(...others.filter(({ name }) => name !== this.witness && this.informants.has(name)));
     const rest = others.filter((member) => !chosen.includes(member));
     while (chosen.length < count && rest.length > 0)
       chosen.push(...rest.splice(this.host.random.below(rest.length), 1));
@@ -137,6 +143,7 @@ export class Reach {
   private noteReached(waits: number): void {
     this.round = undefined;
     this.lastRound = undefined;
+    this.informants.clear();
     this.waits = waits;
     this.setUnreachable(false);
   }

@@ -21,6 +21,7 @@ function watch(address: string, first: string, { size = 3, listensOn = "::", isC
       moves.push(to.address);
     },
   };
+  const path = { works: false };
   const listening = { address: listensOn, port: 7946 };
   const watcher = new AddressWatch(
     node,
@@ -32,6 +33,7 @@ function watch(address: string, first: string, { size = 3, listensOn = "::", isC
       listening: () => listening,
       rebind: async (to) => void Object.assign(listening, { address: to }),
       readMachine: () => machineOf(machine),
+      testPath: (_from, _to, done) => void timers.after(100, () => done(path.works)),
     },
   );
   watcher.start();
@@ -41,7 +43,7 @@ function watch(address: string, first: string, { size = 3, listensOn = "::", isC
     return node.localMember.address;
   };
   const warnings = () => logger.lines.filter(({ level }) => level === "WARN").map(({ message }) => message);
-  return { watcher, node, addressWith, warnings, moves };
+  return { watcher, node, addressWith, warnings, moves, path };
 }
 
 const docker0 = "docker0 172.17.0.1/16";
@@ -192,4 +194,26 @@ test("a node on loopback can join another address of its own machine", () => {
 test("a node warns if it advertises an address of its machine on which it does not listen", () => {
   const { warnings } = watch("10.0.0.2", eth0, { listensOn: "127.0.0.1", isConfigured: true });
   expect(warnings()).toEqual([expect.stringContaining("listens only on 127.0.0.1")]);
+});
+
+test.each([
+  ["keeps an address to which answers get back, although no ack does", true, []],
+  ["leaves an address to which nothing gets back, and returns when it works", false, ["192.168.9.2", "10.0.0.2"]],
+])("a member with two networks %s", (_, works, expected) => {
+  const both = `*${eth0}; eth1 192.168.9.2/24`;
+  const { addressWith, watcher, node, moves, path } = watch("10.0.0.2", both);
+  path.works = works;
+  watcher.screen({ address: "192.168.9.1", port: 7946 }, "outgoing", "192.168.9.2");
+  node.reach.isUnanswered = true;
+  addressWith(both, 60_000);
+  node.reach.isUnanswered = false;
+  path.works = true;
+  addressWith(both, 60_000);
+  expect(moves).toEqual(expected);
+});
+
+test("a member takes an address that was added shortly before its own was removed at its next look", () => {
+  const { addressWith } = watch("10.0.0.2", eth0);
+  addressWith(`${eth0} 10.0.0.77/24`);
+  expect(addressWith("eth0 10.0.0.77/24", 2_000)).toBe("10.0.0.77");
 });

@@ -16,10 +16,13 @@ import {
 } from "./advertised-address.ts";
 import { readMachine } from "./machine-addresses.ts";
 import type { AddressSource, MovableNode } from "./movable-node.ts";
+import { type PathTest, ReturnPath, testByConnection } from "./return-path.ts";
 
 /** Node has no event for a changed address. This is less than members need to mark a node as failed. */
 const lookEveryMs = 2_000;
 const rememberedMax = 8;
+/** An address that came within this time before the loss of another one was meant to replace it. */
+const renumberingMs = 5 * 60_000;
 
 const explanations: Partial<Record<Choice["reason"], string>> = {
   route: ", which leads to the members. To set the address yourself, use -advertise",
@@ -32,6 +35,7 @@ export interface AddressWatchDeps extends Pick<Host, "clock" | "logger" | "timer
   /** Listens on another address, with the same port. */
   rebind(address: string): Promise<void>;
   readonly readMachine?: () => Machine;
+  readonly testPath?: PathTest;
 }
 
 /** Keeps the address that a node advertises true while the addresses of its machine come and go. */
@@ -44,8 +48,14 @@ export class AddressWatch {
   private own: Candidate | undefined;
   /** The local addresses of the latest connections to other machines. */
   private sources: readonly string[] = [];
-  /** The addresses of the machine when it last had that of the node. */
-  private addresses: readonly string[] = [];
+  /** The other end of the latest one. */
+  private peer: Endpoint | undefined;
+  /** The test of an own address at which nothing arrives. */
+  private path: ReturnPath | undefined;
+  /** The address that the node has left for that reason. It returns there when it works. */
+  private failed: Candidate | undefined;
+  /** The addresses of the machine when it last had that of the node, with the times at which they came. */
+  private addresses: ReadonlyMap<string, number> | undefined;
   /** Another machine has connected to the address of the node. */
   private hasAccepted = false;
   private lostAtMs: number | undefined;
@@ -74,6 +84,7 @@ export class AddressWatch {
 
   stop(): void {
     this.timer?.cancel();
+    this.timer = undefined;
   }
 
   /**
@@ -83,6 +94,7 @@ export class AddressWatch {
   screen(remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string): string | undefined {
     if (isLoopback(remote.address)) return undefined;
     if (localAddress !== undefined && localAddress !== remote.address) this.noteStream(direction, localAddress);
+    if (direction === "outgoing" && localAddress !== remote.address) this.peer = remote;
     const { node, source } = this;
     const isFree = !source.isConfigured && isAnyAddress(this.deps.listening().address);
     // The network that carries this stream may be younger than the last look.
@@ -117,16 +129,17 @@ export class AddressWatch {
   }
 
   private followMachine(listensOn: string, machine: Machine, isUrgent: boolean): void {
-    const { localMember, membership, reach } = this.node;
+    const { localMember, membership } = this.node;
     const { address: current } = localMember;
     const loss = this.noteAddresses(current, machine);
+    const isUnreached = this.testPath(current);
     const { address, reason } = chooseAddress(machine, {
       listensOn,
       current,
       own: this.own,
       sources: this.sources,
       isMember: membership.size > 1,
-      isUnreached: reach.isUnanswered && !this.hasAccepted,
+      isUnreached,
       listed: this.listedAddress(),
       loss: isUrgent ? undefined : loss,
     });
@@ -134,9 +147,26 @@ export class AddressWatch {
     // A node that has lost its address returns to it when it can.
     const isByChoice =
       reason === "route" || reason === "listed" || (reason === "best" && address !== current && loss === undefined);
+    if (isUnreached && reason === "route") this.failed ??= this.own;
     if (isByChoice && place !== undefined && isStable(place, machine)) this.own = place;
     if (reason === "wait") this.warnOfLoss(current, "Waiting for an address");
     else if (address !== current) this.move(address, explanations[reason]);
+  }
+
+  /** Returns true if nothing arrives at `current`. Makes a failed address the node's own again when it works. */
+  private testPath(current: string): boolean {
+    const { failed, peer } = this;
+    const isSilent = this.node.reach.isUnanswered && !this.hasAccepted;
+    // If the connections come from `current`, no other address leads to the members.
+    const isDoubtful = isSilent && this.sources.some((source) => source !== current);
+    const address = failed?.address ?? (isDoubtful ? current : undefined);
+    if (address !== this.path?.address) this.path = undefined;
+    if (address === undefined || peer === undefined) return false;
+    this.path ??= new ReturnPath(address, this.deps.testPath ?? testByConnection, this.deps.clock);
+    this.path.refresh(peer, () => this.timer && this.look());
+    if (failed === undefined) return this.path.works === false;
+    if (this.path.works) [this.own, this.failed] = [failed, undefined];
+    return false;
   }
 
   private followInterface(current: string, machine: Machine): void {
@@ -165,11 +195,16 @@ export class AddressWatch {
     const place = locate(current, interfaces);
     if (place === undefined) {
       this.lostAtMs ??= nowMs;
-      return { agoMs: nowMs - this.lostAtMs, before: this.addresses };
+      const agoMs = nowMs - this.lostAtMs;
+      const before = [...(this.addresses ?? [])].filter(([, cameMs]) => nowMs - agoMs - cameMs >= renumberingMs);
+      return { agoMs, before: before.map(([address]) => address) };
     }
     if (!isLoopback(current)) this.own ??= place;
     this.lostAtMs = undefined;
-    this.addresses = listCandidates(interfaces).map(({ address }) => address);
+    const known = this.addresses;
+    const cameMs = (address: string) =>
+      known === undefined ? Number.NEGATIVE_INFINITY : (known.get(address) ?? nowMs);
+    this.addresses = new Map(listCandidates(interfaces).map(({ address }) => [address, cameMs(address)]));
     return undefined;
   }
 

@@ -30,7 +30,7 @@ test("a member that was cut off empties its cache when it is back", async () => 
   assert.equal(cache.size, 3);
   cluster.heal();
   await cluster.until(() => cache.size === 0);
-  assert.equal(a.member("node-2")?.status, "alive");
+  await cluster.until(() => a.member("node-2")?.status === "alive");
 });
 
 test("a reader that is too slow for the events empties its cache", async () => {

@@ -126,8 +126,8 @@ export class Reach {
     const chosen = this.isUnreachable ? [] : others.filter(({ name }) => name === this.witness);
     if (count > 1) chosen.push(...others.filter(({ name }) => name !== this.witness && this.informants.has(name)));
     const rest = others.filter((member) => !chosen.includes(member));
-    while (chosen.length < count && rest.length > 0)
-      chosen.push(...rest.splice(this.host.random.below(rest.length), 1));
+    if (chosen.length + rest.length <= count) return [...chosen, ...rest];
+    while (chosen.length < count) chosen.push(...rest.splice(this.host.random.below(rest.length), 1));
     return chosen;
   }
 

@@ -217,3 +217,13 @@ test("a member takes an address that was added shortly before its own was remove
   addressWith(`${eth0} 10.0.0.77/24`);
   expect(addressWith("eth0 10.0.0.77/24", 2_000)).toBe("10.0.0.77");
 });
+
+test.each(["10.0.0.2", "10.0.0.22"])("a node that took its listed address returns when %s works", (home) => {
+  const { addressWith, watcher, node, path } = watch("10.0.0.2", `*${eth0}; eth1 192.168.9.2/24`);
+  watcher.screen({ address: "192.168.9.1", port: 7946 }, "outgoing", "192.168.9.2");
+  node.memberlist.names.own.holder = { address: "192.168.9.2", port: 7946, state: "alive" };
+  expect(addressWith(`*${eth0}; eth1 192.168.9.2/24`)).toBe("192.168.9.2");
+  node.memberlist.names.own.holder = undefined;
+  path.works = true;
+  expect(addressWith(`*eth0 ${home}/24; eth1 192.168.9.2/24`)).toBe(home);
+});

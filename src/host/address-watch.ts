@@ -7,6 +7,7 @@ import {
   type Choice,
   chooseAddress,
   isAnyAddress,
+  isLinkLocal,
   isLoopback,
   isStable,
   listCandidates,
@@ -132,6 +133,7 @@ export class AddressWatch {
     const { localMember, membership } = this.node;
     const { address: current } = localMember;
     const loss = this.noteAddresses(current, machine);
+    this.failed &&= successorOf(this.failed, machine);
     const isUnreached = this.testPath(current);
     const { address, reason } = chooseAddress(machine, {
       listensOn,
@@ -147,7 +149,8 @@ export class AddressWatch {
     // A node that has lost its address returns to it when it can.
     const isByChoice =
       reason === "route" || reason === "listed" || (reason === "best" && address !== current && loss === undefined);
-    if (isUnreached && reason === "route") this.failed ??= this.own;
+    // The previous process may have left the same address.
+    if (address !== current && (reason === "listed" || (isUnreached && reason === "route"))) this.failed ??= this.own;
     if (isByChoice && place !== undefined && isStable(place, machine)) this.own = place;
     if (reason === "wait") this.warnOfLoss(current, "Waiting for an address");
     else if (address !== current) this.move(address, explanations[reason]);
@@ -248,4 +251,15 @@ export class AddressWatch {
   private warn(line: string): void {
     this.limitedLog.log("WARN", line, `serf: ${line}`);
   }
+}
+
+/** The address itself, or the stable one that has replaced it on its interface. */
+function successorOf(former: Candidate, machine: Machine): Candidate {
+  if (locate(former.address, machine.interfaces) !== undefined) return former;
+  const isSuccessor = (one: Candidate) =>
+    one.interfaceName === former.interfaceName &&
+    one.family === former.family &&
+    !isLinkLocal(one.address) &&
+    isStable(one, machine, former);
+  return listCandidates(machine.interfaces).find(isSuccessor) ?? former;
 }

@@ -258,3 +258,13 @@ test.each([
   cluster.network.run(100_000);
   expect([seed, heir].map(({ serf }) => serf.members().length)).toEqual([1, 1]);
 });
+
+test("a seed does not join a cluster with the same names that has got a remembered address", () => {
+  const { cluster, nodes } = startCluster(1, 2, []);
+  for (const node of nodes) ends["a kill"](cluster, node);
+  const [namesake, heir] = [cluster.start("node-1"), cluster.start("node-2", {}, "10.0.0.2")];
+  cluster.join(heir, namesake);
+  const seed = restartWithMemory(cluster, nodes, 0, ["10.0.0.1"]);
+  cluster.network.run(100_000);
+  expect([stateOf(seed), seed.serf.members().length]).toEqual(["first", 1]);
+});

@@ -1,4 +1,4 @@
-import { formatEndpoint } from "../../base/address.ts";
+import { formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import { isRejected } from "../../base/rejected.ts";
@@ -151,7 +151,9 @@ export class Rejoiner {
   private approves(member: PreviousMember, { nodes, userState }: StateExchange): boolean {
     const remote = decodePushPull(userState);
     const isThere = nodes.some((node) => node.name === member.name && formatEndpoint(node) === member.address);
-    if (isThere && !isRejected(remote) && remote.statusTimes.has(this.deps.options.nodeName)) return true;
+    const self = this.deps.memberlist().localMember;
+    const hasNamesake = nodes.some((node) => node.name === self.name && !isSameEndpoint(node, self));
+    if (isThere && !hasNamesake && !isRejected(remote) && remote.statusTimes.has(self.name)) return true;
     mark("a former member's address has a node that does not know the seed");
     this.expected.delete(member);
     this.missing = this.missing.filter((one) => one !== member);

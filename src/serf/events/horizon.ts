@@ -100,8 +100,8 @@ export function isIntroduction({ isFirst, listing, own, replay }: Meeting): bool
   return own !== undefined && !replay && listing === "none" && (isFirst || !own.isNewcomer);
 }
 
-function lacksAges(events: PushPullMessage["events"]): boolean {
-  return events.some(({ items }) => items.some(({ ageMs }) => ageMs === undefined));
+export function allHaveAges(events: PushPullMessage["events"]): boolean {
+  return events.every(({ items }) => items.every(({ ageMs }) => ageMs !== undefined));
 }
 
 /** Returns the horizon for the events of this push/pull, and for later ones. */
@@ -112,7 +112,7 @@ export function moveHorizon(
 ): Horizon {
   const { isFirst, listing, own, replay, returnTime } = meeting;
   if (replay) return { ...openHorizon, restoredTime: before.restoredTime, sinceTime: before.sinceTime };
-  const hasAges = !lacksAges(events);
+  const hasAges = allHaveAges(events);
   const { reserve, ...moved } = isFirst ? firstHorizon(before, meeting, eventTime) : before;
   const horizon = { ...moved, ...(reserve && (hasAges ? { reserve } : { gossip: reserve })) };
   if (isFirst) return horizon;

@@ -3,6 +3,7 @@ import { mark } from "../../base/marks.ts";
 import type { NodeStateRecord } from "../../wire/messages.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { PushPullMessage } from "../push-pull-message.ts";
+import { allHaveAges } from "./horizon.ts";
 
 /** The number of members that the node tells. */
 const namesMax = 64;
@@ -24,6 +25,8 @@ export class LateReturn {
   private readonly host: Host;
   /** This node's living members before the present push/pull, if that may be its return. */
   private fellows: readonly string[] | undefined;
+  /** The first member that this node met listed it. So it is back, and its Lamport time of that moment stands. */
+  private isBack = false;
   private lastNotice: PushPullMessage["lateReturn"];
   private noticeUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -53,8 +56,10 @@ export class LateReturn {
   judge({ eventTime, events, lateReturn, statusTimes }: PushPullMessage): number | undefined {
     const { fellows } = this;
     const { nodeName } = this.deps.options;
+    if (!this.deps.joining().hasJoined) this.isBack = statusTimes.has(nodeName);
+    if (this.isBack) return undefined;
     if (lateReturn?.names.includes(nodeName)) return lateReturn.eventTime;
-    const hasAges = events.length > 0 && events.every(({ items }) => items.every(({ ageMs }) => ageMs !== undefined));
+    const hasAges = events.length > 0 && allHaveAges(events);
     if (fellows === undefined || !statusTimes.has(nodeName) || hasAges || eventTime <= 1) return undefined;
     mark("a node returns to members without ages after it has met others");
     if (this.notice === undefined) this.tell({ eventTime, names: fellows.slice(0, namesMax) });

@@ -15,7 +15,7 @@ const fileName = "joined";
 const membersMax = 8;
 /** A seed whose former members are silent for this time works as a cluster of one. They may all be switched off. */
 const patienceMs = 60_000;
-/** The shortest time between two changes of the file. */
+/** The shortest time between two looks at the member list, which can be long and change often. */
 const pauseMs = 1_000;
 const retryMs = 30_000;
 
@@ -70,8 +70,7 @@ export class FormerCluster {
     this.hasChanged = this.pause !== undefined;
     if (this.hasChanged || this.isStopped || (state !== "joined" && !hasGivenUp)) return;
     const content = this.describe();
-    if (JSON.stringify(content) === JSON.stringify(this.saved)) return;
-    this.hasChanged = !this.write(content);
+    this.hasChanged = JSON.stringify(content) !== JSON.stringify(this.saved) && !this.write(content);
     this.pause = this.host.timers.after(this.hasChanged ? retryMs : pauseMs, () => {
       this.pause = undefined;
       if (this.hasChanged) this.review();

@@ -154,6 +154,8 @@ export class Rejoiner {
     const self = this.deps.memberlist().localMember;
     const hasNamesake = nodes.some((node) => node.name === self.name && !isSameEndpoint(node, self));
     if (isThere && !hasNamesake && !isRejected(remote) && remote.statusTimes.has(self.name)) return true;
+    const why = hasNamesake ? "lists this node's name at another address" : "is another one, or does not list this one";
+    this.log("INFO", `Not re-joining ${member.name}: the node at ${member.address} ${why}`);
     mark("a former member's address has a node that does not know the seed");
     this.expected.delete(member);
     this.missing = this.missing.filter((one) => one !== member);

@@ -58,6 +58,15 @@ test("the checker finds nodes that take late acks for a firewall", () => {
   expect(runScenario(slowMinute).violations[0]?.checker).toBe("idle");
 });
 
+test("a burst of events that needs minutes to leave counts as a command until its last event has left", () => {
+  const serf = { memberlist: { dissemination: "timer", compression: false, gossipNodes: 1 } } as const;
+  const bursts = ["n1", "n2", "n3"].map((node): Step => ({ kind: "event", node, count: 2_400 }));
+  const steps: Step[] = [{ kind: "addNodes", count: 3 }, { kind: "wait", ms: 5_000 }, ...bursts, { kind: "calm" }];
+  const { violations, settledAfterMs } = runScenario({ serf, steps });
+  expect(violations).toEqual([]);
+  expect(settledAfterMs).toBeGreaterThan(90_000);
+});
+
 test("while two nodes join a second, a member sends hardly more packets than on a timer, and events do not wait", () => {
   const [eager, timer] = (["eager", "timer"] as const).map((dissemination) => {
     const cluster = new SerfCluster(1);

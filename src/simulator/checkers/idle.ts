@@ -43,6 +43,11 @@ class Idle implements Checker {
     this.restart();
   }
 
+  /** In a burst, the command lasts until its event has left. `user-events` reports one that never does. */
+  eventAccepted(): void {
+    this.restart();
+  }
+
   queryAsked(): void {
     this.restart();
   }

@@ -3,6 +3,9 @@
 import { watchMarks } from "../../src/base/marks.ts";
 import { drawScenario, type RunReport, runScenario, type Scenario, shrinkScenario } from "../../src/simulator/index.ts";
 
+/** A scenario with many events takes minutes for each attempt. */
+const shrinkingMs = 5 * 60_000;
+
 export interface SeedTask {
   readonly seed: number;
   readonly ticks: number;
@@ -42,5 +45,9 @@ function runTwice(scenario: Scenario, seed: number): RunReport {
 function shrink(scenario: Scenario, { seed, violations }: RunReport): Scenario {
   const checker = violations[0]?.checker;
   if (checker === "determinism") return scenario;
-  return shrinkScenario(scenario, (candidate) => runScenario(candidate, { seed }).violations[0]?.checker === checker);
+  const endMs = performance.now() + shrinkingMs;
+  return shrinkScenario(
+    scenario,
+    (candidate) => performance.now() < endMs && runScenario(candidate, { seed }).violations[0]?.checker === checker,
+  );
 }

@@ -21,7 +21,7 @@ function watch(address: string, first: string, { size = 3, listensOn = "::", isC
       moves.push(to.address);
     },
   };
-  const path = { works: false };
+  const path = { works: false, answering: "" };
   const listening = { address: listensOn, port: 7946 };
   const watcher = new AddressWatch(
     node,
@@ -33,7 +33,7 @@ function watch(address: string, first: string, { size = 3, listensOn = "::", isC
       listening: () => listening,
       rebind: async (to) => void Object.assign(listening, { address: to }),
       readMachine: () => machineOf(machine),
-      testPath: (_from, _to, done) => void timers.after(100, () => done(path.works)),
+      testPath: (_from, to, done) => void timers.after(100, () => done(path.works || to.address === path.answering)),
     },
   );
   watcher.start();
@@ -210,6 +210,20 @@ test.each([
   path.works = true;
   addressWith(both, 60_000);
   expect(moves).toEqual(expected);
+});
+
+test.each(["10.0.0.2", "10.0.0.22"])("a member does not return to %s because another member answers there", (home) => {
+  const both = `*${eth0}; eth1 192.168.9.2/24`;
+  const { addressWith, watcher, node, path } = watch("10.0.0.2", both);
+  watcher.screen({ address: "192.168.9.1", port: 7946 }, "outgoing", "192.168.9.2");
+  node.reach.isUnanswered = true;
+  expect(addressWith(both)).toBe("192.168.9.2");
+  node.reach.isUnanswered = false;
+  path.answering = "10.0.0.4";
+  watcher.screen({ address: "10.0.0.4", port: 7946 }, "outgoing", "10.0.0.2");
+  expect(addressWith(`*eth0 ${home}/24; eth1 192.168.9.2/24`, 60_000)).toBe("192.168.9.2");
+  path.answering = "192.168.9.1";
+  expect(addressWith(`*eth0 ${home}/24; eth1 192.168.9.2/24`)).toBe(home);
 });
 
 test("a member takes an address that was added shortly before its own was removed at its next look", () => {

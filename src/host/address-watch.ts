@@ -163,9 +163,10 @@ export class AddressWatch {
     // If the connections come from `current`, no other address leads to the members.
     const isDoubtful = isSilent && this.sources.some((source) => source !== current);
     const address = failed?.address ?? (isDoubtful ? current : undefined);
+    const silentMember = failed && this.path?.silentMember;
     if (address !== this.path?.address) this.path = undefined;
     if (address === undefined || peer === undefined) return false;
-    this.path ??= new ReturnPath(address, this.deps.testPath ?? testByConnection, this.deps.clock);
+    this.path ??= new ReturnPath(address, this.deps.testPath ?? testByConnection, this.deps.clock, silentMember);
     this.path.refresh(peer, () => this.timer && this.look());
     if (failed === undefined) return this.path.works === false;
     if (this.path.works) [this.own, this.failed] = [failed, undefined];

@@ -28,22 +28,27 @@ export class ReturnPath {
   readonly address: string;
   /** The result of the latest test. */
   works: boolean | undefined;
+  /** The member that did not answer. Others may be on the network of the address, so only its answer counts. */
+  silentMember: Endpoint | undefined;
   private readonly test: PathTest;
   private readonly clock: Clock;
   private nextMs = Number.NEGATIVE_INFINITY;
 
-  constructor(address: string, test: PathTest, clock: Clock) {
+  constructor(address: string, test: PathTest, clock: Clock, silentMember?: Endpoint) {
     this.address = address;
+    this.silentMember = silentMember;
     this.test = test;
     this.clock = clock;
   }
 
   /** Begins a test, unless the last one is recent. Calls `changed` later if it has another result. */
-  refresh(member: Endpoint, changed: () => void): void {
+  refresh(latestMember: Endpoint, changed: () => void): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs < this.nextMs) return;
     this.nextMs = nowMs + pauseMs;
+    const member = this.silentMember ?? latestMember;
     this.test(this.address, member, (isAnswered) => {
+      this.silentMember = isAnswered ? undefined : member;
       if (isAnswered === this.works) return;
       this.works = isAnswered;
       changed();

@@ -146,7 +146,7 @@ export const catalog = {
   ),
   "member-remembered": note(
     "Some members remember one that is not in the cluster",
-    "If it should run, start its agent, and check its network. Otherwise run serf force-leave NAME.",
+    "If it should run, start its agent, and check its network. Otherwise run serf force-leave NAME. That works although it finds no such member.",
   ),
   maintenance: note("Members are in maintenance", "When the work is done, run serf maint -disable there."),
   "no-encryption": note(

@@ -18,7 +18,7 @@ const healthy = {
 };
 
 /** Four members that test all paths. The doctor asks "a". */
-function findingsWith(
+function judgeWith(
   ofB: Partial<SelfReport>,
   ofPath: (from: string, to: string) => Partial<PathFacts> = () => ({}),
   tags = {},
@@ -30,8 +30,11 @@ function findingsWith(
     return { name, path: path("a", name), report: { ...healthy, paths, ...(name === "b" && ofB) } };
   });
   const members = names.map((name, port) => ({ name, address: "10.0.0.1", port, status: "alive", tags, versions }));
-  const { findings } = judge({ agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined });
-  return findings.map(({ id, members }) => `${id} ${members}`);
+  return judge({ agent: "a", stats: {}, members, examinations, silent: [], keyCounts: undefined }).findings;
+}
+
+function findingsWith(...facts: Parameters<typeof judgeWith>) {
+  return judgeWith(...facts).map(({ id, members }) => `${id} ${members}`);
 }
 
 test.each<[string, Partial<SelfReport>, string[]]>([
@@ -48,6 +51,11 @@ test.each<[string, Partial<SelfReport>, string[]]>([
   ["another version is noted", { version: "2.0.0" }, ["mixed-versions a,b,c,d"]],
 ])("%s", (_, report, expected) => {
   expect(findingsWith(report)).toEqual(expected);
+});
+
+test("an agent of 0.3.0 is listed with that version, although it reports 0.1.0", () => {
+  const mixed = judgeWith({ version: "0.1.0" }).find(({ id }) => id === "mixed-versions");
+  expect(JSON.stringify(mixed)).toContain("serf-ts 0.3.0");
 });
 
 test("a firewall concerns the member behind it, and a network without UDP all members", () => {

@@ -4,9 +4,9 @@ import type { Symptom } from "./catalog.ts";
 import type { Path } from "./facts.ts";
 import { listNames } from "./names.ts";
 
-/** A member has about 30 pings. If the network loses 1 % of its packets, one member in 3,000 loses this many. */
+/** For a member with few pings. If the network loses 1 % of its packets, one in 3,000 loses this many of 30. */
 const lostMin = 5;
-/** For the asked agent, which has more pings. */
+/** A member has about 60 pings. If it loses 30 % of what it receives, it stays below this share once in 1,000 runs. */
 const lostShareMin = 0.12;
 
 interface Link {

@@ -53,11 +53,19 @@ function faults(facts: Facts): Symptom[] {
   );
 }
 
-/** serf-ts 0.3.0 reports the version 0.1.0. It lets every RPC client install plugins, and sees no fault in that. */
+/** serf-ts 0.3.0 reports the version 0.1.0. The real 0.1.0 reports nothing. */
+function releaseOf(version: string): string {
+  return version === "0.1.0" ? "0.3.0" : version;
+}
+
+/** serf-ts 0.3.0 lets every RPC client install plugins, and sees no fault in that. */
 function unguarded(facts: Facts): Symptom[] {
   const pairs = reportsOf(facts).flatMap(({ name, version, faults }) =>
     faults
-      .filter(({ kind, detail }) => version === "0.1.0" && kind === "rpc-open" && detail.endsWith("without rpc_auth"))
+      .filter(
+        ({ kind, detail }) =>
+          releaseOf(version) === "0.3.0" && kind === "rpc-open" && detail.endsWith("without rpc_auth"),
+      )
       .map(({ detail }) => [`runs serf-ts 0.3.0 and ${detail}`, name] as const),
   );
   return grouped("plugins-open", pairs);
@@ -144,7 +152,7 @@ function checks(facts: Facts): Symptom[] {
 
 function versions({ examinations, members }: Facts): Symptom[] {
   const programs = examinations.flatMap(({ name, report, failure }): [string, string][] => {
-    if (report !== undefined) return [[`serf-ts ${report.version}`, name]];
+    if (report !== undefined) return [[`serf-ts ${releaseOf(report.version)}`, name]];
     return failure?.kind === "older" ? [["HashiCorp Serf or serf-ts before 0.3.0", name]] : [];
   });
   const protocols = members.map(({ name, versions }) => [`protocol ${versions.delegateCurrent}`, name] as const);

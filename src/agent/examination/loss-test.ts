@@ -7,7 +7,7 @@ import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { PathFacts } from "../../rpc/examination.ts";
 
 /** Each member spreads these over its paths, and gets as many. */
-const pingsPerMember = 15;
+const pingsPerMember = 30;
 const pingGapMs = 10;
 /** The time by which a packet may be overtaken. */
 const reorderMs = 250;

@@ -41,6 +41,20 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => timeOf(again) === timeOf(a!), "one Lamport time");
   });
 
+  test("logs one return, although a slow member answers a second attempt too", () => {
+    const cluster = new SerfCluster(1);
+    const [, b] = cluster.startJoined(2, { snapshotPath });
+    cluster.network.run(1_000);
+    crash(cluster, b!);
+    cluster.network.run(60_000);
+    cluster.network.setConditions({ latency: 600 });
+    const { lines } = restart(cluster, b!).host.logger;
+    cluster.network.run(10_000);
+    const count = (text: string) => lines.filter(({ message }) => message.includes(text)).length;
+    expect(count("Attempting re-join")).toBeGreaterThan(1);
+    expect(count("Re-joined")).toBe(1);
+  });
+
   test("tries one member after another until one answers, not always in the same order", () => {
     const first = new Set<string>();
     for (let seed = 1; seed <= 12; seed++) {

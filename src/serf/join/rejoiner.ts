@@ -39,6 +39,8 @@ export class Rejoiner {
   private readonly host: Host;
   private readonly formerNames: ReadonlySet<string>;
   private readonly expected: Set<PreviousMember>;
+  /** A retry can overlap a slow attempt, so that a member answers twice. */
+  private readonly answered = new Set<PreviousMember>();
   private missing: readonly PreviousMember[];
   private startedAtMs = 0;
   private isOnFirstTry = false;
@@ -136,8 +138,9 @@ export class Rejoiner {
       }),
       trying: (index) => this.log("INFO", `Attempting re-join to ${describe(index)}`),
       reached: (index) => {
-        reached = targets[index];
-        this.log("INFO", `Re-joined to ${describe(index)}`);
+        reached = targets[index]!;
+        if (!this.answered.has(reached)) this.log("INFO", `Re-joined to ${describe(index)}`);
+        this.answered.add(reached);
       },
     };
     const addresses = targets.map(({ name, address }) => (name === "" ? address : `${name}/${address}`));

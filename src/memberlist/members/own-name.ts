@@ -53,6 +53,7 @@ export class OwnName {
   private waitsUntilMs = Number.NEGATIVE_INFINITY;
   private lookTimer: Timer | undefined;
   private announceTimer: Timer | undefined;
+  private hasExchanged = false;
   private isStopped = false;
   private readonly startedMs: number;
 
@@ -69,7 +70,9 @@ export class OwnName {
 
   /** True while another node with this name may be a predecessor that is about to end: see `nameWaitMs`. */
   get isWaiting(): boolean {
-    return this.deps.clock.monotonicMs() < this.waitsUntilMs;
+    const { clock, options } = this.deps;
+    const isBeforeJoin = options.nameTakeover && !this.hasExchanged;
+    return clock.monotonicMs() < (isBeforeJoin ? this.startedMs + options.nameWaitMs : this.waitsUntilMs);
   }
 
   /** Takes the entry for this node's name from a push/pull, before the merge. */
@@ -77,7 +80,9 @@ export class OwnName {
     const { clock, membership, options } = this.deps;
     this.listedState = listed && isSameEndpoint(listed, membership.self) ? listed.state : undefined;
     if (!options.nameTakeover || membership.hasLeft || this.isStopped) return;
-    const isAlone = membership.size === 1;
+    // Gossip for a former process at this address can bring members before the first push/pull.
+    const isAlone = membership.size === 1 || !this.hasExchanged;
+    this.hasExchanged = true;
     if (isAlone && this.predecessor === undefined) this.arrivedMs = clock.monotonicMs();
     if (listed === undefined) return;
     if (isSameEndpoint(listed, membership.self)) {

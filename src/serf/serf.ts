@@ -111,7 +111,7 @@ export class Serf {
     this.joining.watch(() => this.heldEvents.review());
     const isStaying = () => this.currentState === "alive";
     this.sends = new HeldSends({ ...deps, queries, leaveIntents, isStaying }, host);
-    this.upkeep = new Upkeep(deps, host);
+    this.upkeep = new Upkeep({ ...deps, announce: () => isStaying() && announce() }, host);
     this.reach = new Reach(deps, host, () => isStaying() && this.setTags(this.tags.own, () => undefined));
   }
 

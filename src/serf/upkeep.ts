@@ -11,6 +11,8 @@ const reconnectAfterMoveMs = 2_000;
 
 export interface UpkeepDeps extends SerfDeps {
   joining(): Joining;
+  /** Sends a join intent, unless the node is leaving. */
+  announce(): void;
 }
 
 /**
@@ -50,6 +52,8 @@ export class Upkeep {
     const { joining, memberlist } = this.deps;
     const reconnect = (left: number): void => {
       if (left === reconnectsAfterMove) joining().retryNow();
+      // To a HashiCorp agent, the move can look like a leave with the next Lamport time. The second intent is later.
+      else if (left >= reconnectsAfterMove - 2) this.deps.announce();
       this.handleReconnect();
       if (left > 1) this.moveTimer = this.host.timers.after(reconnectAfterMoveMs, () => reconnect(left - 1));
     };

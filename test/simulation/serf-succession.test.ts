@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { encodeMessage } from "../../src/wire/codecs.ts";
 import { countOf, SerfCluster, type SimulatedNode, told } from "../support/serf-cluster.ts";
 
 const newAddress = "10.0.0.99";
@@ -82,6 +83,36 @@ describe.each([
       expectListed(node, 15_000);
     },
   );
+});
+
+test.each(["a member", "a member and its own name"])(
+  "a new process that hears of %s by gossip before its first push/pull still waits for its name",
+  (heard) => {
+    const { cluster, network, old, others, unplug, expectListed } = createWorld(1, 5);
+    unplug();
+    const node = cluster.start(old.name, {}, newAddress);
+    for (const { serf } of heard === "a member" ? [others[1]!] : [others[1]!, old]) {
+      const self = serf.memberlist.localMember;
+      const alive = encodeMessage({ ...self, kind: "alive", node: self.name });
+      others[1]!.host.transport.sendPacket(node.host, alive);
+    }
+    network.run(10);
+    expect(countOf(node, "alive")).toBe(2);
+    node.serf.join([others[0]!.host.address], false, () => undefined);
+    expectListed(node, 15_000);
+  },
+);
+
+test("a node that has moved outbids the leave that HashiCorp agents can take from a push/pull meanwhile", () => {
+  const { cluster, network, others } = createWorld(1, 3);
+  const node = cluster.start("mover", { memberlist: { advertise: { address: "10.0.0.98", port: 7946 } } }, newAddress);
+  cluster.join(node, others[0]!);
+  network.run(100);
+  const timeOf = () => others[0]!.serf.membership.statusTimes().get("mover")!;
+  const leaveTime = timeOf() + 1;
+  node.serf.move(node.host.transport.bound);
+  network.run(10_000);
+  expect(timeOf()).toBeGreaterThan(leaveTime);
 });
 
 test("the only process of a cluster can be reloaded", () => {

@@ -19,6 +19,8 @@ export interface Horizon {
   readonly sinceMs: number;
   /** For all others. It also hides new events of a member whose clock is behind, until a push/pull has their age. */
   readonly sinceTime: number;
+  /** `sinceTime` of the first member, which knew this node. Later answers to its join hide no gossip from this time on. */
+  readonly listedTime?: number;
   /** The members send no ages, and knew this node before its restart. What they gossip to it in this period is new. */
   readonly gossip?: {
     readonly fromMs: number;
@@ -42,13 +44,14 @@ export type Sighting = { readonly lamportTime: number } & (
   | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }
 );
 
-export function isOld(event: Sighting, { restoredTime, sinceMs, sinceTime, gossip, strangers }: Horizon): boolean {
+export function isOld(event: Sighting, horizon: Horizon): boolean {
+  const { restoredTime, sinceMs, sinceTime, listedTime = sinceTime, gossip, strangers } = horizon;
   const { lamportTime } = event;
   if (lamportTime <= restoredTime || event.by === "introduction") return true;
   if (event.by === "gossip") {
     const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
     const repeatedTime = Math.max(gossip?.repeats?.newest ?? 0, sinceTime - backlogTimes);
-    return lamportTime < sinceTime && !(isFresh && lamportTime > repeatedTime);
+    return lamportTime < sinceTime && !((isFresh || lamportTime >= listedTime) && lamportTime > repeatedTime);
   }
   if (event.sentAtMs === undefined) return lamportTime < sinceTime;
   const isOfStrangers = strangers !== undefined && lamportTime < strangers.beforeTime;
@@ -119,7 +122,11 @@ export function moveHorizon(
   if (returnTime !== undefined) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, returnTime) };
   // A member loses no event of its own cluster by a join.
   if (own === undefined || (listing !== "none" && !own.isNewcomer)) return horizon;
-  if (!hasAges) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, eventTime) };
+  if (!hasAges) {
+    const { listedTime = horizon.sinceTime, ...others } = horizon;
+    const isOwnCluster = listing === "living" && horizon.gossip !== undefined;
+    return { ...others, sinceTime: Math.max(horizon.sinceTime, eventTime), ...(isOwnCluster && { listedTime }) };
+  }
   const [oldest] = events;
   return oldest ? { ...horizon, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : horizon;
 }

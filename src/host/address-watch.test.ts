@@ -226,6 +226,18 @@ test.each(["10.0.0.2", "10.0.0.22"])("a member does not return to %s because ano
   expect(addressWith(`*eth0 ${home}/24; eth1 192.168.9.2/24`)).toBe(home);
 });
 
+test("a node that took its listed address does not return while one of its peers is silent there", () => {
+  const both = `*${eth0}; eth1 192.168.9.2/24`;
+  const { addressWith, watcher, node, path } = watch("10.0.0.2", both);
+  watcher.screen({ address: "192.168.9.1", port: 7946 }, "outgoing", "192.168.9.2");
+  watcher.screen({ address: "10.0.0.4", port: 7946 }, "outgoing", "10.0.0.2");
+  path.answering = "10.0.0.4";
+  node.memberlist.names.own.holder = { address: "192.168.9.2", port: 7946, state: "alive" };
+  addressWith(both, 2_000);
+  node.memberlist.names.own.holder = undefined;
+  expect(addressWith(both, 60_000)).toBe("192.168.9.2");
+});
+
 test("a member takes an address that was added shortly before its own was removed at its next look", () => {
   const { addressWith } = watch("10.0.0.2", eth0);
   addressWith(`${eth0} 10.0.0.77/24`);

@@ -49,8 +49,8 @@ export class AddressWatch {
   private own: Candidate | undefined;
   /** The local addresses of the latest connections to other machines. */
   private sources: readonly string[] = [];
-  /** The other end of the latest one. */
-  private peer: Endpoint | undefined;
+  /** Their other ends, one for each machine. The latest is the last. */
+  private peers: readonly Endpoint[] = [];
   /** The test of an own address at which nothing arrives. */
   private path: ReturnPath | undefined;
   /** The address that the node has left for that reason. It returns there when it works. */
@@ -95,7 +95,8 @@ export class AddressWatch {
   screen(remote: Endpoint, direction: "incoming" | "outgoing", localAddress?: string): string | undefined {
     if (isLoopback(remote.address)) return undefined;
     if (localAddress !== undefined && localAddress !== remote.address) this.noteStream(direction, localAddress);
-    if (direction === "outgoing" && localAddress !== remote.address) this.peer = remote;
+    if (direction === "outgoing" && localAddress !== remote.address)
+      this.peers = [...this.peers.filter(({ address }) => address !== remote.address), remote].slice(-rememberedMax);
     const { node, source } = this;
     const isFree = !source.isConfigured && isAnyAddress(this.deps.listening().address);
     // The network that carries this stream may be younger than the last look.
@@ -158,16 +159,16 @@ export class AddressWatch {
 
   /** Returns true if nothing arrives at `current`. Makes a failed address the node's own again when it works. */
   private testPath(current: string): boolean {
-    const { failed, peer } = this;
+    const { failed, peers } = this;
     const isSilent = this.node.reach.isUnanswered && !this.hasAccepted;
     // If the connections come from `current`, no other address leads to the members.
     const isDoubtful = isSilent && this.sources.some((source) => source !== current);
     const address = failed?.address ?? (isDoubtful ? current : undefined);
-    const silentMember = failed && this.path?.silentMember;
+    const silent = failed && this.path?.silent;
     if (address !== this.path?.address) this.path = undefined;
-    if (address === undefined || peer === undefined) return false;
-    this.path ??= new ReturnPath(address, this.deps.testPath ?? testByConnection, this.deps.clock, silentMember);
-    this.path.refresh(peer, () => this.timer && this.look());
+    if (address === undefined || peers.length === 0) return false;
+    this.path ??= new ReturnPath(address, this.deps.testPath ?? testByConnection, this.deps.clock, silent);
+    this.path.refresh(failed ? peers : peers.slice(-1), () => this.timer && this.look());
     if (failed === undefined) return this.path.works === false;
     if (this.path.works) [this.own, this.failed] = [failed, undefined];
     return false;

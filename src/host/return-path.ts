@@ -23,35 +23,38 @@ export const testByConnection: PathTest = (from, to, done) => {
   socket.once("close", () => done(isAnswered));
 };
 
-/** Finds out whether answers of a member get back to one address of this machine. Missing acks have other causes too. */
+/** Finds out whether answers of members get back to one address of this machine. Missing acks have other causes too. */
 export class ReturnPath {
   readonly address: string;
   /** The result of the latest test. */
   works: boolean | undefined;
-  /** The member that did not answer. Others may be on the network of the address, so only its answer counts. */
-  silentMember: Endpoint | undefined;
+  /** The members that did not answer. Others may be on the network of the address, so only their answers count. */
+  silent: readonly Endpoint[];
   private readonly test: PathTest;
   private readonly clock: Clock;
   private nextMs = Number.NEGATIVE_INFINITY;
 
-  constructor(address: string, test: PathTest, clock: Clock, silentMember?: Endpoint) {
+  constructor(address: string, test: PathTest, clock: Clock, silent: readonly Endpoint[] = []) {
     this.address = address;
-    this.silentMember = silentMember;
+    this.silent = silent;
     this.test = test;
     this.clock = clock;
   }
 
   /** Begins a test, unless the last one is recent. Calls `changed` later if it has another result. */
-  refresh(latestMember: Endpoint, changed: () => void): void {
+  refresh(members: readonly Endpoint[], changed: () => void): void {
     const nowMs = this.clock.monotonicMs();
     if (nowMs < this.nextMs) return;
     this.nextMs = nowMs + pauseMs;
-    const member = this.silentMember ?? latestMember;
-    this.test(this.address, member, (isAnswered) => {
-      this.silentMember = isAnswered ? undefined : member;
-      if (isAnswered === this.works) return;
-      this.works = isAnswered;
-      changed();
-    });
+    const asked = this.silent.length > 0 ? this.silent : members;
+    const answers = new Map<Endpoint, boolean>();
+    for (const member of asked)
+      this.test(this.address, member, (isAnswered) => {
+        if (answers.set(member, isAnswered).size < asked.length) return;
+        this.silent = asked.filter((one) => !answers.get(one));
+        if (this.works === (this.silent.length === 0)) return;
+        this.works = this.silent.length === 0;
+        changed();
+      });
   }
 }

@@ -21,6 +21,11 @@ export class EventTimes {
   note(node: SimulatedNode, name: string, time: number, atMs: number): void {
     this.times.set(name, time);
     this.highest.set(node, Math.max(this.knownAt(node), time));
+    this.noteUsed(time, atMs);
+  }
+
+  /** A kept event leaves before any node reports it under its new time. */
+  noteUsed(time: number, atMs: number): void {
     if (time > this.newest) this.rises.push({ atMs, time });
   }
 

@@ -63,6 +63,7 @@ class UserEvents implements Checker {
       const commonTime = Math.min(this.times.newest, ...members.map((member) => this.times.knownAt(member)));
       this.firstExchanges.set(node, { atMs: nowMs, time: this.times.newest, commonTime });
     }
+    if (this.kept.has(node)) this.times.noteUsed(node.serfInside.events.clock.time - 1, this.world.nowMs);
     for (const delivery of this.kept.get(node) ?? [])
       delivery.isToMember ||= this.acquaintances.areConnected(node, delivery.receiver);
     this.kept.delete(node);
@@ -86,7 +87,9 @@ class UserEvents implements Checker {
     this.unanswered.delete(name);
     const { nowMs, running } = this.world;
     const others = running.filter((node) => node !== sender);
-    const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) };
+    // Such a node has started a new cluster. Nothing can tell it from the first node ever.
+    const isFounder = isAlone(sender) && others.every(({ serf }) => serf.member(sender.name) === undefined);
+    const event = { name, sender, atMs: nowMs, isKept: this.keptNames.has(name) && !isFounder };
     const kept = this.kept.get(sender) ?? [];
     if (event.isKept) this.kept.set(sender, kept);
     if (event.isKept) this.limitLoneEvents(event);
@@ -136,8 +139,7 @@ class UserEvents implements Checker {
 
   /** A node that takes itself for a cluster of one sends only its last events again. */
   private limitLoneEvents(event: AcceptedEvent): void {
-    const { endpoint, formerSnapshot, name, seed = endpoint } = event.sender;
-    if (event.sender.hasExchanged || seed !== endpoint || namesOthers(formerSnapshot, name)) return;
+    if (!isAlone(event.sender)) return;
     const events = this.lone.get(event.sender) ?? [];
     this.lone.set(event.sender, events);
     if (events.push(event) > loneEventsMax) events.shift()!.isKept = false;
@@ -167,6 +169,11 @@ class UserEvents implements Checker {
       });
     };
   }
+}
+
+/** The node has met no other, and has no address of one. */
+function isAlone({ endpoint, formerSnapshot, hasExchanged, name, seed = endpoint }: SimulatedNode): boolean {
+  return !hasExchanged && seed === endpoint && !namesOthers(formerSnapshot, name);
 }
 
 export const userEvents: CheckerFactory = {

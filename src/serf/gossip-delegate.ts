@@ -105,6 +105,7 @@ export class GossipDelegate implements UserDataDelegate {
   /** True if the other side may list this node. It would then get the events twice: see `LoneEvents`. */
   private mayResendEvents(received: Uint8Array | undefined): boolean {
     if (this.deps.lone.isEmpty) return false;
+    if (this.deps.joining().wasPingedByName) return true;
     const remote = received && decodePushPull(received);
     return remote === undefined || isRejected(remote) || remote.statusTimes.has(this.deps.options.nodeName);
   }

@@ -40,6 +40,27 @@ describe("an event", () => {
     expect(isOld(event, later)).toBe(expected);
   });
 
+  test.each([
+    [
+      "from the first member's time on is new, also after a second answer",
+      { listedTime: 15 },
+      gossiped(15, 9_001),
+      false,
+    ],
+    ["before that time is old", { listedTime: 15 }, gossiped(14, 9_001), true],
+    ["far behind the history of a later member is old", { historyTime: 1_000 }, gossiped(744, 9_001), true],
+    ["close to that history is new", { historyTime: 1_000 }, gossiped(745, 9_001), false],
+    [
+      "far ahead of the clock is old at a blind node",
+      { blindUntilMs: 99 },
+      { ...gossiped(52, 98), clockTime: 20 },
+      true,
+    ],
+    ["close to the clock is new there", { blindUntilMs: 99 }, { ...gossiped(51, 98), clockTime: 20 }, false],
+  ])("that gossip brings %s", (_, fields, event, expected) => {
+    expect(isOld(event, { ...horizon, ...fields })).toBe(expected);
+  });
+
   test("that gossip brings far behind the members' clock is old", () => {
     const later = { ...horizon, sinceTime: 1_000 };
     expect([744, 745].map((time) => isOld(gossiped(time, 2_000), later))).toEqual([true, false]);

@@ -8,6 +8,8 @@ const repeatMs = 1_000;
 const burstTimes = 32;
 /** Gossip this far behind the members' clock is the backlog of a burst. On a full link, it can come after any pause. */
 const backlogTimes = 256;
+/** Gossip repeats a large burst for up to this time. */
+const burstRepeatMs = 120_000;
 /** Gossip that was on its way during the first push/pull has arrived after this time. */
 const inFlightMs = 5_000;
 
@@ -21,6 +23,13 @@ export interface Horizon {
   readonly sinceTime: number;
   /** `sinceTime` of the first member, which knew this node. Later answers to its join hide no gossip from this time on. */
   readonly listedTime?: number;
+  /** The newest event that a later member knew from before the start. The first one may have restarted too. */
+  readonly historyTime?: number;
+  /**
+   * The members that this node has met know no event, so they may have restarted with it. Until this time, gossip far
+   * ahead of its clock counts as a burst from before the start. A push/pull with the true ages ends the doubt.
+   */
+  readonly blindUntilMs?: number;
   /** The members send no ages, and knew this node before its restart. What they gossip to it in this period is new. */
   readonly gossip?: {
     readonly fromMs: number;
@@ -38,17 +47,21 @@ export interface Horizon {
 export const openHorizon: Horizon = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
 
 /** What is known about when an event was sent. HashiCorp Serf and serf-ts before 0.3.0 send no ages. */
-export type Sighting = { readonly lamportTime: number } & (
-  | { readonly by: "gossip"; readonly arrivedMs: number }
+export type Sighting = { readonly lamportTime: number } & /** `clockTime`: what the event clock of this node shows. */
+(
+  | { readonly by: "gossip"; readonly arrivedMs: number; readonly clockTime?: number }
   /** "introduction": see `isIntroduction`. */
   | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }
 );
 
 export function isOld(event: Sighting, horizon: Horizon): boolean {
-  const { restoredTime, sinceMs, sinceTime, listedTime = sinceTime, gossip, strangers } = horizon;
+  const { restoredTime, sinceMs, sinceTime, listedTime = sinceTime, historyTime = 0, gossip, strangers } = horizon;
   const { lamportTime } = event;
   if (lamportTime <= restoredTime || event.by === "introduction") return true;
   if (event.by === "gossip") {
+    const isAhead = lamportTime >= (event.clockTime ?? lamportTime) + burstTimes;
+    if (isAhead && event.arrivedMs < (horizon.blindUntilMs ?? 0)) return true;
+    if (lamportTime <= historyTime - backlogTimes) return true;
     const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
     const repeatedTime = Math.max(gossip?.repeats?.newest ?? 0, sinceTime - backlogTimes);
     return lamportTime < sinceTime && !((isFresh || lamportTime >= listedTime) && lamportTime > repeatedTime);
@@ -60,7 +73,9 @@ export function isOld(event: Sighting, horizon: Horizon): boolean {
 
 /** Returns the horizon after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
 export function noteRepeat(horizon: Horizon, lamportTime: number, arrivedMs: number): Horizon {
-  const { gossip } = horizon;
+  const { blindUntilMs = 0, gossip } = horizon;
+  if (arrivedMs < blindUntilMs && lamportTime > burstTimes)
+    return { ...horizon, blindUntilMs: arrivedMs + burstRepeatMs };
   if (gossip === undefined || arrivedMs >= gossip.fromMs) return horizon;
   const { oldest = lamportTime, newest = lamportTime } = gossip.repeats ?? {};
   const repeats = { oldest: Math.min(oldest, lamportTime), newest: Math.max(newest, lamportTime) };
@@ -116,8 +131,14 @@ export function moveHorizon(
   const { isFirst, listing, own, replay, returnTime } = meeting;
   if (replay) return { ...openHorizon, restoredTime: before.restoredTime, sinceTime: before.sinceTime };
   const hasAges = allHaveAges(events);
-  const { reserve, ...moved } = isFirst ? firstHorizon(before, meeting, eventTime) : before;
-  const horizon = { ...moved, ...(reserve && (hasAges ? { reserve } : { gossip: reserve })) };
+  const { reserve, blindUntilMs, ...moved } = isFirst ? firstHorizon(before, meeting, eventTime) : before;
+  const historyTime = findHistoryTime(meeting, events);
+  const horizon = {
+    ...moved,
+    ...(blindUntilMs !== undefined && eventTime <= 1 && { blindUntilMs }),
+    ...(reserve && (hasAges ? { reserve } : { gossip: reserve })),
+    ...(historyTime > Math.max(moved.sinceTime, moved.historyTime ?? 0, backlogTimes) && { historyTime }),
+  };
   if (isFirst) return horizon;
   if (returnTime !== undefined) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, returnTime) };
   // A member loses no event of its own cluster by a join.
@@ -131,6 +152,13 @@ export function moveHorizon(
   return oldest ? { ...horizon, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : horizon;
 }
 
+/** The highest Lamport time of the events from before this node's start, while gossip may still repeat them. */
+function findHistoryTime({ nowMs, startedMs }: Meeting, events: PushPullMessage["events"]): number {
+  if (nowMs - startedMs > burstRepeatMs) return 0;
+  const old = events.filter(({ items }) => items.some(({ ageMs = 0 }) => nowMs - ageMs < startedMs));
+  return old.reduce((newest, { time }) => Math.max(newest, time), 0);
+}
+
 function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, eventTime: number): Horizon {
   const { earlyTime = eventTime, listing, nowMs, own, startedMs } = meeting;
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
@@ -138,6 +166,7 @@ function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, ev
     restoredTime,
     sinceMs: own !== undefined && listing === "none" ? own.beganMs : startedMs,
     sinceTime: Math.max(sinceTime, eventTime),
+    blindUntilMs: startedMs + repeatMs,
     ...(listing !== "none" && eventTime - earlyTime < backlogTimes && { reserve }),
   };
 }

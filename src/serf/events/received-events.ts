@@ -84,7 +84,8 @@ export class ReceivedEvents {
 
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
   receive(message: UserEventMessage, arrivedMs = this.host.clock.monotonicMs()): boolean {
-    if (isOld({ by: "gossip", lamportTime: message.lamportTime, arrivedMs }, this.horizon)) {
+    const sighting = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
+    if (isOld(sighting, this.horizon)) {
       if (arrivedMs <= (this.horizon.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
         this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
       this.horizon = noteRepeat(this.horizon, message.lamportTime, arrivedMs);

@@ -41,6 +41,8 @@ type JoinDone = (result: JoinResult) => void;
  * the members nor their Lamport clocks, so its messages wait here.
  */
 export class Joining {
+  /** @internal Members have probed this node before it met one. So they know a former process. */
+  wasPingedByName = false;
   private readonly deps: JoiningDeps;
   private readonly host: Host;
   private readonly loop: RetryLoop;
@@ -188,6 +190,7 @@ export class Joining {
   /** Joins the sender of a ping, if that may be a member from before this node's start. */
   handlePing(sender: Endpoint & { readonly name: string }, isByName: boolean): void {
     const nowMs = this.host.clock.monotonicMs();
+    this.wasPingedByName ||= isByName && this.running.size === 0 && this.deps.membership.size === 1;
     if (this.isStopped || nowMs < this.nextKnockerMs) return;
     const memberlist = this.deps.memberlist();
     const known = this.deps.membership.member(sender.name);
@@ -213,7 +216,7 @@ export class Joining {
     if (this.isReturning) this.review();
     if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
     this.lastFailure = "";
-    this.deps.met(wasListed);
+    this.deps.met(wasListed || this.wasPingedByName);
     this.metMs = this.host.clock.monotonicMs();
     if (!wasListed && !this.isStopped) this.awaitFormer();
     this.review();

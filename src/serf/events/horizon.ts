@@ -47,8 +47,7 @@ export interface Horizon {
 export const openHorizon: Horizon = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
 
 /** What is known about when an event was sent. HashiCorp Serf and serf-ts before 0.3.0 send no ages. */
-export type Sighting = { readonly lamportTime: number } & /** `clockTime`: what the event clock of this node shows. */
-(
+export type Sighting = { readonly lamportTime: number } /** `clockTime`: what the event clock of this node shows. */ & (
   | { readonly by: "gossip"; readonly arrivedMs: number; readonly clockTime?: number }
   /** "introduction": see `isIntroduction`. */
   | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }

@@ -84,18 +84,9 @@ export class ReceivedEvents {
 
   /** Takes an event that gossip brought. Returns true if it is new and must be passed on. */
   receive(message: UserEventMessage, arrivedMs = this.host.clock.monotonicMs()): boolean {
-    const sighting = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
-    if (isOld(sighting, this.horizon)) {
-      if (arrivedMs <= (this.horizon.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
-        this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
-      this.horizon = noteRepeat(this.horizon, message.lamportTime, arrivedMs);
-      return false;
-    }
-    const event = this.receiveFrom("gossip", message, arrivedMs);
-    if (event === undefined) return false;
-    this.history.reachBackTo(event.lamportTime);
-    this.order.take(event.lamportTime, event, false);
-    return true;
+    const event = this.receiveGossiped(message, arrivedMs);
+    if (event !== undefined) this.order.take(event.lamportTime, event, false);
+    return event !== undefined;
   }
 
   /** Takes the events that a push/pull brought, after it has moved the horizon. */
@@ -123,11 +114,13 @@ export class ReceivedEvents {
       }
       if (slice.isOver()) yield;
     }
-    this.order.takeAll(newEvents);
+    for (const { message, arrivedMs } of this.horizon.reserve === undefined ? this.doubted.splice(0) : []) {
+      const event = this.receiveGossiped(message, arrivedMs);
+      if (event !== undefined) newEvents.push([event.lamportTime, event]);
+    }
+    this.order.takeAll(newEvents.sort(([a], [b]) => a - b));
     if (isFirst) this.order.settleBefore(eventTime);
     this.antiEntropy.notePushPull();
-    if (this.horizon.reserve !== undefined) return;
-    for (const { message, arrivedMs } of this.doubted.splice(0)) this.receive(message, arrivedMs);
   }
 
   /** Continues after the last event that a former process of this node reported. */
@@ -152,6 +145,19 @@ export class ReceivedEvents {
   stop(): void {
     this.antiEntropy.stop();
     this.order.flush();
+  }
+
+  private receiveGossiped(message: UserEventMessage, arrivedMs: number): UserEvent | undefined {
+    const sighting = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
+    if (isOld(sighting, this.horizon)) {
+      if (arrivedMs <= (this.horizon.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
+        this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
+      this.horizon = noteRepeat(this.horizon, message.lamportTime, arrivedMs);
+      return undefined;
+    }
+    const event = this.receiveFrom("gossip", message, arrivedMs);
+    if (event !== undefined) this.history.reachBackTo(event.lamportTime);
+    return event;
   }
 
   private moveTo(horizon: Horizon): void {

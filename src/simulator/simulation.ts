@@ -97,7 +97,8 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   }
 
   passesPackets(from: SimulatedNode, to: SimulatedNode): boolean {
-    return this.network.passesPackets(from.host, to.host);
+    const isSlow = [from, to].some(({ host }) => host.process.processor.isSlowed);
+    return !isSlow && this.network.passesPackets(from.host, to.host);
   }
 
   rejectedFrom(address: string): ReadonlySet<string> {

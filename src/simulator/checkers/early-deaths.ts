@@ -91,7 +91,7 @@ class EarlyDeaths implements Checker {
     const { memberlist } = observer.serf;
     const turnedAway = this.world.rejectedFrom(address);
     if (turnedAway.size === 0) return false;
-    if (isPaused || process.isStalled || !this.world.isNetworkFair) return true;
+    if (isPaused || process.isStalled || process.processor.isSlowed || !this.world.isNetworkFair) return true;
     const rejected = this.world.running.filter((node) => turnedAway.has(node.host.address)).length;
     // The reporting node and the confirmations it needs, or all other members if there are fewer. One node alone is
     // never enough.

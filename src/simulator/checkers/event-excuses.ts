@@ -33,7 +33,7 @@ export interface Delivery {
   /** Both were in one cluster when the event was sent. */
   isToMember: boolean;
   /** The sender listed the receiver as alive, sends to all members itself, and no packet could be lost or held up. */
-  readonly isDirect: boolean;
+  isDirect: boolean;
 }
 
 /** A node's first push/pull. */

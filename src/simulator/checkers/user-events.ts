@@ -52,6 +52,12 @@ class UserEvents implements Checker {
 
   memberChanged(change: MemberChange): void {
     this.acquaintances.memberChanged(change);
+    // An event leaves after the present turn, to the members that are alive then.
+    for (let at = this.all.length - 1; this.all[at]?.event.atMs === this.world.nowMs; at--) {
+      const delivery = this.all[at]!;
+      if (delivery.event.sender === change.observer)
+        delivery.isDirect &&= listsAsAlive(change.observer, delivery.receiver);
+    }
   }
 
   /** A kept event is for the members of the cluster that its sender has joined. */

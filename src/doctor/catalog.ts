@@ -112,6 +112,7 @@ export const catalog = {
   "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
   "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
   "check-failed": problem("A health check fails", "Repair the service. For planned work, run serf maint -enable."),
+  "check-warning": problem("A health check has a warning", "Remove its cause before the check fails."),
   other: problem("A newer agent reports a problem", "Run serf doctor on the member."),
   "agent-unsupported": unexamined(
     "UDP and TCP by direction, packet sizes, seeds, saved keys, handlers, plugins, and the state of other members",

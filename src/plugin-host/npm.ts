@@ -3,9 +3,9 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { basename, isAbsolute, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
+import { Programs } from "../host/programs.ts";
 import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
-import { Programs } from "../plugins/runtime/programs.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";
 
 const installTimeoutMs = 5 * 60_000;

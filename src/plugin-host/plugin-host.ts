@@ -2,9 +2,9 @@
 
 import { SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
+import { Programs } from "../host/programs.ts";
 import type { PluginMember, PluginSignal, RpcAccess } from "../plugins/plugin.ts";
 import type { PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
-import { Programs } from "../plugins/runtime/programs.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { PluginInstanceView } from "../rpc/plugin-actions.ts";
 import type { SerfEvent } from "../serf/events/events.ts";

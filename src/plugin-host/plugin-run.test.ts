@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import type { Programs } from "../host/programs.ts";
 import { BenchTimers } from "../plugins/runtime/bench-timers.ts";
-import type { Programs } from "../plugins/runtime/programs.ts";
 import type { FromThread } from "../plugins/thread/messages.ts";
 import type { AgentServices } from "./agent-services.ts";
 import { PluginRun } from "./plugin-run.ts";

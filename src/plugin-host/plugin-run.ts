@@ -1,7 +1,7 @@
 import { messageOf, SerfError, unreachable } from "../base/errors.ts";
+import type { Programs } from "../host/programs.ts";
 import type { PluginEnding, PluginMember, RpcAccess } from "../plugins/plugin.ts";
 import type { PluginNotice, PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
-import type { Programs } from "../plugins/runtime/programs.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import {
   errorOf,

@@ -19,6 +19,7 @@
  */
 
 export { type ErrorCode, SerfError } from "../base/errors.ts";
+export { type RecordsType, records, secret } from "../base/option-types.ts";
 export {
   boolean,
   type Checked,
@@ -65,4 +66,3 @@ export {
 } from "./plugin.ts";
 export { type BenchMember, createPluginBench, type PluginBench, type PluginBenchOptions } from "./runtime/bench.ts";
 export { type CheckedFile, type FileOutcome, writeFileChecked } from "./shared/checked-file.ts";
-export { type RecordsType, records, secret } from "./shared/option-types.ts";

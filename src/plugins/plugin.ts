@@ -21,6 +21,9 @@
  */
 
 import type { OptionDeclarations, ResolvedOptions } from "../base/options.ts";
+import type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
+
+export type { ProcessResult, RunOptions, StartOptions };
 
 /** A plugin: its name, its options and its code. */
 export interface Plugin<D extends OptionDeclarations = OptionDeclarations> {
@@ -295,33 +298,6 @@ export interface PluginScheduler {
     work: () => void | Promise<void>,
     times: { readonly quietMs: number; readonly waitMaxMs: number },
   ): () => void;
-}
-
-/** The result of `run` or `shell`. */
-export interface ProcessResult {
-  /** Null if a signal ended the program. */
-  readonly exitCode: number | null;
-  readonly signal: string | null;
-  /** Standard output and error, each limited to the first 64 KiB. */
-  readonly stdout: string;
-  readonly stderr: string;
-  readonly timedOut: boolean;
-}
-
-/** How to run a program. */
-export interface RunOptions {
-  readonly cwd?: string;
-  /** Variables to add to the agent's environment. */
-  readonly env?: Readonly<Record<string, string>>;
-  readonly input?: string | Uint8Array;
-  /** After this time the program gets SIGTERM, and five seconds later SIGKILL. Default: 30 s. */
-  readonly timeoutMs?: number;
-}
-
-/** How to start a long-running program. */
-export interface StartOptions extends Omit<RunOptions, "input" | "timeoutMs"> {
-  /** Copies the program's output to the agent's standard output, byte by byte. The plugin then receives no lines. */
-  readonly toStandardOutput?: boolean;
 }
 
 /** A long-running program. Signals also reach its child processes, which are in the same process group. */

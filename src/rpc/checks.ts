@@ -11,6 +11,8 @@ export interface CheckView {
   readonly state: "starting" | "up" | "warning" | "down";
   /** The last result, such as "HTTP 503". */
   readonly result: string;
+  /** The last 4 KiB of the output or HTTP body of a check that has not passed, if they say more than `result`. */
+  readonly output?: string;
   /** The last change of state, in milliseconds since 1970. 0 while it is starting. */
   readonly sinceMs: number;
 }
@@ -22,6 +24,7 @@ export function readChecks(json: string): readonly CheckView[] | undefined {
     service: v.string(),
     state: v.picklist(["starting", "up", "warning", "down"]),
     result: v.string(),
+    output: v.exactOptional(v.string()),
     sinceMs: v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15)),
   });
   const read = v.safeParse(v.pipe(v.string(), v.parseJson(), v.array(check)), json, { abortEarly: true });

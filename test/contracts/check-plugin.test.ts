@@ -9,12 +9,12 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { readByKeys } from "../../src/base/keyed-options.ts";
+import { probeOf } from "../../src/checks/probe-choice.ts";
+import { type Finding, probeCommand } from "../../src/checks/probes.ts";
 import { plugin } from "../../src/plugins/check/index.ts";
 import { checkPluginOptions } from "../../src/plugins/check/options.ts";
-import { probeOf } from "../../src/plugins/check/probes.ts";
 import { createPluginBench } from "../../src/plugins/runtime/bench.ts";
-import { readByKeys } from "../../src/plugins/runtime/keyed-options.ts";
-import { type Finding, probeCommand } from "../../src/plugins/shared/probes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const dayMs = 86_400_000;

@@ -2,8 +2,8 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { Programs } from "../../src/host/programs.ts";
 import { createPluginBench, definePlugin, type PluginContext } from "../../src/plugins/index.ts";
-import { Programs } from "../../src/plugins/runtime/programs.ts";
 
 const opened: Programs[] = [];
 afterEach(async () => {

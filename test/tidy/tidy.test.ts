@@ -32,14 +32,16 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   host: ["base"],
   /** Streams with a bound and signals, for both kinds of public face. */
   async: ["base"],
+  /** Health checks, for the services of an agent and for plugins. */
+  checks: ["base", "host"],
   rpc: ["base", "coordinate"],
   client: ["base", "coordinate", "rpc", "async"],
-  /** Of `embed`, the events and queries that an agent in a program has in common with a node. Of `plugins`, the checks. */
-  agent: ["base", "async", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "plugins"],
+  /** Of `embed`, the events and queries that an agent in a program has in common with a node. */
+  agent: ["base", "async", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "checks"],
   /** Many agents in one process. */
   "local-cluster": ["base", "memberlist", "serf", "host", "agent"],
   /** What plugins are made of, and what runs in their threads. The plugin `dashboard` starts the command's server. */
-  plugins: ["base", "dashboard"],
+  plugins: ["base", "checks", "dashboard"],
   /** What runs them beside an agent. */
   "plugin-host": ["base", "host", "rpc", "serf", "agent", "plugins"],
   simulator: ["base", "wire", "memberlist", "coordinate", "serf"],

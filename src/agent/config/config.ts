@@ -6,7 +6,7 @@ import { mergeSources, type Option, type OptionSource, resolveOptions } from "..
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, hasCommand, parseEventHandler } from "../scripts/event-handler.ts";
-import { readServices } from "../services/declaration.ts";
+import { readServices, warnOfRepeats } from "../services/declaration.ts";
 import { readConfigPaths } from "./config-files.ts";
 import { type Environment, readEnvironment } from "./environment.ts";
 import { isNotBlank, tidyValues } from "./given-values.ts";
@@ -41,9 +41,10 @@ export function loadConfig(flags: OptionSource, hostName: string, environment: E
   const given = mergeSources(agentOptions, [source, flags]);
   const { configPaths = [] }: Partial<AgentOptions> = given;
   const files = readConfigPaths(configPaths.filter(isNotBlank), given);
-  const merged = mergeSources(agentOptions, [...files.sources, source, flags]);
-  const loaded = completeConfig(resolveOptions(agentOptions, merged), hostName);
-  return { ...loaded, notices: [...notices, ...files.notices, ...loaded.notices] };
+  const sources = [...files.sources, source, flags];
+  const loaded = completeConfig(resolveOptions(agentOptions, mergeSources(agentOptions, sources)), hostName);
+  const repeats = sources.flatMap(({ services = [] }: Partial<AgentOptions>) => warnOfRepeats(services));
+  return { ...loaded, notices: [...notices, ...files.notices, ...repeats, ...loaded.notices] };
 }
 
 export function completeConfig(given: AgentOptions, hostName: string): LoadedConfig {

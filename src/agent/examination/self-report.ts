@@ -5,6 +5,7 @@ import { statSync } from "node:fs";
 import { messageOf } from "../../base/errors.ts";
 import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { version } from "../../base/version.ts";
+import { explainResult } from "../../checks/status.ts";
 import type { Fault, SelfReport } from "../../rpc/examination.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -92,9 +93,11 @@ function accessFaults({ plugins, rpcAddress }: ExaminedParts["agent"], config: A
 /** The plugin `check` reports its failing checks as its own problem. They are listed only once. */
 async function checkAndPluginFaults({ health, plugins }: ExaminedParts["agent"], isTrusted: boolean): Promise<Fault[]> {
   const kind = "check-failed";
-  const checks = (await health.checks())
-    .filter(({ state }) => state === "down")
-    .map(({ name, service, result }) => ({ kind, detail: `${service || name} is down: ${result}` }));
+  const checks = (await health.checks()).flatMap((check) => {
+    const [name, result] = [check.service || check.name, explainResult(check)];
+    if (check.state === "warning") return { kind: "check-warning", detail: `${name} has a warning: ${result}` };
+    return check.state === "down" ? { kind, detail: `${name} is down: ${result}` } : [];
+  });
   const others = await pluginFaults(plugins, isTrusted);
   return [...checks, ...others.filter((fault) => fault.kind !== kind || checks.length === 0)];
 }

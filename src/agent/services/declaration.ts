@@ -1,11 +1,12 @@
 /** Reads the services of the configuration: `api:9000`, `api:9000/health`, or a JSON object with a check. */
 
+import { isDeepStrictEqual } from "node:util";
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
+import { readByKeys } from "../../base/keyed-options.ts";
 import { type Checked, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
 import { healthTag, isServiceName } from "../../base/services.ts";
-import { type CheckOptions, checkFields, findCheckProblem } from "../../plugins/check/options.ts";
-import { readByKeys } from "../../plugins/runtime/keyed-options.ts";
+import { type CheckOptions, checkFields, findCheckProblem } from "../../checks/options.ts";
 
 export interface ServiceDeclaration {
   readonly name: string;
@@ -30,6 +31,17 @@ export function readServices(texts: readonly string[]): readonly ServiceDeclarat
     throw new SerfError("INVALID_OPTION", `Invalid service ${which}: ${read.problem}`);
   });
   return [...new Map(services.map((service) => [service.name, service])).values()];
+}
+
+/** Returns a warning for each name that one list declares in different ways. A node has one instance of a service. */
+export function warnOfRepeats(texts: readonly string[]): readonly string[] {
+  const services = texts.map(readService).flatMap((read) => ("value" in read ? read.value : []));
+  const lastOf = new Map(services.map((service) => [service.name, service]));
+  const dropped = services.filter((service) => !isDeepStrictEqual(service, lastOf.get(service.name)));
+  return [...new Set(dropped.map(({ name }) => name))].map(
+    (name) =>
+      `Warning: The service ${name} is declared more than once. Only the last one counts, at port ${lastOf.get(name)!.port}. Give each instance its own name`,
+  );
 }
 
 export function readService(given: string): Checked<ServiceDeclaration> {
@@ -71,7 +83,9 @@ function toJson(given: string): Checked<unknown> {
 }
 
 function readCheck(json: unknown, port: number): Checked<CheckOptions> {
-  const read = readByKeys(checkFields, json) as Checked<CheckOptions>;
+  const read = readByKeys({ ...checkFields, tag: option(text(), healthTag, "") }, json) as Checked<
+    CheckOptions & { readonly tag: string }
+  >;
   if ("problem" in read) return read;
   if (read.value.tag !== healthTag) return { problem: "leave out tag, because the service has its own" };
   const problem = findCheckProblem(checkAt(read.value, "127.0.0.1", port));

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { isAvailable, isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
-import type { CheckStatus } from "../../plugins/check/status.ts";
+import { type CheckStatus, explainResult, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -22,9 +22,13 @@ export interface HealthVerdict {
 interface Check extends CheckView {
   /** When the last check began. Undefined if it has failed. */
   readonly passedMs: number | undefined;
+  /** The instance of the plugin `check` that runs it. */
+  readonly instance?: string;
 }
 
 const pollMs = 100;
+/** A check that has not passed yet is asked again after this time, so that a long interval delays no run. */
+const askAgainMs = 5_000;
 const pluginAnswerMsMax = 2_000;
 const resultLengthMax = 1_000;
 
@@ -43,7 +47,7 @@ export class AgentHealth {
   async checks(node = ""): Promise<readonly CheckView[]> {
     const { serf } = this.agent;
     if (node !== "" && node !== serf.localMember.name) return askForChecks(serf, node);
-    return (await this.collect()).map(({ passedMs: _, ...view }) => view);
+    return (await this.collect()).map(({ passedMs: _, instance: __, ...view }) => view);
   }
 
   /**
@@ -52,13 +56,26 @@ export class AgentHealth {
    */
   async untilPassed(signal: AbortSignal): Promise<HealthVerdict> {
     const sinceMs = Date.now();
-    for (;;) {
+    // Times have whole milliseconds, and a check must begin in a later one.
+    await sleep(2);
+    for (let askMs = 0; ; ) {
       const checks = await this.collect();
+      if (performance.now() >= askMs) {
+        askMs = performance.now() + askAgainMs;
+        this.runNow(checks.filter((check) => problemOf(check, sinceMs) !== undefined));
+      }
       const problem = checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") || this.tagProblem();
       if (problem === "" || signal.aborted || this.agent.serf.state !== "alive")
         return { passed: problem === "", checks: checks.length, problem };
       await sleep(pollMs);
     }
+  }
+
+  /** Does not wait for the results. An instance that does not answer shows that in `collect`. */
+  private runNow(checks: readonly Check[]): void {
+    for (const { service } of checks) void this.tags.checks.get(service)?.loop.runNow();
+    for (const name of new Set(checks.flatMap(({ instance }) => instance ?? [])))
+      this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
   }
 
   private tagProblem(): string {
@@ -74,16 +91,7 @@ export class AgentHealth {
   private async collect(): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined ? [] : await pluginChecks(plugins);
-    const ofServices = this.tags.checks.map(
-      ([service, { name, state, result, sinceMs, passedMs }]): Check => ({
-        name,
-        service,
-        state: state ?? "starting",
-        result,
-        sinceMs,
-        passedMs,
-      }),
-    );
+    const ofServices = [...this.tags.checks].map(([service, { check }]) => ({ ...toCheck(statusOf(check)), service }));
     return [...ofServices, ...ofPlugins].map((check) => ({
       ...check,
       name: cut(check.name),
@@ -92,7 +100,9 @@ export class AgentHealth {
   }
 }
 
-function problemOf({ name, state, result, passedMs }: Check, sinceMs: number): string | undefined {
+function problemOf(check: Check, sinceMs: number): string | undefined {
+  const { name, state, passedMs } = check;
+  const result = explainResult(check);
   if (state === "down") return `${name} is down: ${result}`;
   if (passedMs === undefined && result !== "") return `${name} has not passed: ${result}`;
   return passedMs === undefined || passedMs <= sinceMs ? `${name} was not checked again yet` : undefined;
@@ -108,7 +118,7 @@ async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
     try {
       const ask = () => plugins.perform("call", { name, action: "status", words: [] });
       const answer = await untilAborted(AbortSignal.timeout(pluginAnswerMsMax), ask);
-      return (answer as { result: { json: readonly CheckStatus[] } }).result.json.map(toCheck);
+      return readStatuses(answer).map((status) => ({ ...toCheck(status), instance: name }));
     } catch (error) {
       return [{ name, service: "", state: "starting", result: messageOf(error), sinceMs: 0, passedMs: undefined }];
     }
@@ -116,13 +126,21 @@ async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
   return (await Promise.all(asked)).flat();
 }
 
-function toCheck({ name, state, since, result, passed_at: passed, returns_in_seconds: waits }: CheckStatus): Check {
+function toCheck(status: CheckStatus): Check {
+  const { name, state, since, result, output, passed_at: passed, returns_in_seconds: waits } = status;
   const times = {
     sinceMs: since === null ? 0 : Date.parse(since),
     passedMs: passed === null ? undefined : Date.parse(passed),
   };
   if (waits > 0) return { name, service: "", state: "down", result: `it flapped, and is back in ${waits} s`, ...times };
-  return { name, service: "", state: state === "unknown" ? "starting" : (state as Check["state"]), result, ...times };
+  return {
+    name,
+    service: "",
+    state: state === "unknown" ? "starting" : state,
+    result,
+    ...(output !== undefined && { output }),
+    ...times,
+  };
 }
 
 function cut(text: string): string {

@@ -3,7 +3,8 @@ import { completed } from "../../async/completed.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
 import { maintenanceOf, maintenanceTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
-import type { HealthCheck } from "../../plugins/check/health-check.ts";
+import type { HealthCheck } from "../../checks/health-check.ts";
+import { explainResult } from "../../checks/status.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -48,8 +49,8 @@ export class OwnTags {
   }
 
   /** The checks of the services, by service. */
-  get checks(): readonly (readonly [service: string, check: HealthCheck])[] {
-    return [...this.watches].map(([service, { check }]) => [service, check]);
+  get checks(): ReadonlyMap<string, Pick<ServiceWatch, "check" | "loop">> {
+    return this.watches;
   }
 
   /** The section of `serf info`, or undefined if the node is not in maintenance. */
@@ -148,10 +149,11 @@ export class OwnTags {
     }
   }
 
-  private announceVerdict(service: string, { state, reason }: HealthCheck): void {
+  private announceVerdict(service: string, check: HealthCheck): void {
+    const { state } = check;
     const serf = this.deps.serf();
     const what = state === "warning" ? "has a warning" : `is ${state}`;
-    this.deps.log(state === "up" ? "INFO" : "WARN", `Service ${service} ${what}: ${reason}`);
+    this.deps.log(state === "up" ? "INFO" : "WARN", `Service ${service} ${what}: ${explainResult(check)}`);
     // After a timeout, the node has the tags and continues to send them.
     if (serf.state === "alive" && !sameTags(serf.localMember.tags, this.announced))
       serf.setTags(this.announced, () => undefined);

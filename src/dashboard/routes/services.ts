@@ -49,7 +49,14 @@ export const listChecks = defineRoute({
       type: "application/json",
       schema: v.object({
         checks: v.array(
-          v.object({ name: v.string(), service: v.string(), state: v.string(), result: v.string(), sinceMs: timeMs }),
+          v.object({
+            name: v.string(),
+            service: v.string(),
+            state: v.string(),
+            result: v.string(),
+            output: v.exactOptional(v.string()),
+            sinceMs: timeMs,
+          }),
         ),
       }),
       example: {

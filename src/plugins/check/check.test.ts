@@ -3,13 +3,13 @@
 import { describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
 import { resolveOptions } from "../../base/options.ts";
+import { describeTarget } from "../../checks/probe-choice.ts";
 import type { PluginContext, ProcessResult } from "../plugin.ts";
 import { createPluginBench, type PluginBench } from "../runtime/bench.ts";
 import { BenchTimers } from "../runtime/bench-timers.ts";
 import { Scheduler } from "../runtime/scheduler.ts";
 import { plugin } from "./index.ts";
-import { type CheckPluginOptions, checkFields } from "./options.ts";
-import { describeTarget } from "./probes.ts";
+import { type CheckPluginOptions, taggedCheckFields as checkFields } from "./options.ts";
 
 /** Exit codes by command line, 0 at first. */
 function benchOf(checks: readonly object[], tags: Readonly<Record<string, string>> = {}) {

@@ -2,10 +2,12 @@
 
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { healthTag, isCutOff, maintenanceOf } from "../../base/services.ts";
+import { CheckLoop } from "../../checks/check-loop.ts";
+import { HealthCheck } from "../../checks/health-check.ts";
+import { describeTarget, probeOf } from "../../checks/probe-choice.ts";
+import { explainResult } from "../../checks/status.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type RunningPlugin } from "../plugin.ts";
-import { HealthCheck } from "./health-check.ts";
-import { type CheckPluginOptions, checkCheckOptions, checkPluginOptions } from "./options.ts";
-import { describeTarget, probeOf } from "./probes.ts";
+import { type CheckPluginOptions, checkCheckOptions, checkPluginOptions, type TaggedCheckOptions } from "./options.ts";
 import { ServiceTag } from "./service-tag.ts";
 import { statusReport } from "./status.ts";
 
@@ -14,7 +16,10 @@ export const plugin = definePlugin({
   description: "Checks services by HTTP, TCP or command. Load balancers and DNS leave out nodes that fail",
   options: checkPluginOptions,
   checkOptions: checkCheckOptions,
-  actions: { status: { usage: "", doc: "Shows each check: its state, since when, and its last result.", open: true } },
+  actions: {
+    status: { usage: "", doc: "Shows each check: its state, since when, and its last result.", open: true },
+    run: { usage: "", doc: "Runs all checks now, and then shows them." },
+  },
   start: async (context) => {
     const watch = new HealthWatch(context);
     await watch.start();
@@ -23,9 +28,14 @@ export const plugin = definePlugin({
 });
 
 class HealthWatch implements RunningPlugin {
-  readonly actions = { status: () => statusReport(this.checks, this.tags, Date.now(), performance.now()) };
+  readonly actions = {
+    status: () => statusReport(this.checks, this.tags, Date.now(), performance.now()),
+    run: () => this.runAll().then(this.actions.status),
+  };
   private readonly context: PluginContext<CheckPluginOptions>;
-  private readonly checks: readonly HealthCheck[];
+  private readonly checks: readonly HealthCheck<TaggedCheckOptions>[];
+  private readonly loops: readonly CheckLoop[];
+  private isInMaintenance: boolean;
   private readonly tags: readonly ServiceTag[];
   /** The tags of this node that were set last, by key. */
   private readonly sentTags: Map<string, string | undefined>;
@@ -40,6 +50,11 @@ class HealthWatch implements RunningPlugin {
     this.checks = options.checks.map(
       (check) => new HealthCheck(check.name || describeTarget(check), check, probeOf(check, around)),
     );
+    const after = context.scheduler.after.bind(context.scheduler);
+    this.loops = this.checks.map(
+      (check) => new CheckLoop(check, { after, looked: (hasChanged) => this.looked(check, hasChanged) }),
+    );
+    this.isInMaintenance = maintenanceOf(members.self()) !== undefined;
     const texts = new Set(options.checks.map(({ tag }) => tag));
     this.tags = [...texts].map(
       (tag) =>
@@ -50,24 +65,19 @@ class HealthWatch implements RunningPlugin {
     );
     this.sentTags = new Map(Object.entries(members.self().tags));
     // Maintenance and an unreachable address hide the value that this plugin has set before.
-    if (maintenanceOf(members.self()) !== undefined || isCutOff(members.self()))
-      this.sentTags.set(healthTag, undefined);
+    if (this.isInMaintenance || isCutOff(members.self())) this.sentTags.set(healthTag, undefined);
   }
 
   /** Resolves when every check has run once. */
   async start(): Promise<void> {
     await this.forgetOldTag();
-    await Promise.all(
-      this.checks.map(async (check) => {
-        await this.look(check);
-        this.context.scheduler.every(check.options.intervalMs, () => this.look(check));
-      }),
-    );
-    await this.turn;
+    this.context.members.onChange(() => this.followMaintenance());
+    await this.runAll();
   }
 
   /** Marks the services as healthy if the plugin is removed. Otherwise a service that is down now would stay down. */
   async stop(ending: PluginEnding): Promise<void> {
+    for (const loop of this.loops) loop.stop();
     await this.turn;
     if (ending === "stopped") return;
     const own = this.tags.map(({ values }) => values).filter(({ key }) => key !== healthTag);
@@ -80,11 +90,29 @@ class HealthWatch implements RunningPlugin {
     await this.context.tags.update({}, [healthTag]);
   }
 
-  private async look(check: HealthCheck): Promise<void> {
-    const hasChanged = await check.look(Date.now);
-    if (this.context.signal.aborted) return;
-    if (hasChanged && check.state === "up") this.context.logger.info(`${check.name} is up: ${check.reason}`);
-    for (const tag of this.tags) tag.review(performance.now());
+  private async runAll(): Promise<void> {
+    await Promise.all(this.loops.map((loop) => loop.runNow()));
+  }
+
+  /** Maintenance is the time to replace a service, so its end asks for new results. */
+  private followMaintenance(): Promise<void> | undefined {
+    if (this.isInMaintenance === (maintenanceOf(this.context.members.self()) !== undefined)) return undefined;
+    this.isInMaintenance = !this.isInMaintenance;
+    return this.isInMaintenance ? this.review() : this.runAll();
+  }
+
+  private async looked(check: HealthCheck, hasChanged: boolean): Promise<void> {
+    const { logger, signal } = this.context;
+    if (signal.aborted) return;
+    if (hasChanged && (check.state === "up" || check.output !== undefined))
+      logger.info(
+        `${check.name} ${check.state === "warning" ? "has a warning" : `is ${check.state}`}: ${explainResult(check)}`,
+      );
+    await this.review();
+  }
+
+  private async review(): Promise<void> {
+    for (const tag of this.tags) tag.review(performance.now(), this.isInMaintenance);
     this.turn = this.turn.then(() => this.updateTags());
     await this.turn;
     this.report();

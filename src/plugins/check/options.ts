@@ -1,69 +1,11 @@
-import { isAbsolute } from "node:path";
-import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options.ts";
+import { records } from "../../base/option-types.ts";
+import { type ResolvedOptions, text } from "../../base/options.ts";
 import { healthTag } from "../../base/services.ts";
-import { keyOf } from "../runtime/keyed-options.ts";
-import { records, secret } from "../shared/option-types.ts";
+import { checkFields, findCheckProblem } from "../../checks/options.ts";
 import { readServiceTag } from "./service-tag.ts";
-import { readTarget } from "./targets.ts";
 
-const kinds = ["http", "tcp", "command", "tls"] as const;
-
-/** One check. */
-export const checkFields = {
-  name: { type: text(64), default: "", doc: "The name in status and logs. Default: what is checked." },
-  http: {
-    type: text(2048),
-    default: "",
-    doc: "URL to request by GET without a proxy: `http://127.0.0.1:8080/health`. Each check has exactly one of http, tcp, command and tls.",
-  },
-  tcp: { type: text(256), default: "", doc: "Port, or host:port, that must accept a connection." },
-  command: { type: text(), default: "", doc: "Line for the shell. Exit code 0 passes." },
-  tls: {
-    type: text(256),
-    default: "",
-    doc: "Port, or host:port, whose TLS certificate and its issuers must not expire soon.",
-  },
-  host: {
-    type: text(253),
-    default: "",
-    doc: "For http and tls: another name for the Host header and for TLS.",
-  },
-  headers: { type: secret(pairs()), default: {}, doc: "For http: further request headers, such as Authorization." },
-  status: {
-    type: text(256),
-    default: "200-399",
-    doc: "For http: the status codes that pass, such as `200,204` or `200-299`. Redirects are not followed.",
-  },
-  body: { type: text(1024), default: "", doc: "For http: text that the first 64 KiB of the body must contain." },
-  ca: {
-    type: text(4096),
-    default: "",
-    doc: "For https: file with the certificates of a private CA, in PEM format. It replaces the public ones.",
-  },
-  verify: { type: boolean(), default: true, doc: "For https: whether the certificate must be valid." },
-  nagios: {
-    type: boolean(),
-    default: false,
-    doc: "For command: exit code 1 is a warning, as for Nagios plugins and Consul. A warning is shown, and passes.",
-  },
-  warnDays: {
-    type: integer(0, 3650),
-    default: 14,
-    doc: "For tls: fewer days until the certificate expires are a warning. A warning is shown, and passes.",
-  },
-  minDays: {
-    type: integer(0, 3650),
-    default: 0,
-    doc: "For tls: with fewer days left the check fails. By default it fails when the certificate has expired.",
-  },
-  intervalMs: { type: durationMs(100, 86_400_000), default: 5000, doc: "Time from one result to the next check." },
-  timeoutMs: {
-    type: durationMs(10, 30_000),
-    default: 3000,
-    doc: "Time limit of a check. Then it fails.",
-  },
-  rise: { type: integer(1, 100), default: 2, doc: "Checks in a row that must pass before a failed service is up." },
-  fall: { type: integer(1, 100), default: 1, doc: "Checks in a row that must fail before a service is down." },
+export const taggedCheckFields = {
+  ...checkFields,
   tag: {
     type: text(256),
     default: healthTag,
@@ -72,76 +14,25 @@ export const checkFields = {
 } as const;
 
 export const checkPluginOptions = {
-  checks: { type: records(checkFields, 64), default: [], doc: "The checks." },
+  checks: { type: records(taggedCheckFields, 64), default: [], doc: "The checks." },
 } as const;
 
-export type CheckOptions = ResolvedOptions<typeof checkFields>;
+export type TaggedCheckOptions = ResolvedOptions<typeof taggedCheckFields>;
 export type CheckPluginOptions = ResolvedOptions<typeof checkPluginOptions>;
-
-/** Options that only some kinds of checks have. */
-const optionsOfKinds: Partial<Record<keyof CheckOptions, readonly (typeof kinds)[number][]>> = {
-  host: ["http", "tls"],
-  headers: ["http"],
-  status: ["http"],
-  body: ["http"],
-  ca: ["http"],
-  verify: ["http"],
-  nagios: ["command"],
-  warnDays: ["tls"],
-  minDays: ["tls"],
-};
 
 /** Returns the mistake in the options, or undefined. */
 export function checkCheckOptions({ checks }: CheckPluginOptions): string | undefined {
   if (checks.length === 0) return `checks: give at least one, such as [{"http": "http://127.0.0.1:8080/health"}]`;
   for (const [index, check] of checks.entries()) {
-    const problem = findCheckProblem(check);
+    const tag = readServiceTag(check.tag);
+    const problem = findCheckProblem(check) ?? ("problem" in tag ? `tag ${tag.problem}` : undefined);
     if (problem !== undefined) return `checks, entry ${index + 1}: ${problem}`;
   }
   return findTagConflict(checks);
 }
 
-/** Returns the mistake in one check, or undefined. */
-export function findCheckProblem(check: CheckOptions): string | undefined {
-  const given = kinds.filter((kind) => check[kind] !== "");
-  const [kind] = given;
-  if (kind === undefined || given.length > 1)
-    return `give exactly one of http, tcp, command and tls${given.length > 1 ? `, not ${given.join(" and ")}` : ""}`;
-  for (const name of Object.keys(optionsOfKinds) as (keyof CheckOptions)[]) {
-    const owners = optionsOfKinds[name] ?? [];
-    if (!owners.includes(kind) && isChanged(check, name))
-      return `${keyOf(name, checkFields[name])} is for ${owners.join(" and ")}, not for ${kind}`;
-  }
-  const tag = readServiceTag(check.tag);
-  if ("problem" in tag) return `tag ${tag.problem}`;
-  if (kind === "http") return findHttpProblem(check);
-  if (kind === "command") return check.command.includes("\0") ? "command must not contain zero bytes" : undefined;
-  const target = readTarget(check[kind]);
-  return "problem" in target ? `${kind} ${target.problem}` : undefined;
-}
-
-function isChanged(check: CheckOptions, name: keyof CheckOptions): boolean {
-  return JSON.stringify(check[name]) !== JSON.stringify(checkFields[name].default);
-}
-
-function findHttpProblem({ http, host, headers, status, ca }: CheckOptions): string | undefined {
-  const url = URL.canParse(http) ? new URL(http) : undefined;
-  if (url === undefined || !["http:", "https:"].includes(url.protocol))
-    return `http must be a URL that begins with http:// or https://, is ${JSON.stringify(http)}`;
-  if (url.username !== "" || url.password !== "") return "http must not contain a password. Use headers: Authorization";
-  if (!/^\d{3}(-\d{3})?(,\d{3}(-\d{3})?)*$/.test(status))
-    return `status must be codes and ranges such as "200,300-399", is ${JSON.stringify(status)}`;
-  if (ca !== "" && !isAbsolute(ca)) return `ca must be an absolute path, is ${JSON.stringify(ca)}`;
-  try {
-    new Headers({ ...headers, ...(host !== "" && { Host: host }) });
-    return undefined;
-  } catch {
-    return "host or headers contain characters that HTTP does not allow";
-  }
-}
-
 /** Checks that set the same tag must use the same values. Otherwise they would overwrite each other. */
-function findTagConflict(checks: readonly CheckOptions[]): string | undefined {
+function findTagConflict(checks: readonly TaggedCheckOptions[]): string | undefined {
   const texts = new Map<string, string>();
   for (const { tag } of checks) {
     const [key = ""] = tag.split("=");

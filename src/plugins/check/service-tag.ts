@@ -30,7 +30,7 @@ interface Watched {
 /**
  * Combines the checks of one service. It is down as soon as one of them is down, and up when all are up. After three
  * returns within an hour, it stays down for at least ten minutes after the last one. So a flapping service changes its
- * tag fewer than 20 times an hour.
+ * tag fewer than 20 times an hour. An outage during maintenance does not count.
  */
 export class ServiceTag {
   readonly text: string;
@@ -38,6 +38,8 @@ export class ServiceTag {
   /** Undefined until all checks have a result. The tag stays unchanged until then. */
   isUp: boolean | undefined;
   private readonly checks: readonly Watched[];
+  /** The node was in maintenance during the present outage. */
+  private isPlanned = false;
   private returnsMs: readonly number[] = [];
 
   constructor(text: string, checks: readonly Watched[]) {
@@ -52,10 +54,11 @@ export class ServiceTag {
     return this.checks.every(({ isUp }) => isUp);
   }
 
-  /** Call this after every result. */
-  review(nowMs: number): void {
+  /** Call this after every result, and when maintenance begins. */
+  review(nowMs: number, isInMaintenance = false): void {
     if (this.checks.some(({ isUp }) => isUp === false)) this.isUp = false;
-    else if (this.areAllUp && this.isUp !== true) this.comeBack(nowMs);
+    this.isPlanned ||= isInMaintenance && this.isUp === false;
+    if (this.areAllUp && this.isUp !== true) this.comeBack(nowMs);
   }
 
   /** Returns how long the service must stay down although its checks pass. */
@@ -66,9 +69,10 @@ export class ServiceTag {
   }
 
   private comeBack(nowMs: number): void {
-    const isFirst = this.isUp === undefined;
-    if (!isFirst && this.waitMs(nowMs) > 0) return;
+    const counts = this.isUp === false && !this.isPlanned;
+    if (counts && this.waitMs(nowMs) > 0) return;
     this.isUp = true;
-    if (!isFirst) this.returnsMs = [...this.returnsMs.filter((atMs) => nowMs - atMs < hourMs), nowMs];
+    this.isPlanned = false;
+    if (counts) this.returnsMs = [...this.returnsMs.filter((atMs) => nowMs - atMs < hourMs), nowMs];
   }
 }

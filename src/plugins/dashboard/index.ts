@@ -2,10 +2,10 @@
 
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
+import { secret } from "../../base/option-types.ts";
 import { boolean, option, type ResolvedOptions, text } from "../../base/options.ts";
 import { checkExposure, readPublicUrl } from "../../dashboard/exposure.ts";
 import { definePlugin } from "../plugin.ts";
-import { secret } from "../shared/option-types.ts";
 
 const options = {
   listen: option(

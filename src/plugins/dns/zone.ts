@@ -190,11 +190,12 @@ export class Zone {
   }
 
   private serversOf(entry: Entry, asked: string): readonly ZoneRecord[] {
-    const service = entry.kind === "service" ? entry.labels[0]! : asked;
+    const exists = (name: string) =>
+      this.services.has(name) || (name !== "" && entry.members.some(({ tags }) => Object.hasOwn(tags, `${name}_port`)));
+    // In "_http._tcp.api.service.serf", a name that is no service only names the protocol of api.
+    const service = entry.kind === "service" && !exists(asked) ? entry.labels[0]! : asked;
     // Clients choose the service name, so only cache names that exist as tags.
-    const isNamed =
-      this.services.has(service) ||
-      (service !== "" && entry.members.some(({ tags }) => Object.hasOwn(tags, `${service}_port`)));
+    const isNamed = exists(service);
     return entry.remembered(isNamed ? `SRV ${service}` : "SRV", () =>
       entry.members.flatMap((member) => {
         const port = isNamed ? servicePortOf(member, service) : numberIn(member.tags[this.options.portTag] ?? "");

@@ -1,6 +1,6 @@
+import { records, secret } from "../../base/option-types.ts";
 import { boolean, choice, durationMs, integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { paceOptions } from "../shared/file-options.ts";
-import { records, secret } from "../shared/option-types.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
 import { quoteForHaproxy } from "../shared/quote.ts";
 

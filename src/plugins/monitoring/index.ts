@@ -1,5 +1,6 @@
 /** Writes the members as targets for Prometheus and as hosts for Nagios. */
 
+import { records } from "../../base/option-types.ts";
 import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { serviceOf } from "../../base/services.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
@@ -9,7 +10,6 @@ import { previewAction } from "../shared/file-preview.ts";
 import { KnownMembers } from "../shared/known-members.ts";
 import { memberTest, serviceOption, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
-import { records } from "../shared/option-types.ts";
 import { nagiosFile } from "./nagios.ts";
 import { labelName, prometheusFile } from "./prometheus.ts";
 

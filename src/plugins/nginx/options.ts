@@ -1,6 +1,6 @@
+import { records } from "../../base/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
 import { paceOptions } from "../shared/file-options.ts";
-import { records } from "../shared/option-types.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
 
 const poolFields = {

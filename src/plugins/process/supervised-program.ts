@@ -4,8 +4,8 @@ import { closeSync, constants, openSync } from "node:fs";
 import { Backoff } from "../../base/backoff.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import type { Probe } from "../../checks/probes.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../plugin.ts";
-import type { Probe } from "../shared/probes.ts";
 import { checkOf } from "./checks.ts";
 import type { ProgramOptions } from "./options.ts";
 

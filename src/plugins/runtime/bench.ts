@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
+import { readByKeys } from "../../base/keyed-options.ts";
 import { type OptionDeclarations, type ResolvedOptions, resolveOptions } from "../../base/options.ts";
 import type {
   Plugin,
@@ -22,11 +23,10 @@ import type {
   RpcAccess,
   RunOptions,
 } from "../plugin.ts";
+import { Programs } from "../shared/system.ts";
 import { BenchTimers } from "./bench-timers.ts";
 import { checkDeclaration } from "./declaration.ts";
-import { readByKeys } from "./keyed-options.ts";
 import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "./link.ts";
-import { Programs } from "./programs.ts";
 import { PluginRuntime } from "./runtime.ts";
 import { realTimers } from "./scheduler.ts";
 

@@ -1,11 +1,11 @@
 /** Renders docs/plugins/NAME.md from the declaration of a plugin. */
 
 import { formatDuration } from "../../base/duration.ts";
+import { keyOf } from "../../base/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../base/options.ts";
 import type { Plugin } from "../plugin.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { poolOptions } from "../shared/pools.ts";
-import { keyOf } from "./keyed-options.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */
 const sharedOptions: Readonly<Record<string, OptionDeclarations>> = { haproxy: poolOptions, template: paceOptions };

@@ -2,12 +2,12 @@
 
 import { isAbsolute } from "node:path";
 import { messageOf, SerfError } from "../../base/errors.ts";
+import { records } from "../../base/option-types.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";
-import { records } from "../shared/option-types.ts";
 import { readText } from "../shared/read-text.ts";
 import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";

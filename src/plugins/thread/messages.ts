@@ -1,8 +1,8 @@
 /** The messages between a plugin's thread and its agent. An answer carries the id of its request. */
 
 import { isErrorCode, messageOf, SerfError } from "../../base/errors.ts";
+import type { KeyedOptions, OptionView } from "../../base/keyed-options.ts";
 import type { PluginAction, PluginEnding, PluginMember, PluginQuery } from "../plugin.ts";
-import type { KeyedOptions, OptionView } from "../runtime/keyed-options.ts";
 import type { PluginNotice, PluginUpdate, RequestInput, RequestName } from "../runtime/link.ts";
 
 /** The location of a plugin's code. */

@@ -1,7 +1,7 @@
 import { SerfError, unreachable } from "../../base/errors.ts";
+import { readByKeys, viewOptions, withTexts } from "../../base/keyed-options.ts";
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
 import type { Plugin, PluginEnding } from "../plugin.ts";
-import { readByKeys, viewOptions, withTexts } from "../runtime/keyed-options.ts";
 import { PluginRuntime } from "../runtime/runtime.ts";
 import type { TimerSource } from "../runtime/scheduler.ts";
 import { AgentLink } from "./agent-link.ts";

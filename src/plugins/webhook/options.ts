@@ -2,9 +2,9 @@
 
 import { isAbsolute } from "node:path";
 import { compileMemberFilter } from "../../base/member-filter.ts";
+import { records, secret } from "../../base/option-types.ts";
 import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
-import { records, secret } from "../shared/option-types.ts";
 import { chatFormats } from "./chat-message.ts";
 import { readChoices } from "./event-choice.ts";
 

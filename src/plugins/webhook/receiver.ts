@@ -2,10 +2,10 @@
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import { messageOf, SerfError } from "../../base/errors.ts";
+import { readByKeys } from "../../base/keyed-options.ts";
 import { boolean, durationMs, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { decodeText } from "../../base/text-encoding.ts";
 import type { PluginEvents, PluginQueries, PluginQueryOptions, PluginQueryResult } from "../plugin.ts";
-import { readByKeys } from "../runtime/keyed-options.ts";
 import { queryJson } from "./notices.ts";
 import type { WebhookOptions } from "./options.ts";
 import { RateLimit } from "./rate-limit.ts";

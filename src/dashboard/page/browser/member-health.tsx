@@ -119,6 +119,7 @@ function Checks({ name }: { readonly name: string }): JSX.Element {
                     )}
                   </span>
                   {check.result !== "" && <pre>{check.result}</pre>}
+                  {check.output !== undefined && <pre>{check.output}</pre>}
                 </li>
               ))}
             </ul>

@@ -1,22 +1,34 @@
-/** The ways to check a service once, for the plugins `check` and `process`. */
+/** The ways to check a service once, for services and for the plugins `check` and `process`. */
 
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
-import { messageOf } from "../../base/errors.ts";
-import type { PluginProcesses, RunOptions } from "../plugin.ts";
-import type { Endpoint } from "./endpoint.ts";
-import { dropBody, type HttpRequest, readHttp } from "./http-request.ts";
+import { messageOf } from "../base/errors.ts";
+import { OutputTail } from "../base/output-tail.ts";
+import type { ProcessResult, RunOptions } from "../base/program-options.ts";
+import { dropBody, type HttpRequest, readHttp } from "../host/http-request.ts";
+import type { Target } from "./targets.ts";
 
 /** The result of one check. A warning counts as passed. */
 export interface Finding {
   readonly level: "passed" | "warning" | "failed";
+  /** One line. */
   readonly text: string;
+  /** The end of the command's output or of the HTTP body, if the check did not pass and it says more than `text`. */
+  readonly output?: string;
+}
+
+/** Runs a line in the system's shell. */
+export interface Shell {
+  shell(line: string, options?: RunOptions): Promise<ProcessResult>;
 }
 
 /** Never rejects. */
 export type Probe = () => Promise<Finding>;
 
 const bodyBytesMax = 65_536;
+const outputBytesMax = 4_096;
+/** The status has decided already, so the check does not wait long for the reason. */
+const reasonMsMax = 250;
 /** Content types of endless answers, which can be silent for a long time. */
 const streamTypes = /^(text\/event-stream|multipart\/x-mixed-replace|application\/(x-ndjson|json-seq|stream\+json))/i;
 
@@ -31,15 +43,30 @@ export function probeHttp(request: HttpRequest, statuses: string, text = ""): Pr
   const headers = { "User-Agent": "serf-ts", Accept: "*/*", "Accept-Encoding": "identity", ...request.headers };
   return readHttp({ ...request, headers, isDirect: true }, async (response, limit) => {
     const { statusCode: status = 0 } = response;
-    const isWanted = includesStatus(statuses, status);
-    if (!isWanted || (isStream(response) && text === "")) {
+    if (!includesStatus(statuses, status)) return withOutput(failed(`HTTP ${status}`), await readReason(response));
+    if (isStream(response) && text === "") {
       dropBody(response);
-      return isWanted ? passed(`HTTP ${status}`) : failed(`HTTP ${status}`);
+      return passed(`HTTP ${status}`);
     }
     const { body, isOpen } = await readCheckedBody(response, text, limit);
-    if (!body.includes(text)) return failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`);
+    if (!body.includes(text))
+      return withOutput(failed(`HTTP ${status}, but the body does not contain ${JSON.stringify(text)}`), body);
     return passed(isOpen ? `HTTP ${status}, and the body has not ended` : `HTTP ${status}`);
   });
+}
+
+async function readReason(response: IncomingMessage): Promise<Uint8Array> {
+  const tail = new OutputTail(outputBytesMax);
+  const timer = setTimeout(() => response.destroy(), reasonMsMax);
+  response.on("data", (chunk: Uint8Array) => tail.append(chunk));
+  await new Promise((resolve) => response.on("error", resolve).once("close", resolve));
+  clearTimeout(timer);
+  return tail.bytes();
+}
+
+function withOutput(finding: Finding, whole: Uint8Array | string): Finding {
+  const output = Buffer.from(whole).subarray(-outputBytesMax).toString("utf8").trim();
+  return output === "" || finding.text.endsWith(`: ${output}`) ? finding : { ...finding, output };
 }
 
 function isStream({ headers }: IncomingMessage): boolean {
@@ -75,12 +102,16 @@ function includesStatus(ranges: string, status: number): boolean {
 
 /** With `nagios`, exit code 1 is a warning. */
 export async function probeCommand(
-  processes: Pick<PluginProcesses, "shell">,
+  processes: Shell,
   command: string,
   { nagios = false, ...options }: RunOptions & { readonly timeoutMs: number; readonly nagios?: boolean },
 ): Promise<Finding> {
-  const { exitCode, signal, timedOut, stdout, stderr } = await processes.shell(command, options);
-  if (timedOut) return failed(`no result in ${options.timeoutMs} ms`);
+  const { exitCode, signal, timedOut, stdout, stderr } = await processes.shell(command, {
+    ...options,
+    keepsEnd: !nagios,
+  });
+  const output = [stdout.trimEnd(), stderr].join("\n");
+  if (timedOut) return withOutput(failed(`no result in ${options.timeoutMs} ms`), output);
   // Nagios plugins report on standard output.
   const [first, second] = nagios ? [stdout, stderr] : [stderr, stdout];
   const [firstLine = ""] = (first.trim() || second.trim()).split("\n");
@@ -89,10 +120,10 @@ export async function probeCommand(
   const how = exitCode === null ? `ended by ${signal}` : `exit code ${exitCode}`;
   const text = said === "" ? how : `${how}: ${said}`;
   if (exitCode === 0) return passed(text);
-  return exitCode === 1 && nagios ? { level: "warning", text } : failed(text);
+  return withOutput({ level: exitCode === 1 && nagios ? "warning" : "failed", text }, output);
 }
 
-export async function probeTcp({ host, port }: Endpoint, timeoutMs: number): Promise<Finding> {
+export async function probeTcp({ host, port }: Target, timeoutMs: number): Promise<Finding> {
   await opened(connect({ host, port }), "connect", timeoutMs, () => undefined);
   return passed("connected");
 }

@@ -5,7 +5,7 @@ import { type RequestOptions, request as sendSecure } from "node:https";
 import { isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectSecure } from "node:tls";
 import { urlToHttpOptions } from "node:url";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf } from "../base/errors.ts";
 import { chooseProxy } from "./proxy-choice.ts";
 
 /** A request and its limits. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { boolean, choice, durationMs, integer, pairs, text, texts } from "../../base/options.ts";
-import { records, secret } from "../shared/option-types.ts";
 import { readByKeys, viewOptions, withTexts } from "./keyed-options.ts";
+import { records, secret } from "./option-types.ts";
+import { boolean, choice, durationMs, integer, pairs, text, texts } from "./options.ts";
 
 const declarations = {
   waitMaxMs: { type: durationMs(0, 60_000), default: 5000, doc: "Longest wait." },

@@ -1,28 +1,29 @@
-import type { Finding, Probe } from "../shared/probes.ts";
 import type { CheckOptions } from "./options.ts";
+import type { Finding, Probe } from "./probes.ts";
 
 /** The state in `serf plugin check status`. A service with a warning counts as up. */
 export type CheckState = "up" | "warning" | "down";
 
 /** One check. Derives the state of the service from the last results. */
-export class HealthCheck {
+export class HealthCheck<O extends CheckOptions = CheckOptions> {
   readonly name: string;
-  readonly options: CheckOptions;
+  readonly options: O;
   /** Undefined until the first result, which counts at once. */
   isUp: boolean | undefined;
   state: CheckState | undefined;
   /** The time of the last change of state, in milliseconds since 1970, and the result that caused it. */
   sinceMs = 0;
   reason = "";
-  /** The last result. */
+  /** The last result, and its output. */
   result = "";
+  output: string | undefined;
   /** When the last check began, in milliseconds since 1970. Undefined if it has failed. */
   passedMs: number | undefined;
   private readonly probe: Probe;
   /** The number of results in a row that contradict `isUp`. */
   private contradictions = 0;
 
-  constructor(name: string, options: CheckOptions, probe: Probe) {
+  constructor(name: string, options: O, probe: Probe) {
     this.name = name;
     this.options = options;
     this.probe = probe;
@@ -34,6 +35,7 @@ export class HealthCheck {
     const finding = await this.probe();
     this.passedMs = finding.level === "failed" ? undefined : beganMs;
     this.result = finding.text;
+    this.output = finding.output;
     this.weigh(finding.level !== "failed");
     const state = this.stateAfter(finding);
     if (state === this.state) return false;

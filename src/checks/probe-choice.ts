@@ -3,8 +3,8 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { connect as connectSecure, type DetailedPeerCertificate } from "node:tls";
-import type { PluginProcesses } from "../plugin.ts";
-import type { HttpRequest } from "../shared/http-request.ts";
+import type { HttpRequest } from "../host/http-request.ts";
+import type { CheckOptions } from "./options.ts";
 import {
   type Finding,
   failed,
@@ -15,12 +15,12 @@ import {
   probeCommand,
   probeHttp,
   probeTcp,
-} from "../shared/probes.ts";
-import type { CheckOptions } from "./options.ts";
+  type Shell,
+} from "./probes.ts";
 import { readTarget, type Target } from "./targets.ts";
 
 export interface ProbeSurroundings {
-  readonly processes: Pick<PluginProcesses, "shell">;
+  readonly processes: Shell;
   /** Cancels pending requests. */
   readonly signal: AbortSignal;
   /** Milliseconds since 1970. */

@@ -1,8 +1,8 @@
 /** Converts a plugin's options between their declaration and the keys in files, commands and lists. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { SerfError } from "../../base/errors.ts";
-import { nearestWord } from "../../base/nearest-word.ts";
+import { formatDuration } from "./duration.ts";
+import { SerfError } from "./errors.ts";
+import { nearestWord } from "./nearest-word.ts";
 import {
   addJson,
   addText,
@@ -12,7 +12,7 @@ import {
   type OptionSource,
   type OptionType,
   resolveOptions,
-} from "../../base/options.ts";
+} from "./options.ts";
 
 /** Options by key, as a file holds them. The values are plain JSON. */
 export type KeyedOptions = Readonly<Record<string, unknown>>;

@@ -1,14 +1,16 @@
 /**
- * Runs the programs of one plugin in the agent's process. The agent can end them even if it has to terminate the
+ * Runs the programs of one plugin or check in the agent's process. The agent can end them even if it has to terminate a
  * plugin's thread. Each program has its own process group, so that its child processes end with it.
  */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
-import { messageOf, SerfError } from "../../base/errors.ts";
-import type { ProcessResult, RunOptions, StartOptions } from "../plugin.ts";
-import { system } from "../shared/system.ts";
+import { messageOf, SerfError } from "../base/errors.ts";
+import { OutputTail } from "../base/output-tail.ts";
+import type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
 import { LineReader } from "./line-reader.ts";
+import { type OpenableStdio, openStdio } from "./openable-stdio.ts";
+import { system } from "./system.ts";
 
 export interface ProgramListener {
   /** The program's output is not read further until the promise settles. */
@@ -47,11 +49,10 @@ export class Programs {
 
   /** Runs a program to its end. Rejects with PROCESS_NOT_STARTED. */
   async run(command: readonly string[], options: RunOptions): Promise<ProcessResult> {
-    const { input, timeoutMs = timeoutMsDefault } = options;
-    const child = await this.spawn(undefined, command, options, input !== undefined);
+    const { input, keepsEnd, timeoutMs = timeoutMsDefault } = options;
+    const { child, outputs } = await this.spawnToEnd(command, options);
     child.stdin?.on("error", () => undefined).end(input);
-    const stdout = collect(child.stdout);
-    const stderr = collect(child.stderr);
+    const [stdout, stderr] = outputs.map(keepsEnd ? collectEnd : collect);
     let timedOut = false;
     const timer = setTimeout(() => {
       timedOut = true;
@@ -59,8 +60,8 @@ export class Programs {
     }, timeoutMs);
     const [exitCode, signal] = await exitOf(child);
     clearTimeout(timer);
-    await outputEnded(child);
-    return { exitCode, signal, stdout: stdout(), stderr: stderr(), timedOut };
+    await outputEnded(outputs);
+    return { exitCode, signal, stdout: stdout!(), stderr: stderr!(), timedOut };
   }
 
   /** Starts a long-running program. Rejects with PROCESS_NOT_STARTED. */
@@ -70,12 +71,12 @@ export class Programs {
     options: StartOptions,
     listener: ProgramListener,
   ): Promise<{ readonly pid: number }> {
-    const child = await this.spawn(id, command, options, false);
+    const child = await this.spawn(id, command, options, ["ignore", "pipe", "pipe"]);
     const read = [child.stdout, child.stderr].map((stream) =>
       options.toStandardOutput ? copyToStandardOutput(stream) : forwardLines(stream, listener),
     );
     void exitOf(child).then(async ([exitCode, signal]) => {
-      await outputEnded(child);
+      await outputEnded([child.stdout, child.stderr]);
       await Promise.all(read);
       listener.ended({ exitCode, signal });
     });
@@ -115,7 +116,28 @@ export class Programs {
     clearTimeout(timer);
   }
 
-  private async spawn(id: number | undefined, command: readonly string[], options: RunOptions, hasInput: boolean) {
+  /** As in a shell, the program can open /dev/stdout and /dev/stderr, where the system allows that. */
+  private async spawnToEnd(command: readonly string[], options: RunOptions) {
+    const pipes = openPipes(options.input);
+    if (pipes === undefined) {
+      const input = options.input === undefined ? "ignore" : "pipe";
+      const child = await this.spawn(undefined, command, options, [input, "pipe", "pipe"]);
+      return { child, outputs: [child.stdout, child.stderr] };
+    }
+    const [out, error] = pipes;
+    const input = options.input === undefined ? "ignore" : out.descriptors[0];
+    try {
+      const child = await this.spawn(undefined, command, options, [input, out.descriptors[1], error.descriptors[2]]);
+      return { child, outputs: [out.output, error.output] };
+    } catch (failure) {
+      for (const { output } of pipes) output.destroy();
+      throw failure;
+    } finally {
+      for (const { release } of pipes) release();
+    }
+  }
+
+  private async spawn(id: number | undefined, command: readonly string[], options: RunOptions, stdio: StdioOptions) {
     const [file = "", ...args] = command;
     if (this.closed) throw notStarted(file, "the plugin is stopping");
     if (this.running.size >= programsMax) throw notStarted(file, `${programsMax} programs run already`);
@@ -124,7 +146,7 @@ export class Programs {
       child = spawn(file, args, {
         ...(options.cwd !== undefined && { cwd: options.cwd }),
         env: { ...withSystemPath(process.env), ...options.env },
-        stdio: [hasInput ? "pipe" : "ignore", "pipe", "pipe"],
+        stdio,
         ...system.spawnOptions(command, true),
       });
     } catch (error) {
@@ -154,6 +176,16 @@ export class Programs {
   }
 }
 
+/** One for standard input and output, and one for standard error. */
+function openPipes(input: RunOptions["input"] = ""): readonly [OpenableStdio, OpenableStdio] | undefined {
+  const out = openStdio(input);
+  const error = out && openStdio("");
+  if (out && error) return [out, error];
+  out?.release();
+  out?.output.destroy();
+  return undefined;
+}
+
 /** Servers such as HAProxy and nginx are in folders that the PATH of an ordinary user lacks. They are searched last. */
 function withSystemPath(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   if (!system.isUnix) return env;
@@ -175,8 +207,8 @@ function exitOf(child: ChildProcess): Promise<[exitCode: number | null, signal: 
 }
 
 /** Resolves when both outputs have ended, or after `lingerMs`. Call it after the exit. */
-function outputEnded(child: ChildProcess): Promise<void> {
-  const streams = [child.stdout, child.stderr].filter((stream) => stream !== null);
+function outputEnded(outputs: readonly (Readable | null)[]): Promise<void> {
+  const streams = outputs.filter((stream) => stream !== null);
   const open = streams.filter((stream) => !stream.closed);
   return new Promise((resolve) => {
     if (open.length === 0) return resolve();
@@ -205,6 +237,12 @@ function collect(stream: Readable | null): () => string {
     if (kept.length > 0) chunks.push(kept);
   });
   return () => Buffer.concat(chunks).toString("utf8");
+}
+
+function collectEnd(stream: Readable | null): () => string {
+  const tail = new OutputTail(outputBytesMax);
+  stream?.on("data", (chunk: Uint8Array) => tail.append(chunk));
+  return () => Buffer.from(tail.bytes()).toString("utf8");
 }
 
 /** Forwards lines as fast as the listener accepts them. Resolves when it has accepted the last one. */

@@ -1,14 +1,14 @@
 /** Option types for plugins, in addition to those of the agent. */
 
-import { messageOf } from "../../base/errors.ts";
+import { messageOf } from "./errors.ts";
+import { readByKeys } from "./keyed-options.ts";
 import {
   type Checked,
   type OptionDeclarations,
   type OptionType,
   type ResolvedOptions,
   resolveOptions,
-} from "../../base/options.ts";
-import { readByKeys } from "../runtime/keyed-options.ts";
+} from "./options.ts";
 
 /** Marks a value as secret, such as a password or a token. Lists, logs and errors do not show it. */
 export function secret<T>(type: OptionType<T>): OptionType<T> {

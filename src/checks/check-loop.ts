@@ -1,0 +1,51 @@
+import type { HealthCheck } from "./health-check.ts";
+
+export interface CheckLoopDeps {
+  /** Calls `fire` once. Returns a function that cancels it. */
+  after(delayMs: number, fire: () => Promise<void>): () => void;
+  /** Called after each result, but not after `stop`. Must not reject. */
+  looked(hasChanged: boolean): void | Promise<void>;
+}
+
+/** Runs one check: at each interval, and when asked. It never runs twice at once. */
+export class CheckLoop {
+  private readonly check: HealthCheck;
+  private readonly deps: CheckLoopDeps;
+  private running: Promise<void> | undefined;
+  /** The run after the present one, which all callers meanwhile share. */
+  private next: Promise<void> | undefined;
+  private cancel: (() => void) | undefined;
+  private isStopped = false;
+
+  constructor(check: HealthCheck, deps: CheckLoopDeps) {
+    this.check = check;
+    this.deps = deps;
+  }
+
+  /** Resolves after a run that began after this call. The interval counts from its end. The first call starts the loop. */
+  runNow(): Promise<void> {
+    if (this.isStopped) return Promise.resolve();
+    if (this.running === undefined) {
+      this.running = this.run();
+      return this.running;
+    }
+    this.next ??= this.running.then(() => {
+      this.next = undefined;
+      return this.runNow();
+    });
+    return this.next;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.cancel?.();
+  }
+
+  private async run(): Promise<void> {
+    this.cancel?.();
+    const hasChanged = await this.check.look(Date.now);
+    if (!this.isStopped) await this.deps.looked(hasChanged);
+    this.running = undefined;
+    if (!this.isStopped) this.cancel = this.deps.after(this.check.options.intervalMs, () => this.runNow());
+  }
+}

@@ -1,0 +1,47 @@
+/** The state of a check, as the plugin `check` prints it and as the agent reads it. */
+
+import * as v from "valibot";
+import type { HealthCheck } from "./health-check.ts";
+
+/** The end of an output in one line of a log or a report. */
+const excerptLengthMax = 500;
+
+const statusSchema = () =>
+  v.object({
+    name: v.string(),
+    state: v.picklist(["unknown", "up", "warning", "down"]),
+    /** ISO 8601, UTC. */
+    since: v.nullable(v.string()),
+    result: v.string(),
+    output: v.exactOptional(v.string()),
+    /** When the last check began. Null if it has failed. */
+    passed_at: v.nullable(v.string()),
+    /** How long a service that flapped stays down although its checks pass. 0 if it does not wait. */
+    returns_in_seconds: v.number(),
+  });
+
+export type CheckStatus = v.InferOutput<ReturnType<typeof statusSchema>>;
+
+export function statusOf({ name, state, sinceMs, result, output, passedMs }: HealthCheck, waitMs = 0): CheckStatus {
+  return {
+    name,
+    state: state ?? "unknown",
+    since: state === undefined ? null : new Date(sinceMs).toISOString(),
+    result,
+    ...(output !== undefined && { output }),
+    passed_at: passedMs === undefined ? null : new Date(passedMs).toISOString(),
+    returns_in_seconds: Math.ceil(waitMs / 1000),
+  };
+}
+
+/** Reads the answer to the action `status`. Throws if it is something else. */
+export function readStatuses(answer: unknown): readonly CheckStatus[] {
+  return v.parse(v.object({ result: v.object({ json: v.array(statusSchema()) }) }), answer).result.json;
+}
+
+/** Returns a result with the end of its output, on one line. */
+export function explainResult({ result, output }: { readonly result: string; readonly output?: string | undefined }) {
+  if (output === undefined) return result;
+  const line = output.replace(/\s+/g, " ");
+  return `${result} (output: ${line.length > excerptLengthMax ? `…${line.slice(-excerptLengthMax)}` : line})`;
+}

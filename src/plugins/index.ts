@@ -34,6 +34,7 @@ export {
   text,
   texts,
 } from "../base/options.ts";
+export type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
 export {
   definePlugin,
   type Plugin,
@@ -56,13 +57,10 @@ export {
   type PluginSignal,
   type PluginTags,
   type PluginUserEvent,
-  type ProcessResult,
   type RemoteApi,
   type RpcAccess,
   type RunningPlugin,
-  type RunOptions,
   type StartedProcess,
-  type StartOptions,
 } from "./plugin.ts";
 export { type BenchMember, createPluginBench, type PluginBench, type PluginBenchOptions } from "./runtime/bench.ts";
 export { type CheckedFile, type FileOutcome, writeFileChecked } from "./shared/checked-file.ts";

@@ -97,7 +97,7 @@ describe("a check by HTTP", () => {
     ["/", { headers: { Authorization: "me" }, body: "you are me" }, "passed", "HTTP 200"],
     ["/", { body: "OK" }, "failed", 'HTTP 200, but the body does not contain "OK"'],
   ])("of %s with %j has %s: %s", async (path, options, level, text) => {
-    expect(await look({ http: `${url}${path}`, ...options })).toEqual({ level, text });
+    expect(await look({ http: `${url}${path}`, ...options })).toMatchObject({ level, text });
   });
 });
 

@@ -140,7 +140,7 @@ test("a tag that cannot be set is shown and tried again, but not one that only s
   const problems: (string | undefined)[] = [];
   const context: Partial<PluginContext<CheckPluginOptions>> = {
     options: { checks: [resolveOptions(checkFields, { command: "web", intervalMs: 1000 })] },
-    members: { self: () => ({ tags: {} }) } as PluginContext["members"],
+    members: { self: () => ({ tags: {} }), onChange: () => () => {} } as unknown as PluginContext["members"],
     processes: {
       shell: async () => ({ exitCode: 0, stdout: "", stderr: "" }),
     } as unknown as PluginContext["processes"],
@@ -157,4 +157,27 @@ test("a tag that cannot be set is shown and tried again, but not one that only s
     await new Promise((resolve) => setImmediate(resolve));
   }
   expect(problems).toEqual(["cannot set the tags of this node: disk full", undefined, undefined]);
+});
+
+test("restarts during maintenance are no flapping, and its end runs the checks at once", async () => {
+  const { bench, results } = benchOf([{ ...web, interval: "1h", rise: 1 }]);
+  await bench.start();
+  for (let deploy = 0; deploy < 6; deploy++) {
+    bench.setMember({ name: "self", tags: { ...bench.tags, "serf.maint": "" } });
+    results["web"] = { exitCode: 1 };
+    await bench.action("run");
+    expect(bench.tags["check"]).toBe("down");
+    results["web"] = {};
+    bench.setMember({ name: "self", tags: { check: "down" } });
+    expect(await tagsAfter(bench, 0)).toEqual({ check: "up" });
+  }
+});
+
+test("the status shows the end of a failed command's output", async () => {
+  const { bench, results } = benchOf([web]);
+  results["web"] = { exitCode: 1, stderr: `Traceback\n${"  at\n".repeat(5_000)}KeyError: \x1b[2J` };
+  await bench.start();
+  const { text, json } = (await bench.action("status")) as { text: string; json: { output: string }[] };
+  expect(json[0]!.output.length).toBeLessThanOrEqual(4_096);
+  expect(text).toMatch(/exit code 1: Traceback\n\nOutput of web:\n.*\n {2}KeyError: \P{Cc}+$/su);
 });

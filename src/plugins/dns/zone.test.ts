@@ -360,3 +360,12 @@ test("the name of a service gives its available instances, and never the port of
   expect(data("_api._tcp.web.role.serf", "SRV")).toEqual([]);
   expect(data("db.service.serf", "A")).toEqual([]);
 });
+
+test("an SRV name under a service has the port of the service that it names", () => {
+  const both = member("a", "10.0.0.1", { "svc.api": "9000", "svc.metrics": "9100" });
+  const zone = zoneOf(both, member("b", "10.0.0.2", { "svc.api": "9001" }));
+  const ports = (name: string) =>
+    ask(name, "SRV", { zone }).message?.answers?.map((one) => one.type === "SRV" && one.data.port);
+  expect(ports("_metrics._tcp.api.service.serf")).toEqual([9100]);
+  expect(ports("_http._tcp.api.service.serf")).toEqual([9000, 9001]);
+});

@@ -35,6 +35,7 @@ import { type AgentRuns, serveRuns } from "./runs/agent-runs.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { createSerfOptions } from "./serf-options.ts";
 import { AgentHealth } from "./services/health.ts";
+import { measureHealth } from "./services/health-gauges.ts";
 import { OwnTags } from "./services/own-tags.ts";
 import { checkTagsSource, type RestoredState } from "./state-files.ts";
 import { collectAgentStats } from "./stats.ts";
@@ -56,9 +57,10 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly runs: AgentRuns;
   /** @internal */
   readonly examiner: Examiner;
+  /** @internal */
+  readonly ownTags: OwnTags;
 
   private config: AgentConfig;
-  private readonly tags: OwnTags;
   private readonly host: NodeHost;
   private readonly telemetry: Telemetry;
   private readonly shared: SharedParts | undefined;
@@ -68,6 +70,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private rpc: RpcServer | undefined;
   private discovery: Discovery | undefined;
   private formerCluster: FormerCluster | undefined;
+  private stopGauges: (() => void) | undefined;
   private shutdownUnderWay: Promise<void> | undefined;
   private isClosing = false;
   private resolveEnded: (end: NodeEnd) => void = () => undefined;
@@ -77,15 +80,15 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { host, logs, telemetry, shared } = deps;
     super(logs, host.timers);
     this.config = config;
-    this.tags = new OwnTags(config, restored.tags, { serf: () => this.serf, log: this.log.bind(this) });
+    this.ownTags = new OwnTags(config, restored.tags, { serf: () => this.serf, log: this.log.bind(this) });
     this.host = host;
     this.telemetry = telemetry;
     this.shared = shared;
     this.logs = logs.buffer;
-    const options = createSerfOptions(config, { ...restored, tags: this.tags.announced }, advertised);
+    const options = createSerfOptions(config, { ...restored, tags: this.ownTags.announced }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
-    this.health = new AgentHealth(this, this.tags);
+    this.health = new AgentHealth(this, this.ownTags);
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
@@ -119,13 +122,15 @@ export class Agent extends ClusterNode implements ServedAgent {
       throw error;
     }
     this.serf.start();
-    this.tags.start();
+    this.ownTags.start();
     const { dataDir, retryJoin } = this.config;
     if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
     this.discovery?.start();
     // The watch reads the usage of the whole process. Agents that share a process would all react to the same usage.
-    if (this.shared === undefined) this.watch.start();
+    if (this.shared !== undefined) return;
+    this.watch.start();
+    this.stopGauges = measureHealth(this, this.host);
   }
 
   /** The address for other members, with the port that is actually bound. */
@@ -224,7 +229,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   async updateTags(set: Tags, remove: readonly string[] = []): Promise<void> {
     expectTexts("set", set);
     expectList("remove", remove);
-    await this.tags.update(set, remove);
+    await this.ownTags.update(set, remove);
   }
 
   /**
@@ -241,7 +246,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.serf.memberlist.setFastFailure(fastFailure);
     this.scripts.setScripts(eventScripts);
     this.serf.memberlist.disseminate(dissemination);
-    await this.tags.reload(this.config);
+    await this.ownTags.reload(this.config);
   }
 
   /**
@@ -264,7 +269,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       join: this.joinStatus,
       heldEvents: this.serf.heldEvents.count,
       scripts: this.config.eventScripts,
-      maintenance: this.tags.maintenance,
+      maintenance: this.ownTags.maintenance,
       plugins: this.plugins?.summary() ?? {},
     });
   }
@@ -348,7 +353,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   private async close(reason: NodeEnd["reason"]): Promise<void> {
     this.isClosing = true;
     this.watch.stop();
-    this.tags.stop();
+    this.stopGauges?.();
+    this.ownTags.stop();
     this.runs.stop();
     this.formerCluster?.stop();
     this.log("INFO", "requesting serf shutdown");

@@ -8,6 +8,7 @@
  * check=down               a check of the whole node fails, so all its services are down
  * serf.maint=REASON        the node is in maintenance
  * serf.unreachable=        no member can connect to the node. It also shows check=down
+ * serf.restarting=         the agent is about to end, and starts again at once
  * ```
  */
 
@@ -42,6 +43,8 @@ export const healthTag = "check";
 export const maintenanceTag = "serf.maint";
 /** The tag of a node that no member can connect to. */
 export const unreachableTag = "serf.unreachable";
+/** The tag of an agent that ends without leaving, because its supervisor restarts it. */
+export const restartTag = "serf.restarting";
 const serviceTagPrefix = "svc.";
 
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
@@ -62,6 +65,10 @@ export function maintenanceOf({ tags }: Pick<ServiceProvider, "tags">): string |
 /** Returns whether a member has found out that no other can connect to it. */
 export function isCutOff({ tags }: Pick<ServiceProvider, "tags">): boolean {
   return Object.hasOwn(tags, unreachableTag);
+}
+
+export function isRestarting({ tags }: Pick<ServiceProvider, "tags">): boolean {
+  return Object.hasOwn(tags, restartTag);
 }
 
 /** Returns false for a member in maintenance, or if a check of the whole node fails. */

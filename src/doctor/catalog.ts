@@ -112,6 +112,10 @@ export const catalog = {
   "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
   "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
   "check-failed": problem("A health check fails", "Repair the service. For planned work, run serf maint -enable."),
+  "pool-kept": problem(
+    "Failed members stay in pools, because their services answer",
+    "Open the gossip port between these machines, for UDP and TCP. To remove one now, run serf force-leave NAME there.",
+  ),
   "check-warning": problem("A health check has a warning", "Remove its cause before the check fails."),
   other: problem("A newer agent reports a problem", "Run serf doctor on the member."),
   "agent-unsupported": unexamined(

@@ -1,12 +1,17 @@
 /** The requests that plugins make to the agent itself. */
 
+import { connect } from "node:net";
+import { unreachable } from "../base/errors.ts";
 import type { PluginQueryResult } from "../plugins/plugin.ts";
-import type { RequestInput } from "../plugins/runtime/link.ts";
+import type { RequestInput, RequestOutput } from "../plugins/runtime/link.ts";
+import type { ThreadRequest } from "../plugins/thread/messages.ts";
 import type { SentQuery } from "../serf/queries/open-queries.ts";
 import type { HostedAgent } from "./hosted-agent.ts";
 
 /** Responses and acknowledgements kept for one query. Further ones are dropped. */
 const answersMax = 16_384;
+
+type AgentRequest = Extract<ThreadRequest, { name: "send-event" | "ask-query" | "update-tags" | "leave" | "connect" }>;
 
 /** Serves the requests of one plugin, and ends its open queries when it stops. */
 export class AgentServices {
@@ -17,19 +22,38 @@ export class AgentServices {
     this.agent = agent;
   }
 
-  sendEvent({ name, payload, coalesce }: RequestInput<"send-event">): Promise<void> {
-    return this.agent.userEvent(name, payload, coalesce);
+  serve(request: AgentRequest): Promise<unknown> {
+    const { agent } = this;
+    switch (request.name) {
+      case "send-event":
+        return agent.userEvent(request.input.name, request.input.payload, request.input.coalesce);
+      case "ask-query":
+        return this.ask(request.input);
+      case "update-tags":
+        return agent.updateTags(request.input.set, request.input.remove);
+      case "leave":
+        return agent.leave();
+      case "connect":
+        return this.connect(request.input);
+      default:
+        return unreachable(request);
+    }
   }
 
-  updateTags({ set, remove }: RequestInput<"update-tags">): Promise<void> {
-    return this.agent.updateTags(set, remove);
+  private connect({ address, port, timeoutMs }: RequestInput<"connect">): Promise<RequestOutput<"connect">> {
+    return new Promise((resolve) => {
+      const socket = connect({ host: address, port, timeout: timeoutMs }).unref();
+      const end = (result: RequestOutput<"connect">): void => {
+        socket.destroy();
+        resolve(result);
+      };
+      socket.once("connect", () => end("accepted"));
+      socket.once("timeout", () => end("silent"));
+      socket.on("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));
+    });
   }
 
-  leave(): Promise<void> {
-    return this.agent.leave();
-  }
-
-  ask({ name, payload, options }: RequestInput<"ask-query">): Promise<PluginQueryResult> {
+  private ask({ name, payload, options }: RequestInput<"ask-query">): Promise<PluginQueryResult> {
     const acks: string[] = [];
     const responses: { from: string; payload: Uint8Array }[] = [];
     return new Promise((resolve) => {

@@ -107,12 +107,13 @@ export class PluginHost {
   }
 
   view(instance: PluginInstance): PluginInstanceView {
-    const { name, config, state, status, problem, fileProblem, restarts, automatic } = instance;
+    const { name, config, state, status, kept, problem, fileProblem, restarts, automatic } = instance;
     return {
       instance: name,
       plugin: config.plugin,
       state,
       status,
+      ...(kept.length > 0 && { kept }),
       problem: fileProblem || problem,
       restarts,
       startedFor: automatic ? this.dependantsOf(instance).map((dependant) => dependant.name) : [],

@@ -37,6 +37,8 @@ export class PluginInstance {
   /** The description from the last run that could be loaded. */
   description: PluginDescription | undefined;
   status = "";
+  /** The failed members that it keeps in its pools. */
+  kept: readonly string[] = [];
   problem = "";
   restarts = 0;
   /** The problem with the instance's file, or an empty string. */
@@ -67,6 +69,7 @@ export class PluginInstance {
     this.cancelRetry?.();
     this.wanted = true;
     this.status = "";
+    this.kept = [];
     this.problem = "";
     this.enter("loading");
     try {
@@ -147,6 +150,7 @@ export class PluginInstance {
 
   private receiveNotice(notice: Exclude<PluginNotice, { kind: "failed" }>): void {
     if (notice.kind === "log") this.log(notice.level, notice.line);
+    if (notice.kind === "kept") this.kept = notice.names.map(String);
     if (notice.kind === "status") this.status = escapeUnprintable(notice.text);
     if (notice.kind !== "problem") return;
     const problem = escapeUnprintable(notice.text ?? "");
@@ -159,6 +163,7 @@ export class PluginInstance {
     const healthy = this.runningSinceMs !== undefined && this.deps.timers.nowMs() - this.runningSinceMs >= healthyMs;
     this.runningSinceMs = undefined;
     this.status = "";
+    this.kept = [];
     if (!this.wanted) {
       this.enter("disabled");
       return;

@@ -287,14 +287,6 @@ export class PluginRun {
   private async serve(request: ThreadRequest): Promise<unknown> {
     const { services, programs } = this.deps;
     switch (request.name) {
-      case "send-event":
-        return services.sendEvent(request.input);
-      case "ask-query":
-        return services.ask(request.input);
-      case "update-tags":
-        return services.updateTags(request.input);
-      case "leave":
-        return services.leave();
       case "rpc-access":
         return this.deps.rpcAccess;
       case "data-directory":
@@ -308,7 +300,7 @@ export class PluginRun {
       case "use":
         return this.deps.use(request.input);
       default:
-        return unreachable(request);
+        return services.serve(request);
     }
   }
 

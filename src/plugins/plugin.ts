@@ -123,6 +123,12 @@ export interface PluginContext<O = unknown> {
   dataDirectory(): Promise<string>;
   readonly scheduler: PluginScheduler;
   readonly processes: PluginProcesses;
+  /** @internal For the built-in plugins that keep pools. */
+  readonly pools: {
+    /** Opens a TCP connection, and closes it. Never rejects. */
+    connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
+    reportKept(names: readonly string[]): void;
+  };
   /** Aborted when the plugin must stop. */
   readonly signal: AbortSignal;
   /**

@@ -10,6 +10,8 @@ export interface PluginInstanceView {
   readonly state: PluginState;
   /** The status that the plugin reports. */
   readonly status: string;
+  /** The failed members that it keeps in pools, because their services answer. Absent if there are none. */
+  readonly kept?: readonly string[];
   /** The problem that a running plugin reports, or the reason why it failed. Empty if there is none. */
   readonly problem: string;
   /** The number of restarts after failures. */

@@ -71,6 +71,17 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     expect(run("tail -n 1 /var/lib/serf/snapshot")).toBe("leave\n");
   });
 
+  test("does not leave when it is restarted, and the restart is no failure of the unit", async () => {
+    run(`echo '{"leave_on_terminate": true}' >/etc/serf/serf.json && systemctl start serf`);
+    await answers();
+    const invocation = show("InvocationID");
+    run("systemctl restart serf; journalctl --sync");
+    const log = run(`journalctl _SYSTEMD_INVOCATION_ID=${invocation} + INVOCATION_ID=${invocation}`);
+    expect(log).toContain("Stopping for a restart");
+    expect(log).not.toMatch(/graceful leave|Failed with result/);
+    run("rm /etc/serf/serf.json && systemctl stop serf");
+  });
+
   test("runs with the hardening put on", async () => {
     run(`install -D /usr/share/doc/serf-ts/examples/hardened.conf /etc/systemd/system/serf-ts.service.d/hardened.conf
       systemctl daemon-reload && systemctl start serf`);

@@ -319,7 +319,7 @@ class Balanced {
 
   async held(): Promise<string[]> {
     const states = readServersState(String(await this.bench.action("servers")));
-    return states.filter(({ isHeld }) => isHeld).map(({ name }) => name);
+    return states.filter(({ admin }) => admin !== "ready").map(({ name }) => name);
   }
 
   expectServers(...expected: string[]): Promise<unknown> {

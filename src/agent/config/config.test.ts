@@ -173,6 +173,7 @@ describe("configuration", () => {
     );
     expect(unchanged.map(([name]) => name)).toEqual([
       "services",
+      "restartOnTerminate",
       "allowUnencryptedRuns",
       "label",
       "dissemination",
@@ -274,4 +275,13 @@ describe("a bad configuration file is named together with the place", () => {
     const path = file("bad.json", { encrypt_key: "c2VjcmV0" });
     expect(() => load({ configPaths: [path] })).not.toThrow("c2VjcmV0");
   });
+});
+
+test("a service that one list declares twice gets a warning, but not one that a flag overrides", () => {
+  expect(loadConfig({ services: ["api:1", "API:2", "db:3", "db:3"] }, "host").notices).toEqual([
+    expect.stringMatching(/service api is declared more than once.*port 2/),
+  ]);
+  expect(loadConfig({ services: ["api:2"] }, "host", { SERF_SERVICES: "api:1" }).notices).toEqual([
+    "Using SERF_SERVICES from the environment",
+  ]);
 });

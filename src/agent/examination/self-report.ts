@@ -19,6 +19,7 @@ import { testSeeds } from "./seed-tests.ts";
 import { describeSurroundings } from "./surroundings.ts";
 
 const flapWindowMs = 600_000;
+const keptNamesMax = 8;
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
 export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
@@ -104,7 +105,11 @@ async function checkAndPluginFaults({ health, plugins }: ExaminedParts["agent"],
 
 async function pluginFaults(plugins: AgentPlugins | undefined, isTrusted: boolean): Promise<Fault[]> {
   const list = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
-  return (list?.plugins ?? [])
+  const keeping = (list?.plugins ?? []).flatMap(({ instance, kept = [] }) => {
+    const names = `${kept.slice(0, keptNamesMax).join(", ")}${kept.length > keptNamesMax ? " and more" : ""}`;
+    return kept.length === 0 ? [] : { kind: "pool-kept", detail: `${instance} keeps ${names}` };
+  });
+  const failing = (list?.plugins ?? [])
     .filter(
       ({ state, problem }) => state === "failed" || state === "waiting" || (state !== "disabled" && problem !== ""),
     )
@@ -112,4 +117,5 @@ async function pluginFaults(plugins: AgentPlugins | undefined, isTrusted: boolea
       kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
       detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
     }));
+  return [...keeping, ...failing];
 }

@@ -68,6 +68,12 @@ export const memberOptions = {
     key: "leave_on_terminate",
     reloads: true,
   },
+  restartOnTerminate: {
+    type: boolean(),
+    default: false,
+    doc: "SIGTERM means that a supervisor starts the agent again at once. The node then stays in pools and DNS, even with leave_on_terminate, and the exit code is 75. The systemd unit sets it.",
+    key: "restart_on_terminate",
+  },
   skipLeaveOnInterrupt: {
     type: boolean(),
     default: false,

@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from "node:util";
 import { completed } from "../../async/completed.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
-import { maintenanceOf, maintenanceTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
+import { maintenanceOf, maintenanceTag, restartTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { explainResult } from "../../checks/status.ts";
 import type { Tags } from "../../serf/members/member.ts";
-import { sameTags } from "../../serf/members/tags.ts";
+import { checkTags, sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { copyMaintenance, readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";
@@ -29,6 +29,7 @@ export class OwnTags {
   private configured: Tags;
   private tags: Tags;
   private services: readonly ServiceDeclaration[];
+  private isRestarting = false;
   private readonly watches = new Map<string, ServiceWatch>();
 
   /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
@@ -45,7 +46,8 @@ export class OwnTags {
 
   /** The tags that other members see. */
   get announced(): Tags {
-    return announcedTags(this.tags, this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
+    const tags = this.isRestarting ? { ...this.tags, [restartTag]: "" } : this.tags;
+    return announcedTags(tags, this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
   }
 
   /** The checks of the services, by service. */
@@ -69,6 +71,13 @@ export class OwnTags {
   stop(): void {
     for (const watch of this.watches.values()) watch.stop();
     this.watches.clear();
+  }
+
+  /** The tag is not saved, so the next process begins without it. Rejects with TAGS_TOO_LARGE or TIMEOUT. */
+  async announceRestart(): Promise<void> {
+    checkTags({ ...this.announced, [restartTag]: "" }, this.config.protocolVersion);
+    this.isRestarting = true;
+    await completed((done) => this.deps.serf().setTags(this.announced, done));
   }
 
   /** Removes tags, then sets others. */

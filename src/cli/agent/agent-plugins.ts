@@ -21,6 +21,8 @@ const lastSignals = ["SIGINT", "SIGTERM"] as const;
 export interface AgentPluginsHandle {
   /** Applies changes of the files in the plugin directory. */
   reload(): Promise<void>;
+  /** Whether the plugin `process` runs programs. They may be the services of this node, and end with the agent. */
+  runsPrograms(): boolean;
   /** Stops all plugins, which takes little more than 10 seconds at most. A further signal ends the process at once. */
   stop(): Promise<void>;
 }
@@ -55,6 +57,7 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
   process.on("exit", () => host.killPrograms());
   return {
     reload: () => admin.reload().catch((error: unknown) => logger.log("ERR", `plugins: ${messageOf(error)}`)),
+    runsPrograms: () => host.baseFor("process") !== undefined,
     stop: async () => {
       // The exit listener above also kills the programs that plugins run.
       for (const signal of lastSignals) process.once(signal, () => process.exit(1));

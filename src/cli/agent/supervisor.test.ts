@@ -101,3 +101,13 @@ test("an agent that ended by itself, as after a leave by RPC, exits 0, and a joi
   lost.giveUp();
   expect(await exitLost).toBe(1);
 });
+
+test.each([
+  ["is announced", () => Promise.resolve()],
+  ["cannot be announced in time", () => never],
+])("SIGTERM for a restart that %s exits 75, and does not leave", async (_, prepareRestart) => {
+  const { supervision, signal, said } = setUp({ leave: () => expect.unreachable() });
+  const exit = superviseAgent({ ...supervision, prepareRestart });
+  signal("SIGTERM");
+  expect([await exit, said.at(-1)]).toEqual([75, "Stopping for a restart..."]);
+});

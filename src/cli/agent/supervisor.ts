@@ -6,6 +6,9 @@ import { goSignalNames } from "../../base/go-signals.ts";
 
 export type AgentSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
+/** EX_TEMPFAIL of sysexits.h. A supervisor can tell it from a leave and from an error. */
+const restartCode = 75;
+
 export interface Supervision {
   readonly agent: {
     readonly ended: Promise<void>;
@@ -17,6 +20,8 @@ export interface Supervision {
   /** Resolves when -retry-join has reached its limit. Otherwise it stays pending. */
   readonly gaveUp: Promise<void>;
   readonly reload: () => Promise<void>;
+  /** Set if SIGTERM means a restart. Tells the cluster. */
+  readonly prepareRestart?: (() => Promise<void>) | undefined;
   /** Prints a line for the operator. */
   readonly say: (text: string) => void;
   /** A leave that takes longer counts as failed. */
@@ -30,9 +35,11 @@ export interface Supervision {
  *
  * 1: a signal without a graceful leave, a second signal, a leave that failed or timed out, or a join that reached its
  * limit of retries.
+ *
+ * 75: SIGTERM with `restart_on_terminate`.
  */
 export function superviseAgent(supervision: Supervision): Promise<number> {
-  const { agent, onSignal, gaveUp, reload, say, gracefulTimeoutMs = 3000 } = supervision;
+  const { agent, onSignal, gaveUp, reload, prepareRestart, say, gracefulTimeoutMs = 3000 } = supervision;
   return new Promise((resolve) => {
     let leaving = false;
     const exit = (code: number) => {
@@ -43,19 +50,25 @@ export function superviseAgent(supervision: Supervision): Promise<number> {
       if (leaving) return exit(1);
       say(`Caught signal: ${goSignalNames[signal]}`);
       if (signal === "SIGHUP") return void reload();
+      if (signal === "SIGTERM" && prepareRestart !== undefined) {
+        leaving = true;
+        say("Stopping for a restart...");
+        return void finishInTime(prepareRestart(), gracefulTimeoutMs, say).then(() => exit(restartCode));
+      }
       if (!agent.leavesOn(signal)) return exit(1);
       leaving = true;
       say("Gracefully shutting down agent...");
-      void leaveGracefully(agent, gracefulTimeoutMs, say).then(exit);
+      void finishInTime(agent.leaveCluster(), gracefulTimeoutMs, say).then(exit);
     });
     void agent.ended.then(() => exit(0));
     void gaveUp.then(() => exit(1));
   });
 }
 
-async function leaveGracefully(agent: Supervision["agent"], timeoutMs: number, say: (text: string) => void) {
+/** Resolves with the exit code. */
+async function finishInTime(work: Promise<void>, timeoutMs: number, say: (text: string) => void) {
   const stopWaiting = new AbortController();
-  const left = agent.leaveCluster().then(
+  const finished = work.then(
     () => 0,
     (error: unknown) => {
       say(`Error: ${messageOf(error)}`);
@@ -63,7 +76,7 @@ async function leaveGracefully(agent: Supervision["agent"], timeoutMs: number, s
     },
   );
   const tooLate = sleep(timeoutMs, 1, { signal: stopWaiting.signal }).catch(() => 1);
-  const exitCode = await Promise.race([left, tooLate]);
+  const exitCode = await Promise.race([finished, tooLate]);
   stopWaiting.abort();
   return exitCode;
 }

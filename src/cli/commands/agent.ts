@@ -16,6 +16,7 @@ import { startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
 import { takeReadinessSocket } from "../agent/readiness.ts";
+import { prepareRestart } from "../agent/restart.ts";
 import { superviseAgent } from "../agent/supervisor.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { writeRpcAddress } from "../rpc-address-file.ts";
@@ -176,6 +177,7 @@ async function runUntilEnd(
       });
       await plugins.reload();
     },
+    prepareRestart: config.restartOnTerminate ? () => prepareRestart(agent, plugins.runsPrograms()) : undefined,
     say: (text) => banner.announce(text),
   });
   await plugins.stop();

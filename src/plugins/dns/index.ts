@@ -8,7 +8,9 @@ import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from 
 import { definePlugin, type PluginContext, type PluginEnding } from "../plugin.ts";
 import { startWaitOption } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";
+import { availableServices, keepSilentOption, SilentMembers } from "../shared/silent-members.ts";
 import { Forwarder } from "./forwarder.ts";
+import { withKept } from "./kept.ts";
 import { listenAt } from "./listeners.ts";
 import { writeMasterFile } from "./master-file.ts";
 import { NameServer } from "./name-server.ts";
@@ -103,6 +105,7 @@ const options = {
     default: 1_500,
     doc: "How long to wait for a resolver before the next one is asked. A resolver that does not answer two queries in a row is asked last for one minute.",
   },
+  keepSilent: keepSilentOption,
   startWaitMs: startWaitOption,
 } as const;
 
@@ -116,7 +119,9 @@ export const plugin = definePlugin({
   checkOptions,
   async start(context) {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
-    const zone = new LiveZone(context, known);
+    const silent = new SilentMembers(context, known, availableServices);
+    await silent.settle();
+    const zone = new LiveZone(context, known, silent);
     const endpoints = parseAll(context.options.listen, portDefault);
     const forwarder = createForwarder(context, endpoints);
     const server = new NameServer({
@@ -158,15 +163,17 @@ class LiveZone {
   isJoining = false;
   private readonly context: PluginContext<Options>;
   private readonly known: KnownMembers;
+  private readonly silent: SilentMembers;
   private readonly zoneOptions: ZoneOptions;
   private readonly placing: Placing;
 
-  constructor(context: PluginContext<Options>, known: KnownMembers) {
+  constructor(context: PluginContext<Options>, known: KnownMembers, silent: SilentMembers) {
     const { zone, portTag, weightTag, ttlMs } = context.options;
     const labels = parseZone(zone);
     assert(labels !== undefined, "checkOptions looked at the zone");
     this.context = context;
     this.known = known;
+    this.silent = silent;
     this.zoneOptions = { zone: labels, portTag, weightTag, ttlSeconds: Math.ceil(ttlMs / 1000) };
     this.placing = new Placing(labels);
     this.current = this.build(0);
@@ -175,7 +182,7 @@ class LiveZone {
   follow(what: string): void {
     const { scheduler, setStatus } = this.context;
     const showStatus = (): void => {
-      const note = this.known.note || (this.isJoining ? `the agent ${notJoinedText()}` : "");
+      const note = this.silent.note || this.known.note || (this.isJoining ? `the agent ${notJoinedText()}` : "");
       setStatus(`${what}, ${this.current.memberCount} members${note === "" ? "" : `, ${note}`}`);
     };
     const rebuild = scheduler.debounce(() => {
@@ -183,6 +190,7 @@ class LiveZone {
       showStatus();
     }, rebuildTimes);
     this.known.onChange(rebuild);
+    this.silent.onChange(rebuild);
     this.known.onChange(scheduler.debounce(() => this.known.save(), saveTimes));
     showStatus();
   }
@@ -195,7 +203,7 @@ class LiveZone {
     const { known } = this;
     const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
     this.isJoining = known.self().isJoining === true;
-    return new Zone(known.list(), known.self(), serial, this.zoneOptions, this.placing);
+    return new Zone(withKept(known.list(), this.silent.pools), known.self(), serial, this.zoneOptions, this.placing);
   }
 }
 

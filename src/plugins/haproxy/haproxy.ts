@@ -4,7 +4,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
-import type { BalancerProcess, BalancerProgram } from "../shared/balancer.ts";
+import type { BalancerProcess, BalancerProgram, Departures } from "../shared/balancer-program.ts";
 import { describeFailure } from "../shared/file-commands.ts";
 import { type ConfigText, readConfig } from "./config-text.ts";
 import { explain } from "./master.ts";
@@ -59,30 +59,45 @@ export class Haproxy implements BalancerProgram {
     return failure && (explain(result.stderr.split("\n")) || failure).replaceAll(path, config || "haproxy.cfg");
   }
 
-  async apply(text: string, isNew: boolean): Promise<void> {
+  async apply(text: string, isNew: boolean, before?: string): Promise<void> {
     const haproxy = this.process;
-    const wanted = readConfig(text, await this.readBase());
+    const base = await this.readBase();
+    const wanted = readConfig(text, base);
+    const running = isNew ? before : text;
     if (!haproxy.runs) this.loaded = undefined;
-    else if (!isNew && !haproxy.isChild) this.loaded ??= wanted;
+    else if (running !== undefined && !haproxy.isChild) this.loaded ??= readConfig(running, base);
     const why = await this.change(wanted);
     if (why === undefined) return;
     if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
-    await haproxy.load();
-    this.loaded = wanted;
-    this.roster.forget();
+    await this.reload(wanted);
+  }
+
+  async applyUnsaved(text: string): Promise<void> {
+    const base = await this.readBase();
+    const { config } = this.context.options;
+    const saved = this.process.isChild ? undefined : await readFile(config, "utf8").catch(() => undefined);
+    if (saved !== undefined) this.loaded ??= readConfig(saved, base);
+    await this.change(readConfig(text, base));
   }
 
   async drain(servers: readonly string[]): Promise<void> {
-    if (this.hasSocket) await this.roster.drain(servers);
+    if (this.hasSocket) await this.roster.drain(servers, this.loaded!);
   }
 
-  async sweep(): Promise<void> {
+  async sweep(departures: Departures): Promise<void> {
     if (!this.hasSocket) return this.roster.forget();
-    const outcome = await this.roster.sweep();
+    const outcome = await this.roster.sweep(departures);
     if (outcome.kind === "done") return;
     this.context.logger.info(`reloading HAProxy: ${outcome.why}`);
-    await this.process.load();
-    this.roster.forget();
+    await this.reload(this.loaded!);
+  }
+
+  private async reload(wanted: ConfigText): Promise<void> {
+    const load = async (): Promise<void> => {
+      await this.process.load();
+      this.loaded = wanted;
+    };
+    await this.roster.reload(this.loaded, wanted, load);
   }
 
   /**

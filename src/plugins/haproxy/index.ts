@@ -39,7 +39,7 @@ export const plugin = definePlugin({
         template: defaultTemplate,
         // The file can contain the password of the statistics page.
         mode: process.isChild ? 0o600 : undefined,
-        model: (members, former) => modelOf(members, templatePools(options, instance), serverSettings, former),
+        model: (members, further) => modelOf(members, templatePools(options, instance), serverSettings, further),
         variables: (isShown) =>
           variablesOf(isShown && options.statsAuth !== "" ? { ...options, statsAuth: "(set)" } : options, process),
       },

@@ -1,6 +1,6 @@
 /** Talks to the master process of HAProxy. It starts a worker for each configuration and passes it the open ports. */
 
-import { NotApplied } from "../shared/balancer.ts";
+import { NotApplied } from "../shared/balancer-program.ts";
 import { until } from "../shared/child-program.ts";
 import { askSocket, type MasterState, readProcesses, readWorker } from "./runtime-socket.ts";
 

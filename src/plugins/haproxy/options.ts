@@ -3,6 +3,7 @@ import { boolean, choice, durationMs, integer, option, type ResolvedOptions, tex
 import { paceOptions } from "../shared/file-options.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
 import { quoteForHaproxy } from "../shared/quote.ts";
+import { keepSilentOption } from "../shared/silent-members.ts";
 
 const poolFields = {
   ...poolOptions,
@@ -48,7 +49,7 @@ export const haproxyOptions = {
   drainMs: option(
     durationMs(0, 3_600_000),
     10_000,
-    "How long connections to a leaving member can stay open. It gets no new connections.",
+    "How long connections can stay open to a member that has left, or that has failed and does not answer. A failed check and maintenance close none.",
   ),
   hardStopMs: option(
     durationMs(1_000, 86_400_000),
@@ -87,6 +88,7 @@ export const haproxyOptions = {
     "",
     "For `run=service`: socket with level admin (`stats socket`). The plugin then adds and removes servers without a reload.",
   ),
+  keepSilent: keepSilentOption,
   ...paceOptions,
 } as const;
 

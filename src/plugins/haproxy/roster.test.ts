@@ -13,7 +13,7 @@ class Worker {
   answers: Record<string, string> = {};
   connections = 0;
   nowMs = 0;
-  private readonly rows: readonly string[];
+  rows: readonly string[];
 
   constructor(...rows: string[]) {
     this.rows = rows;
@@ -37,6 +37,23 @@ class Worker {
   }
 }
 
+const one = config("a 10.0.0.1:80");
+const takeOut = "set server web/a weight 0; set server web/a state drain";
+
+function departures(status: "alive" | "left" | "failed", answers = false) {
+  return { statusOf: () => status, answers: () => Promise.resolve(answers) };
+}
+
+/** A server with one connection, which the roster has taken out. */
+async function drained() {
+  const worker = new Worker("web a 10.0.0.1 80 1 0");
+  const roster = worker.roster();
+  worker.connections = 1;
+  await roster.bring(config(), one);
+  worker.rows = ["web a 10.0.0.1 80 0 8"];
+  return { worker, roster };
+}
+
 describe("Roster", () => {
   test("adds, moves and weighs servers, and tells nothing that is so already", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 0", "web b 10.0.0.2 80 1 0");
@@ -58,44 +75,82 @@ describe("Roster", () => {
   });
 
   test("drains what is wanted no more, and deletes it when its last connection has ended", async () => {
-    const worker = new Worker("web a 10.0.0.1 80 1 0");
-    const roster = worker.roster();
-    worker.connections = 1;
-    await roster.bring(config(), config("a 10.0.0.1:80"));
-    await roster.sweep();
-    expect(worker.told).toEqual(["set server web/a state drain"]);
+    const { worker, roster } = await drained();
+    await roster.sweep(departures("left"));
+    expect(worker.told).toEqual([takeOut]);
     worker.connections = 0;
-    expect(await roster.sweep()).toEqual({ kind: "done" });
+    expect(await roster.sweep(departures("left"))).toEqual({ kind: "done" });
     expect(worker.told.at(-1)).toBe("set server web/a state maint; del server web/a");
     expect(roster.leavingCount).toBe(0);
   });
 
-  test("closes connections when the time to drain is over, and has HAProxy reloaded where even that does not help", async () => {
-    const worker = new Worker("web a 10.0.0.1 80 1 0");
-    worker.answers = {
-      "set server web/a state maint": "Server still has connections attached to it, cannot remove it.",
-    };
-    worker.connections = 1;
-    const roster = worker.roster();
-    await roster.drain(["web/a"]);
-    worker.nowMs = drainMs;
-    expect(await roster.sweep()).toEqual({ kind: "done" });
-    expect(worker.told.at(-1)).toBe("set server web/a state maint; shutdown sessions server web/a; del server web/a");
-    worker.nowMs = drainMs + 60_000;
-    expect(await roster.sweep()).toMatchObject({
-      kind: "reload",
-      why: expect.stringContaining("web/a is not deleted"),
-    });
+  test.each([
+    ["has left", departures("left", true), true],
+    ["has failed and is silent", departures("failed"), true],
+    ["has failed, but its service answers", departures("failed", true), false],
+    ["is alive", departures("alive"), false],
+  ])("decides about open connections after the time to drain, if their member %s", async (_, member, closes) => {
+    const { worker, roster } = await drained();
+    worker.nowMs = 100 * drainMs;
+    await roster.sweep(member);
+    expect(worker.told.includes("shutdown sessions server web/a")).toBe(closes);
   });
 
-  test("brings a server back that was on its way out", async () => {
-    const worker = new Worker("web a 10.0.0.1 80 1 8");
+  test("gives connections the whole time to drain if their member leaves after maintenance", async () => {
+    const { worker, roster } = await drained();
+    worker.nowMs = 5 * drainMs;
+    await roster.sweep(departures("alive"));
+    worker.nowMs += drainMs - 1;
+    await roster.sweep(departures("left"));
+    expect(worker.told).toEqual([takeOut]);
+  });
+
+  test("has HAProxy reloaded if it does not delete a server, which stays drained meanwhile", async () => {
+    const { worker, roster } = await drained();
+    worker.answers = { "set server web/a state maint": "Server still has connections attached to it" };
+    worker.connections = 0;
+    expect(await roster.sweep(departures("left"))).toEqual({ kind: "done" });
+    expect(worker.told.at(-1)).toBe("set server web/a state drain");
+    worker.nowMs = 60_000;
+    expect(await roster.sweep(departures("left"))).toMatchObject({ why: expect.stringContaining("is not deleted") });
+  });
+
+  test.each([false, true])("brings a server back that was on its way out (after a restart: %s)", async (isNew) => {
+    const { worker, roster } = await drained();
+    await (isNew ? worker.roster() : roster).bring(one, config());
+    expect(worker.told.slice(1)).toEqual(["set server web/a weight 1", "set server web/a state ready"]);
+  });
+
+  test.each(["1 1", "1 8"])(
+    "changes nothing at a server that an operator holds (%s) while it is out",
+    async (state) => {
+      const worker = new Worker(`web a 10.0.0.1 80 ${state}`);
+      const roster = worker.roster();
+      await roster.bring(config(), one);
+      await roster.sweep(departures("left"));
+      await worker.roster().bring(one, config());
+      expect(worker.told).toEqual([]);
+    },
+  );
+
+  test("keeps an operator's weight, also through a deletion, until the configured one changes", async () => {
+    const worker = new Worker("web a 10.0.0.1 80 7 0");
     const roster = worker.roster();
-    await roster.drain(["web/a"]);
-    const same = config("a 10.0.0.1:80");
-    await roster.bring(same, same);
-    expect(worker.told.at(-1)).toBe("set server web/a state ready");
-    expect(roster.leavingCount).toBe(0);
+    await roster.bring(one, one);
+    expect(worker.told).toEqual([]);
+    await roster.bring(config(), one);
+    worker.rows = [];
+    await roster.bring(one, config());
+    expect(worker.told.at(-1)).toContain("add server web/a 10.0.0.1:80 weight 7");
+    worker.rows = ["web a 10.0.0.1 80 7 0"];
+    await roster.bring(config("a 10.0.0.1:80 weight 2"), one);
+    expect(worker.told.at(-1)).toBe("set server web/a weight 2");
+  });
+
+  test("sets an operator's state and weight again after a reload", async () => {
+    const worker = new Worker("web a 10.0.0.1 80 7 1");
+    await worker.roster().reload(one, one, async () => void worker.told.push("reload"));
+    expect(worker.told).toEqual(["reload", "set server web/a state maint", "set server web/a weight 7"]);
   });
 
   test("asks for a reload if HAProxy does not add a server", async () => {
@@ -119,7 +174,7 @@ describe("Roster", () => {
       "backend web\n server sorry sorry.example:80 backup\n server-template row 2 row.example:80",
     );
     expect(await worker.roster().bring(same, same)).toEqual({ kind: "done" });
-    expect(worker.told).toEqual(["set server web/row3 state drain"]);
+    expect(worker.told).toEqual(["set server web/row3 weight 0; set server web/row3 state drain"]);
   });
 
   test("asks for a reload where a server has other settings", async () => {

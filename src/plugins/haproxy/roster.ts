@@ -1,14 +1,19 @@
 /**
  * Adds, changes and deletes servers of the running worker over its socket, without a reload. Make only one call at a
  * time.
+ *
+ * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
+ * so that its next process can tell such a server from one that an operator has drained.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
+import type { Departures } from "../shared/balancer-program.ts";
 import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
 import { readConnections, readServersState, type ServerState } from "./runtime-socket.ts";
 
-/** How long the deletion of a server can take after its connections were closed. */
-const deletionMs = 3_000;
+/** How long HAProxy can refuse to delete a server without clients. It closes idle connections meanwhile. */
+const deletionMs = 10_000;
+const deleteAgainMs = 1_000;
 
 export interface RosterOptions {
   /** Sends a command to the worker. */
@@ -22,10 +27,31 @@ export type RosterOutcome = { readonly kind: "done" } | { readonly kind: "reload
 
 const done: RosterOutcome = { kind: "done" };
 
+/** A server that is out of its pool, but still in the worker. */
+interface Leaving {
+  /** When its connections are closed, if its member is gone. */
+  closeMs: number;
+  /** This plugin has drained it, and not an operator. */
+  isOwn: boolean;
+  /** The weight that it had before. */
+  readonly weight: number | undefined;
+  deletion?: { readonly sinceMs: number; readonly lastMs: number };
+}
+
+/** What an operator has set on a server that has lost it since. */
+interface Setting {
+  readonly admin: ServerState["admin"];
+  readonly weight: number;
+  /** The operator's weight lasts until this one changes. */
+  readonly configuredWeight: number | undefined;
+}
+
 export class Roster {
   private readonly options: RosterOptions;
-  /** The servers that will be deleted, by key, with the time at which their remaining connections are closed. */
-  private readonly leaving = new Map<string, number>();
+  private readonly leaving = new Map<string, Leaving>();
+  private readonly settings = new Map<string, Setting>();
+  /** No configuration has been applied yet, so the worker may have servers that a former process took out. */
+  private isNew = true;
 
   constructor(options: RosterOptions) {
     this.options = options;
@@ -35,30 +61,50 @@ export class Roster {
     return this.leaving.size;
   }
 
-  /** Call this after a reload. The new worker has only the servers in its file. */
+  /** Call this if the worker has ended. */
   forget(): void {
     this.leaving.clear();
   }
 
-  /** Stops new connections to these servers. Rejects if HAProxy does not answer. */
-  async drain(keys: Iterable<string>): Promise<void> {
-    for (const key of keys) {
-      if (this.leaving.has(key)) continue;
-      const answer = await this.options.ask(`set server ${key} state drain`);
-      // The answer "No such server." needs no further action.
-      if (answer === "") this.leaving.set(key, this.options.nowMs() + this.options.drainMs);
+  /** Runs `load`, and gives the new worker the settings of operators. It has only the servers in its file. */
+  async reload(loaded: ConfigText | undefined, wanted: ConfigText, load: () => Promise<void>): Promise<void> {
+    const states = await this.readStates().catch(() => new Map<string, ServerState>());
+    await load();
+    for (const [key, state] of states) {
+      const leaving = this.leaving.get(key);
+      const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;
+      const isOwn = leaving?.isOwn ?? (this.isNew && isLeftOver(state));
+      const weight = isOwn ? leaving?.weight : state.weight;
+      const admin = isOwn && state.admin === "drain" ? "ready" : state.admin;
+      // A state from the file is not an operator's.
+      if (
+        wanted.backends.has(state.backend) &&
+        !wanted.others.has(key) &&
+        !/\bdisabled\b/.test(loaded?.servers.get(key)?.settings ?? "")
+      )
+        this.noteSetting(key, admin, weight, configured);
     }
+    this.leaving.clear();
+    this.isNew = false;
+    for (const [key, server] of wanted.servers) {
+      const { admin, weight } = this.takeSetting(key, server);
+      if (admin !== "ready") await this.options.ask(`set server ${key} state ${admin}`);
+      if (weight !== server.weight) await this.options.ask(`set server ${key} weight ${weight}`);
+    }
+  }
+
+  /** Stops new connections to these servers. Rejects if HAProxy does not answer. */
+  async drain(keys: Iterable<string>, loaded: ConfigText): Promise<void> {
+    const states = await this.readStates();
+    for (const key of keys) await this.takeOut(key, states.get(key), loaded.servers.get(key));
   }
 
   /**
    * Changes the worker's servers to those of the wanted configuration. `loaded` is the configuration that it has
-   * loaded.
+   * loaded. New servers come first, so that no pool is empty meanwhile.
    */
   async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
-    const states = new Map<string, ServerState>();
-    for (const state of readServersState(await this.options.ask("show servers state")))
-      if (wanted.backends.has(state.backend)) states.set(serverKey(state.backend, state.name), state);
-    await this.drain([...states.keys()].filter((key) => !wanted.servers.has(key) && !wanted.others.has(key)));
+    const states = await this.readStates();
     for (const [key, server] of wanted.servers) {
       const state = states.get(key);
       const before = loaded.servers.get(key);
@@ -67,66 +113,147 @@ export class Roster {
           ? await this.add(key, server)
           : before !== undefined && before.settings !== server.settings
             ? `server ${key} has other settings`
-            : await this.change(key, server, state);
+            : await this.change(key, server, state, before);
+      if (why !== undefined) return { kind: "reload", why };
+    }
+    for (const [key, state] of states) {
+      if (wanted.backends.has(state.backend) && !wanted.servers.has(key) && !wanted.others.has(key))
+        await this.takeOut(key, state, loaded.servers.get(key));
+    }
+    this.isNew = false;
+    return done;
+  }
+
+  /**
+   * Deletes leaving servers that have no connections. One that an operator holds stays, so that HAProxy keeps its
+   * state.
+   */
+  async sweep(departures: Departures): Promise<RosterOutcome> {
+    const { ask } = this.options;
+    const states = await this.readStates();
+    for (const key of this.leaving.keys()) if (!states.has(key)) this.leaving.delete(key);
+    const connections = new Map<string, number>();
+    for (const backend of new Set([...this.leaving.keys()].map((key) => states.get(key)!.backend))) {
+      for (const [name, count] of readConnections(await ask(`show servers conn ${backend}`)))
+        connections.set(serverKey(backend, name), count);
+    }
+    for (const [key, leaving] of [...this.leaving]) {
+      const state = states.get(key)!;
+      await this.hold(key, state, leaving);
+      if ((connections.get(key) ?? 0) > 0) {
+        if (!(await this.mustClose(state, leaving, departures))) continue;
+        await ask(`shutdown sessions server ${key}`);
+      }
+      const why = leaving.isOwn ? await this.delete(key, leaving) : undefined;
       if (why !== undefined) return { kind: "reload", why };
     }
     return done;
   }
 
-  /** Deletes leaving servers that have no connections, or whose time is over. */
-  async sweep(): Promise<RosterOutcome> {
-    const { ask, nowMs } = this.options;
-    const backends = new Set([...this.leaving.keys()].map((key) => key.split("/")[0]!));
-    const connections = new Map<string, number>();
-    for (const backend of backends) {
-      for (const [name, count] of readConnections(await ask(`show servers conn ${backend}`)))
-        connections.set(serverKey(backend, name), count);
+  private async readStates(): Promise<ReadonlyMap<string, ServerState>> {
+    const states = readServersState(await this.options.ask("show servers state"));
+    return new Map(states.map((state) => [serverKey(state.backend, state.name), state]));
+  }
+
+  private async takeOut(key: string, state: ServerState | undefined, configured: ConfigServer | undefined) {
+    if (state === undefined || this.leaving.has(key)) return;
+    const isOwn = this.isNew && isLeftOver(state);
+    const weight = isOwn ? undefined : state.weight;
+    const leaving = { closeMs: this.options.nowMs() + this.options.drainMs, isOwn, weight };
+    this.leaving.set(key, leaving);
+    this.noteSetting(key, "ready", weight, configured?.weight);
+    await this.hold(key, state, leaving);
+  }
+
+  /** An operator can change the state of a leaving server at any time. */
+  private async hold(key: string, { admin }: ServerState, leaving: Leaving): Promise<void> {
+    const { ask } = this.options;
+    if (admin === "ready") {
+      leaving.isOwn = true;
+      await ask(`set server ${key} weight 0; set server ${key} state drain`);
+    } else if (admin === "maint" && leaving.isOwn) {
+      leaving.isOwn = false;
+      await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
     }
-    for (const [key, untilMs] of [...this.leaving]) {
-      const isOverdue = nowMs() >= untilMs;
-      if (!isOverdue && (connections.get(key) ?? 0) > 0) continue;
-      const answer = await this.delete(key, isOverdue);
-      if (/deleted|no such server/i.test(answer)) this.leaving.delete(key);
-      else if (nowMs() >= untilMs + deletionMs)
-        return { kind: "reload", why: `server ${key} is not deleted: ${answer}` };
-    }
-    return done;
+  }
+
+  /** Connections that work stay open, unless their member has left. */
+  private async mustClose(state: ServerState, leaving: Leaving, departures: Departures): Promise<boolean> {
+    const { drainMs, nowMs } = this.options;
+    const status = departures.statusOf(state.name);
+    if (status !== "alive" && nowMs() < leaving.closeMs) return false;
+    if (status === "left" || (status === "failed" && !(await departures.answers(state.address, state.port))))
+      return true;
+    leaving.closeMs = nowMs() + Math.max(drainMs, status === "failed" ? deleteAgainMs : 0);
+    return false;
+  }
+
+  private noteSetting(
+    key: string,
+    admin: Setting["admin"],
+    weight: number | undefined,
+    configuredWeight?: number,
+  ): void {
+    const hasWeight = weight !== undefined && configuredWeight !== undefined && weight !== configuredWeight;
+    if (hasWeight) this.settings.set(key, { admin, weight, configuredWeight });
+    else if (admin !== "ready") this.settings.set(key, { admin, weight: 0, configuredWeight: undefined });
+  }
+
+  private takeSetting(key: string, server: ConfigServer): Pick<Setting, "admin" | "weight"> {
+    const setting = this.settings.get(key);
+    this.settings.delete(key);
+    const weight = setting?.configuredWeight === server.weight ? setting.weight : server.weight;
+    return { admin: setting?.admin ?? "ready", weight };
   }
 
   private async add(key: string, server: ConfigServer): Promise<string | undefined> {
-    const { weight, settings } = server;
+    const { settings } = server;
+    const { admin, weight } = this.takeSetting(key, server);
+    this.leaving.delete(key);
     const commands = [
       `add server ${key} ${formatEndpoint(server)} weight ${weight} ${settings}`.trimEnd(),
       ...(/(^| )check( |$)/.test(settings) ? [`enable health ${key}`] : []),
-      `enable server ${key}`,
+      admin === "ready" ? `enable server ${key}` : `set server ${key} state ${admin}`,
     ];
     const answer = await this.options.ask(commands.join("; "));
-    return answer.startsWith("New server registered") ? undefined : `server ${key} is not added: ${answer}`;
+    if (answer.startsWith("New server registered")) return undefined;
+    this.noteSetting(key, admin, weight, server.weight);
+    return `server ${key} is not added: ${answer}`;
   }
 
-  private async change(key: string, server: ConfigServer, state: ServerState): Promise<string | undefined> {
+  private async change(key: string, server: ConfigServer, state: ServerState, before: ConfigServer | undefined) {
     const { ask } = this.options;
-    const { address, port, weight } = server;
+    const { address, port } = server;
     if (state.address !== address || state.port !== port) {
       const answer = await ask(`set server ${key} addr ${address} port ${port}`);
       if (!/changed|no need to change/i.test(answer)) return `server ${key} does not move: ${answer}`;
     }
-    if (state.weight !== weight) {
+    const leaving = this.leaving.get(key);
+    const isOwn = leaving?.isOwn ?? (this.isNew && isLeftOver(state));
+    const { weight } = this.takeSetting(key, server);
+    this.leaving.delete(key);
+    if (state.weight !== weight && (isOwn || before?.weight !== server.weight)) {
       const answer = await ask(`set server ${key} weight ${weight}`);
       if (answer !== "") return `server ${key} gets no other weight: ${answer}`;
     }
-    // Only put servers back that this plugin drained, not those that an operator took out of service.
-    if (!this.leaving.delete(key)) return undefined;
-    const answer = await ask(`set server ${key} state ready`);
+    const answer = isOwn && state.admin === "drain" ? await ask(`set server ${key} state ready`) : "";
     return answer === "" ? undefined : `server ${key} does not come back: ${answer}`;
   }
 
-  private delete(key: string, closes: boolean): Promise<string> {
-    const commands = [
-      `set server ${key} state maint`,
-      ...(closes ? [`shutdown sessions server ${key}`] : []),
-      `del server ${key}`,
-    ];
-    return this.options.ask(commands.join("; "));
+  /** Returns the reason for a reload if HAProxy refuses for too long. */
+  private async delete(key: string, leaving: Leaving): Promise<string | undefined> {
+    const { ask, nowMs } = this.options;
+    if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;
+    const answer = await ask(`set server ${key} state maint; del server ${key}`);
+    if (/deleted|no such server/i.test(answer)) return void this.leaving.delete(key);
+    // In maintenance it would look like a server that an operator holds.
+    await ask(`set server ${key} state drain`);
+    leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
+    return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
   }
+}
+
+/** Whether a former process of this plugin has taken the server out. */
+function isLeftOver({ admin, weight }: ServerState): boolean {
+  return admin === "drain" && weight === 0;
 }

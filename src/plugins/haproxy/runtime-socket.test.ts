@@ -12,9 +12,9 @@ const state = `1
 describe("readServersState", () => {
   test("reads names, addresses, weights, and who was taken out of service", () => {
     expect(readServersState(state)).toEqual([
-      { backend: "web", name: "a", address: "127.0.0.1", port: 18_081, weight: 10, isHeld: false },
-      { backend: "web", name: "v6", address: "::2", port: 18_090, weight: 1, isHeld: true },
-      { backend: "web", name: "m", address: "::3", port: 18_090, weight: 1, isHeld: true },
+      { backend: "web", name: "a", address: "127.0.0.1", port: 18_081, weight: 10, admin: "ready" },
+      { backend: "web", name: "v6", address: "::2", port: 18_090, weight: 1, admin: "drain" },
+      { backend: "web", name: "m", address: "::3", port: 18_090, weight: 1, admin: "maint" },
     ]);
   });
 

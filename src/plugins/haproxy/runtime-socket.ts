@@ -33,12 +33,15 @@ export interface ServerState {
   readonly address: string;
   readonly port: number;
   readonly weight: number;
-  /** Whether a command took the server out of service. */
-  readonly isHeld: boolean;
+  /** The state that the last command has set. */
+  readonly admin: "ready" | "drain" | "maint";
 }
 
-/** The bits of `srv_admin_state` that commands set: maintenance and drain. */
-const heldBits = 0x01 | 0x08;
+/** Reads the bits of `srv_admin_state` that commands set. */
+function adminStateOf(bits: number): ServerState["admin"] {
+  if (bits & 0x01) return "maint";
+  return bits & 0x08 ? "drain" : "ready";
+}
 
 /** Parses the answer to `show servers state`. Throws if it is something else. */
 export function readServersState(text: string): readonly ServerState[] {
@@ -70,7 +73,7 @@ export function readServersState(text: string): readonly ServerState[] {
       address: fields[at.address] ?? "",
       port: Number(fields[at.port]),
       weight: Number(fields[at.weight]),
-      isHeld: (Number(fields[at.admin]) & heldBits) !== 0,
+      admin: adminStateOf(Number(fields[at.admin])),
     };
   });
 }

@@ -1,7 +1,7 @@
 /** An HAProxy that another program runs, such as systemd. The plugin makes it reload its file and verifies that. */
 
 import type { PluginContext } from "../plugin.ts";
-import { NotApplied } from "../shared/balancer.ts";
+import { NotApplied } from "../shared/balancer-program.ts";
 import { until } from "../shared/child-program.ts";
 import { runOn, signalPidFile } from "../shared/file-commands.ts";
 import type { HaproxyProcess } from "./haproxy.ts";

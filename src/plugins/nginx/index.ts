@@ -34,7 +34,7 @@ export const plugin = definePlugin({
         config,
         remove,
         template: defaultTemplate,
-        model: (members, former) => modelOf(members, templatePools(options, instance), serverSettings, former),
+        model: (members, further) => modelOf(members, templatePools(options, instance), serverSettings, further),
         variables: () => ({ folder: process.folder, quoted: { user } }),
       },
       context,

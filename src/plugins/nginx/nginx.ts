@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PluginContext } from "../plugin.ts";
-import type { BalancerProcess, BalancerProgram } from "../shared/balancer.ts";
+import type { BalancerProcess, BalancerProgram } from "../shared/balancer-program.ts";
 import { describeFailure, runOn } from "../shared/file-commands.ts";
 import { quoteForNginx } from "../shared/quote.ts";
 import type { NginxOptions } from "./options.ts";

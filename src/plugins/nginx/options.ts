@@ -2,6 +2,7 @@ import { records } from "../../base/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
+import { keepSilentOption } from "../shared/silent-members.ts";
 
 const poolFields = {
   ...poolOptions,
@@ -57,6 +58,7 @@ export const nginxOptions = {
     'For `run=service`: shell command that checks the new file `"$FILE"`. Default: `nginx -t` with a configuration that includes only this file.',
   ),
   reload: option(text(), "nginx -t -q && nginx -s reload", "For `run=service`: shell command that reloads nginx."),
+  keepSilent: keepSilentOption,
   ...paceOptions,
 } as const;
 

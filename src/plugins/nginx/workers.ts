@@ -4,7 +4,7 @@
  */
 
 import { readdir, readFile } from "node:fs/promises";
-import { NotApplied } from "../shared/balancer.ts";
+import { NotApplied } from "../shared/balancer-program.ts";
 import { until } from "../shared/child-program.ts";
 
 const reloadMsMax = 15_000;

@@ -54,6 +54,8 @@ export interface PluginBenchOptions<D extends OptionDeclarations> {
   readonly run?: (command: readonly string[], options: RunOptions) => Partial<ProcessResult> | undefined;
   /** Returns the result of a query that the plugin sends. Default: no acknowledgements and no responses. */
   readonly ask?: (name: string, payload: Uint8Array, options: PluginQueryOptions) => Partial<PluginQueryResult>;
+  /** @internal The answer of a port. Default: only this node's agent accepts, and all other ports refuse. */
+  readonly connect?: (address: string, port: number) => RequestOutput<"connect">;
   /** The agent that `agent.rpcAccess` returns. Default: none, and the call rejects. */
   readonly rpcAccess?: RpcAccess;
   /** The functions of the plugins in `buildsOn`, by plugin. */
@@ -235,6 +237,8 @@ export class PluginBench {
       case "failed":
         this.failure = notice.reason;
         return;
+      case "kept":
+        return;
       case "answering":
         this.answering = notice.names;
         return;
@@ -268,9 +272,17 @@ export class PluginBench {
         return this.startProgram(request.input);
       case "signal-process":
         return this.programs.signal(request.input.id, request.input.signal);
+      case "connect":
+        return this.connect(request.input);
       case "use":
         return this.use(request.input);
     }
+  }
+
+  private connect({ address, port }: RequestInput<"connect">): RequestOutput<"connect"> {
+    const self = this.members.get(this.selfName);
+    const isSelf = address === self?.address && port === self.port;
+    return this.options.connect?.(address, port) ?? (isSelf ? "accepted" : "refused");
   }
 
   private updateTags({ set, remove }: RequestInput<"update-tags">): void {

@@ -43,6 +43,10 @@ export interface PluginRequests {
     readonly input: { readonly id: number; readonly signal: string };
     readonly output: undefined;
   };
+  readonly connect: {
+    readonly input: { readonly address: string; readonly port: number; readonly timeoutMs: number };
+    readonly output: "accepted" | "refused" | "silent";
+  };
   readonly use: {
     readonly input: { readonly plugin: string; readonly method: string; readonly args: readonly unknown[] };
     readonly output: unknown;
@@ -60,6 +64,8 @@ export type PluginNotice =
   | { readonly kind: "log"; readonly level: PluginLogLevel; readonly line: string }
   | { readonly kind: "status"; readonly text: string }
   | { readonly kind: "problem"; readonly text: string | undefined }
+  /** The failed members that the plugin keeps in its pools. */
+  | { readonly kind: "kept"; readonly names: readonly string[] }
   /** The plugin has failed and must be stopped. */
   | { readonly kind: "failed"; readonly reason: string }
   /** The names of all queries that the plugin answers. */

@@ -159,6 +159,11 @@ export class PluginRuntime {
       dataDirectory: () => link.request("data-directory", undefined),
       scheduler: this.scheduler,
       processes: this.processes,
+      pools: {
+        connect: (address, port, timeoutMs) =>
+          link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
+        reportKept: (names) => link.notify({ kind: "kept", names }),
+      },
       signal: this.stopping.signal,
       setStatus: (text) => link.notify({ kind: "status", text: cut(text, textLengthMax.status) }),
       setProblem: (text) =>

@@ -8,10 +8,12 @@ import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from "../plugin.ts";
 import type { TemplateApi } from "../template/api.ts";
+import { type BalancerProgram, type Departures, NotApplied } from "./balancer-program.ts";
 import { writeFileChecked } from "./checked-file.ts";
 import type { Pace } from "./file-keeper.ts";
 import type { KnownMembers } from "./known-members.ts";
-import type { PoolsModel } from "./pools.ts";
+import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
+import { SilentMembers } from "./silent-members.ts";
 import { readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
 /** How often to check whether the leaving servers still have connections. */
@@ -22,40 +24,7 @@ const retryMsMax = 30_000;
 const healthyMs = 60_000;
 /** How long to wait for unfinished work when the plugin stops. A plugin has ten seconds in total. */
 const settleMsMax = 2_000;
-
-/** The program keeps its old configuration, although the check accepted the new one. Perhaps a port is in use. */
-export class NotApplied extends Error {}
-
-/** The process of a load balancer: a child of the plugin, or a service that another program manages. */
-export interface BalancerProcess {
-  readonly isChild: boolean;
-  /** Always true for a service, because its manager restarts it. */
-  readonly runs: boolean;
-  /** Further information for operators. Can be empty. */
-  readonly note: string;
-  /** Stops a child after its last client has been served. Does nothing for a service. */
-  stop(): Promise<void>;
-}
-
-/** HAProxy or nginx, run by the plugin or as a service. */
-export interface BalancerProgram {
-  /** The name in messages, such as "HAProxy". */
-  readonly title: string;
-  readonly process: BalancerProcess;
-  /** The number of servers that get no new clients but still serve old ones. */
-  readonly leavingCount?: number;
-  /** Checks a configuration file. Returns the program's error message, or undefined. */
-  check(path: string): Promise<string | undefined>;
-  /**
-   * Makes the program use the current content of its file. `isNew` is false if the program has already read it. Rejects
-   * with the program's error message, and with a NotApplied if it keeps its old configuration.
-   */
-  apply(text: string, isNew: boolean): Promise<void>;
-  /** Stops new connections to servers immediately. If undefined, the file is written immediately instead. */
-  drain?(servers: readonly string[]): Promise<void>;
-  /** Deletes the leaving servers that have no more clients. Called until none is left. */
-  sweep?(): Promise<void>;
-}
+const connectMsMax = 2_000;
 
 /** The differences between the plugins for load balancers. */
 export interface BalancerOptions {
@@ -66,7 +35,7 @@ export interface BalancerOptions {
   readonly mode?: number | undefined;
   /** The built-in template. */
   readonly template: string;
-  model(members: readonly PluginMember[], former?: WrittenServers): PoolsModel;
+  model(members: readonly PluginMember[], further?: FurtherServers): PoolsModel;
   /**
    * Returns the variables of the template besides the pools. With `isShown`, the output is for operators, and must not
    * contain secrets.
@@ -76,7 +45,7 @@ export interface BalancerOptions {
   remove(): Promise<void>;
 }
 
-type Context = PluginContext<Pace & { readonly template: string }>;
+type Context = PluginContext<Pace & { readonly template: string; readonly keepSilent: boolean }>;
 
 /** Updates the load balancer of one plugin when members change. */
 export class Balancer {
@@ -93,6 +62,7 @@ export class Balancer {
   /** Whether the file was written but the program has not loaded it yet. */
   private isPending = false;
   private readonly known: KnownMembers;
+  private readonly silent: SilentMembers;
   /** The servers of the existing file, while the saved members cannot replace them. */
   private written: WrittenServers | undefined;
   private isFileKept = false;
@@ -107,6 +77,9 @@ export class Balancer {
     const { quietMs, waitMaxMs } = context.options;
     this.askUpdate = context.scheduler.debounce(() => this.update(), { quietMs, waitMaxMs });
     this.known = known;
+    this.silent = new SilentMembers(context, known, (member) =>
+      options.model([member]).pools.flatMap(({ name, servers }) => servers.map(({ port }) => [name, port] as const)),
+    );
   }
 
   /**
@@ -114,12 +87,15 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
+    await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
     this.context.signal.throwIfAborted();
-    this.known.onChange(() => {
-      void this.inTurn(() => this.removeAtOnce());
+    const follow = (): void => {
+      void this.inTurn(() => this.changeAtOnce());
       this.askUpdate();
-    });
+    };
+    this.known.onChange(follow);
+    this.silent.onChange(follow);
     return {
       actions: { render: () => this.render(this.model(), true), template: () => this.options.template },
       stop: (ending) => this.stop(ending),
@@ -149,14 +125,17 @@ export class Balancer {
   }
 
   /** Stops new connections to members that leave, without waiting until the member list is quiet. */
-  private async removeAtOnce(): Promise<void> {
+  private async changeAtOnce(): Promise<void> {
     const { program } = this.options;
     const { servers } = this.model();
     const gone = [...this.servers].filter((server) => !servers.has(server));
     if (gone.length === 0) return;
-    if (program.drain === undefined) return this.updateNow(false);
+    // The servers that replace them must come at the same time.
+    const hasNew = [...servers].some((server) => !this.servers.has(server));
+    if (program.drain === undefined || hasNew) return this.updateNow(false);
     // If this fails, the following update reports the reason.
     await program.drain(gone).catch(() => undefined);
+    this.servers = servers;
     this.sweepLater();
   }
 
@@ -172,7 +151,7 @@ export class Balancer {
       await this.replace(now);
       const note = this.written
         ? `with the servers from before the start: ${this.known.reasonToWait}`
-        : this.known.note;
+        : this.silent.note || this.known.note;
       this.status = `${count(now.servers.size, "server")} in ${count(now.pools.length, "pool")}${note && `, ${note}`}`;
       this.context.setProblem(now.problems.join("; ") || undefined);
     } catch (error) {
@@ -190,8 +169,8 @@ export class Balancer {
   private model(): PoolsModel {
     const { options, known, written } = this;
     return written && known.isWaiting
-      ? options.model(this.context.members.list(), written)
-      : options.model(known.list());
+      ? options.model(this.context.members.list(), { former: written })
+      : options.model(known.list(), { kept: this.silent.pools });
   }
 
   private render({ pools }: PoolsModel, isShown = false): Promise<string> {
@@ -209,7 +188,14 @@ export class Balancer {
     const content = await this.render(model);
     const before = await readIfThere(path);
     const rights = mode === undefined ? {} : { mode };
-    const outcome = await writeFileChecked({ path, content, ...rights, check: (file) => program.check(file) });
+    const check = (file: string) => program.check(file);
+    const outcome = await writeFileChecked({ path, content, ...rights, check }).catch(async (error: unknown) => {
+      // A full disk must not freeze the pools.
+      await program.applyUnsaved?.(content);
+      this.servers = model.servers;
+      throw error;
+    });
+    const loaded = this.isPending ? undefined : before;
     if (outcome.kind === "refused")
       throw new Error(`${program.title} refuses the new configuration: ${outcome.problem}`);
     this.isAccepted = true;
@@ -220,7 +206,7 @@ export class Balancer {
     this.servers = model.servers;
     this.noteContent(content);
     try {
-      await program.apply(content, this.isPending);
+      await program.apply(content, this.isPending, loaded);
     } catch (error) {
       if (!(error instanceof NotApplied) || before === undefined || outcome.kind !== "written") throw error;
       // Restore the old file, so that a restart of the program succeeds.
@@ -287,11 +273,22 @@ export class Balancer {
     this.context.scheduler.after(sweepMs, () =>
       this.inTurn(async () => {
         this.sweepIsSet = false;
-        await program.sweep?.().catch((error: unknown) => this.fail(messageOf(error)));
+        await program.sweep?.(this.departures()).catch((error: unknown) => this.fail(messageOf(error)));
         this.showStatus();
         this.sweepLater();
       }),
     );
+  }
+
+  private departures(): Departures {
+    const statuses = new Map(this.known.list().map(({ name, status }) => [serverName(name), status]));
+    return {
+      statusOf: (server) => {
+        const status = statuses.get(server) ?? "failed";
+        return status === "leaving" ? "left" : status;
+      },
+      answers: async (address, port) => (await this.context.pools.connect(address, port, connectMsMax)) !== "silent",
+    };
   }
 
   private showStatus(): void {

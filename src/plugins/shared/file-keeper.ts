@@ -12,6 +12,7 @@ import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
 import type { KnownMembers } from "./known-members.ts";
+import type { SilentMembers } from "./silent-members.ts";
 import { system } from "./system.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
@@ -73,16 +74,19 @@ export class FileKeeper {
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly askForAll: () => void;
   private readonly known: KnownMembers;
+  private readonly silent: SilentMembers | undefined;
   /** The files that stay as they are until the agent knows its cluster. */
   private readonly waiting = new Set<string>();
   private retryIsSet = false;
 
   /** Updates the files when members change, and when the agent gets SIGHUP. */
-  constructor(context: Surroundings, known: KnownMembers, { quietMs, waitMaxMs }: Pace) {
+  constructor(context: Surroundings, known: KnownMembers, { quietMs, waitMaxMs }: Pace, silent?: SilentMembers) {
+    this.silent = silent;
     this.context = context;
     this.known = known;
     this.askForAll = context.scheduler.debounce(() => this.updateAll(), { quietMs, waitMaxMs });
     known.onChange(this.askForAll);
+    silent?.onChange(this.askForAll);
     context.agent.onSignal((signal) => {
       if (signal === "SIGHUP") this.askForAll();
     });
@@ -255,7 +259,7 @@ export class FileKeeper {
 
   private showStatus(): void {
     const count = this.files.size;
-    const note = this.waiting.size > 0 ? `as before: ${this.known.reasonToWait}` : this.known.note;
+    const note = this.waiting.size > 0 ? `as before: ${this.known.reasonToWait}` : this.silent?.note || this.known.note;
     this.context.setStatus(`${count} ${count === 1 ? "file" : "files"}${note === "" ? "" : `, ${note}`}`);
     const problems = [...this.problems.values()];
     this.context.setProblem(problems.length === 0 ? undefined : problems.join("; "));

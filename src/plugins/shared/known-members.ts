@@ -1,6 +1,7 @@
 /**
  * The members that a plugin's files, pools and zones are made from. After a start, the agent knows none of the others
- * until it has joined. So each instance saves its members, and uses them during this wait.
+ * until it has joined. So each instance saves its members, and uses them during this wait. A member whose agent
+ * restarts stays alive here.
  */
 
 import { createHash } from "node:crypto";
@@ -10,8 +11,10 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { messageOf } from "../../base/errors.ts";
 import { notJoinedText } from "../../base/join-state.ts";
+import { isRestarting } from "../../base/services.ts";
 import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
 import { writeFileChecked } from "./checked-file.ts";
+import { Restarts, restartMsMax } from "./restarts.ts";
 
 type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory">;
 
@@ -24,22 +27,22 @@ const stringsSchema = v.custom<Readonly<Record<string, string>>>(
     typeof value === "object" && value !== null && Object.values(value).every((one) => typeof one === "string"),
 );
 
+const memberSchema = v.object({
+  name: v.string(),
+  address: v.pipe(
+    v.string(),
+    v.check((address) => isIP(address) !== 0),
+  ),
+  port: v.number(),
+  status: v.picklist(["alive", "leaving", "left", "failed"]),
+  tags: stringsSchema,
+});
+
 const savedSchema = v.object({
   /** The other members. Absent if the instance has only ever waited. */
-  members: v.optional(
-    v.array(
-      v.object({
-        name: v.string(),
-        address: v.pipe(
-          v.string(),
-          v.check((address) => isIP(address) !== 0),
-        ),
-        port: v.number(),
-        status: v.picklist(["alive", "leaving", "left", "failed"]),
-        tags: stringsSchema,
-      }),
-    ),
-  ),
+  members: v.optional(v.array(memberSchema)),
+  /** The agent has ended for a restart at this time, in milliseconds since 1970. */
+  restart: v.optional(v.object({ atMs: v.number(), self: memberSchema })),
   /** The digests of the files that were made from these members, by path. */
   files: stringsSchema,
 });
@@ -47,12 +50,17 @@ const savedSchema = v.object({
 type Saved = v.InferOutput<typeof savedSchema>;
 
 export class KnownMembers {
+  /** The failed members that are still in a pool: see `SilentMembers`. */
+  keptNames: ReadonlySet<string> = new Set();
   private readonly context: Surroundings;
   /** Undefined if the agent has no folder for plugins. */
   private path: string | undefined;
   private readonly saved: Saved;
   private readonly startWaitMs: number | undefined;
   private readonly digests = new Map<string, string>();
+  private readonly restarts: Restarts;
+  private readonly listeners: (() => void)[] = [];
+  private readonly hadFormer: boolean;
   private isTimeUp: boolean;
   private isOver = false;
   private saving: Promise<void> = Promise.resolve();
@@ -71,14 +79,18 @@ export class KnownMembers {
     this.path = path;
     this.saved = saved;
     this.isTimeUp = startWaitMs === 0;
+    const { members = [], restart } = saved;
+    const isRestart = restart !== undefined && Math.abs(Date.now() - restart.atMs) < restartMsMax;
+    this.restarts = new Restarts(context.scheduler, isRestart ? [...members, restart.self] : [], () => this.notify());
+    this.hadFormer = this.isWaiting || isRestart;
+    // A restart can begin and end between two uses of the list.
+    context.members.onChange(() => this.list());
   }
 
   /** Whether the agent's list may lack members because it has just started. The wait never begins again. */
   get isWaiting(): boolean {
     const { members } = this.context;
-    this.isOver ||= members.self().isJoining
-      ? this.isTimeUp && this.startWaitMs !== undefined
-      : this.isTimeUp || members.list().length > 1;
+    this.isOver ||= members.self().isJoining ? this.isCutShort : this.isTimeUp || members.list().length > 1;
     return !this.isOver;
   }
 
@@ -87,14 +99,25 @@ export class KnownMembers {
   }
 
   list(): readonly PluginMember[] {
-    const [live, former] = [this.context.members.list(), this.former()];
-    return former.length === 0 ? live : [...live, ...former].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const live = this.context.members.list();
+    const shown = this.restarts.apply(live, !this.isCutShort);
+    const added = [...shown.slice(live.length), ...(this.isWaiting ? this.savedBesides(shown) : [])];
+    return added.length === 0
+      ? shown
+      : [...shown.slice(0, live.length), ...added].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The saved members after the wait, while the agent has met none. Only its gossip may be blocked. */
+  unmet(): readonly PluginMember[] {
+    const isAlone = !this.isWaiting && !this.isCutShort && this.context.members.list().length === 1;
+    return isAlone ? this.savedBesides(this.list()) : [];
   }
 
   /** The end of the wait is a change too. Its time counts from this call, so that the listener cannot miss it. */
   onChange(listener: () => void): void {
     this.context.members.onChange(listener);
-    if (!this.isWaiting) return;
+    this.listeners.push(listener);
+    if (!this.hadFormer) return;
     this.context.scheduler.after(this.startWaitMs ?? aloneWaitMs, () => {
       this.isTimeUp = true;
       listener();
@@ -103,7 +126,8 @@ export class KnownMembers {
 
   /** Returns the status for operators if `list` has saved members, and otherwise an empty string. */
   get note(): string {
-    return this.former().length === 0 ? "" : `with the members from before the start: ${this.reasonToWait}`;
+    const hasFormer = this.isWaiting && this.savedBesides(this.context.members.list()).length > 0;
+    return hasFormer ? `with the members from before the start: ${this.reasonToWait}` : "";
   }
 
   get reasonToWait(): string {
@@ -158,17 +182,30 @@ export class KnownMembers {
     if (ending === "removed" && path !== undefined) await rm(path, { force: true });
   }
 
-  /** The saved members that the agent does not know yet. */
-  private former(): readonly PluginMember[] {
-    if (!this.isWaiting) return [];
-    const live = new Set(this.context.members.list().map(({ name }) => name));
-    return (this.saved.members ?? []).filter(({ name }) => !live.has(name));
+  private notify(): void {
+    for (const listener of this.listeners) listener();
+  }
+
+  /** The operator has limited the use of saved members, and that time is over. */
+  private get isCutShort(): boolean {
+    return this.isTimeUp && this.startWaitMs !== undefined;
+  }
+
+  private savedBesides(members: readonly PluginMember[]): readonly PluginMember[] {
+    const names = new Set(members.map(({ name }) => name));
+    return (this.saved.members ?? []).filter(({ name }) => !names.has(name));
   }
 
   private toSave(): Saved {
     const files = Object.fromEntries(this.digests);
-    if (this.isWaiting) return { ...this.saved, files: { ...this.saved.files, ...files } };
-    return { members: this.list().filter(({ name }) => name !== this.self().name), files };
+    const self = this.list().find(({ name }) => name === this.self().name)!;
+    const restart = isRestarting(self) ? { atMs: Date.now(), self } : undefined;
+    if (this.isWaiting) return { ...this.saved, restart, files: { ...this.saved.files, ...files } };
+    // As failed members, they are in no file at the next start. Their services may still answer then.
+    const unmet = this.unmet().flatMap((one) =>
+      this.keptNames.has(one.name) ? { ...one, status: "failed" as const } : [],
+    );
+    return { members: [...this.list().filter((one) => one.name !== self.name), ...unmet], restart, files };
   }
 }
 

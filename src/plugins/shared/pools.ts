@@ -132,19 +132,26 @@ export interface PoolsModel<P extends PoolChoice = PoolChoice> {
   readonly servers: ReadonlySet<string>;
 }
 
+/** By the name of a pool. */
+export interface FurtherServers {
+  /** They count only if no member has their name. */
+  readonly former?: ReadonlyMap<string, readonly PoolServer[]>;
+  /** Failed members, as they were alive. */
+  readonly kept?: ReadonlyMap<string, readonly PluginMember[]>;
+}
+
 /**
- * Finds the servers of each pool. `settingsOf` returns the load balancer's settings for a server. `former` has further
- * servers by pool. They count only if no member has their name.
+ * Finds the servers of each pool. `settingsOf` returns the load balancer's settings for a server.
  */
 export function modelOf<P extends PoolChoice>(
   members: readonly PluginMember[],
   pools: readonly P[],
   settingsOf: (server: PoolServer, pool: P) => string,
-  former: ReadonlyMap<string, readonly PoolServer[]> = new Map(),
+  { former = new Map(), kept }: FurtherServers = {},
 ): PoolsModel<P> {
   const names = new Set(former.size === 0 ? [] : members.map(({ name }) => serverName(name)));
   const found = pools.map((pool) => {
-    const { servers, problems } = serversOf(members, pool);
+    const { servers, problems } = serversOf([...members, ...(kept?.get(pool.name) ?? [])], pool);
     const further = (former.get(pool.name) ?? []).filter(({ name }) => !names.has(name));
     return { pool, servers: [...servers, ...further].sort(byName), problems };
   });

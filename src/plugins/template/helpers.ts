@@ -6,7 +6,7 @@
 import { isAvailable, type ServiceProvider, serviceOf } from "../../base/services.ts";
 import { memberTest } from "../shared/member-choice.ts";
 import { plainWord } from "../shared/plain-text.ts";
-import { seenInstance } from "./variables.ts";
+import { keptOfList, seenInstance } from "./variables.ts";
 
 /** Named arguments such as `status="alive"`. */
 export type Named = Readonly<Record<string, unknown>>;
@@ -36,11 +36,21 @@ export const helpers: Readonly<Record<string, Helper>> = {
     const unknown = Object.keys(others)[0];
     if (unknown !== undefined) throw new Error(`where: knows status, name, tag and service, and not ${unknown}`);
     const choice = { status: optionalText(status), name: optionalText(name), tag: optionalText(tag) };
-    const chosen = (listOf("where", list) as readonly ServiceProvider[]).filter(memberTest(choice));
+    const fits = memberTest(choice);
+    const members = listOf("where", list) as readonly ServiceProvider[];
+    const chosen = members.filter(fits);
+    const keptOf = (name: string) => keptOfList.get(members)?.(name).filter(fits) ?? [];
+    keptOfList.set(chosen, keptOf);
     if (!Object.hasOwn(named, "service")) return chosen;
-    // The list `services` has each member once for each of its services.
-    return [...new Map(chosen.map((member) => [member.name, member])).values()].flatMap((member) => {
-      const instance = serviceOf(member, textOf(service).toLowerCase());
+    const wanted = textOf(service).toLowerCase();
+    const kept = keptOf(wanted);
+    const all =
+      kept.length === 0
+        ? chosen
+        : [...chosen, ...kept].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
+    // The list `services` has each member once for each of its services. A kept member replaces its failed entry.
+    return [...new Map(all.map((member) => [member.name, member])).values()].flatMap((member) => {
+      const instance = serviceOf(member, wanted);
       return instance !== undefined && isAvailable(instance) ? seenInstance(member, instance) : [];
     });
   },
@@ -49,6 +59,8 @@ export const helpers: Readonly<Record<string, Helper>> = {
       .map((entry) => [textOf(valueAt(entry, textOf(key))), entry] as const)
       .sort(([a], [b]) => compare(a, b))
       .map(([, entry]) => entry);
+    const keptOf = keptOfList.get(listOf("sort", list));
+    if (keptOf !== undefined) keptOfList.set(sorted, keptOf);
     return reverse === true ? sorted.reverse() : sorted;
   },
   groupBy: ([list, key]) => {

@@ -4,11 +4,13 @@ import { isAbsolute } from "node:path";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { records } from "../../base/option-types.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
+import { isServiceName } from "../../base/services.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";
 import { readText } from "../shared/read-text.ts";
+import { availableServices, keepSilentOption, SilentMembers } from "../shared/silent-members.ts";
 import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";
 import { templateVariables } from "./variables.ts";
@@ -35,6 +37,7 @@ const options = {
     [],
     "Environment variables of the agent that templates can use as `{{env.NAME}}`. Others are hidden, because they can contain secrets.",
   ),
+  keepSilent: keepSilentOption,
   ...paceOptions,
 } as const;
 
@@ -82,6 +85,9 @@ class Templates {
   private readonly context: PluginContext<Options>;
   private readonly known: KnownMembers;
   private readonly keeper: FileKeeper;
+  private readonly silent: SilentMembers;
+  /** The services that templates have chosen members by. */
+  private readonly services = new Set<string>();
   private readonly owners = new Map<string, string>();
   private readonly files = new Map<string, TemplateFile>();
   /** Parsed templates by their text. */
@@ -90,14 +96,27 @@ class Templates {
   constructor(context: PluginContext<Options>, known: KnownMembers) {
     this.context = context;
     this.known = known;
-    this.keeper = new FileKeeper(context, known, context.options);
+    this.silent = new SilentMembers(context, known, (member) =>
+      availableServices(member).filter(([service]) => this.services.has(service)),
+    );
+    this.keeper = new FileKeeper(context, known, context.options, this.silent);
   }
 
   async render({ source = "", text: given = "", data, members }: TemplateText & TemplateMembers): Promise<string> {
     const template = source === "" ? given : await readText(source);
     try {
       const chosen = members === undefined ? this.known : { list: () => members, self: () => this.known.self() };
-      return this.compile(template).render(templateVariables(chosen, this.context.options.env, data));
+      const keptOf = (service: string) => {
+        if (isServiceName(service)) this.services.add(service);
+        return this.silent.pools.get(service) ?? [];
+      };
+      const render = () =>
+        this.compile(template).render(templateVariables(chosen, this.context.options.env, data, keptOf));
+      const servicesBefore = this.services.size;
+      const text = render();
+      if (this.services.size === servicesBefore) return text;
+      await this.silent.settle();
+      return render();
     } catch (error) {
       throw new Error(`${source === "" ? "template" : source}: ${messageOf(error)}`, { cause: error });
     }

@@ -52,6 +52,12 @@ function seen(member: PluginMember): PluginMember {
   return known;
 }
 
+/** Returns the failed members that stay in the pool of a service, as they were alive. */
+export type KeptOf = (service: string) => readonly ServiceProvider[];
+
+/** For each list of members in a template: the kept members that would be in it if they were alive. */
+export const keptOfList = new WeakMap<object, KeptOf>();
+
 /** Returns a member as an instance of a service: `port` is that of the service. */
 export function seenInstance({ name, status, tags }: ServiceProvider, instance: ServiceInstance): object {
   const { service, address, port, health } = instance;
@@ -66,16 +72,21 @@ export function templateVariables(
   members: Pick<PluginMembers, "list" | "self">,
   envNames: readonly string[],
   data: Readonly<Record<string, unknown>> = {},
+  keptOf: KeptOf = () => [],
 ): Readonly<Record<string, unknown>> {
   const all = members.list().map(seen);
   const self = seen(members.self());
   // Only include the listed variables, because others may contain secrets of the agent.
   const env = Object.fromEntries(envNames.map((name) => [name, process.env[name] ?? ""]));
+  const lists = {
+    members: all,
+    alive: all.filter(({ status }) => status === "alive"),
+    services: members.list().flatMap((member) => servicesOf(member).map((one) => seenInstance(member, one))),
+  };
+  for (const list of Object.values(lists)) keptOfList.set(list, keptOf);
   return withKnownNames(
     {
-      members: all,
-      alive: all.filter(({ status }) => status === "alive"),
-      services: members.list().flatMap((member) => servicesOf(member).map((one) => seenInstance(member, one))),
+      ...lists,
       self,
       tags: self.tags,
       env: withKnownNames(env, "env, of what the option `env` lists,"),

@@ -26,6 +26,7 @@ export class ThrottledNotices {
       case "log":
         this.countLine(notice);
         return;
+      case "kept":
       case "status":
       case "problem":
         this.keepState(notice);

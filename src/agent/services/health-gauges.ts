@@ -1,0 +1,30 @@
+import type { Host } from "../../base/host.ts";
+import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
+import type { AgentPlugins } from "../rpc/served-agent.ts";
+import type { AgentHealth } from "./health.ts";
+
+const everyMs = 5_000;
+
+interface Measured {
+  readonly health: AgentHealth;
+  readonly plugins: AgentPlugins | undefined;
+}
+
+/** Keeps the gauges of checks and pools current, once the agent has any. Returns a function that stops it. */
+export function measureHealth(agent: Measured, { metrics }: Pick<Host, "metrics">): () => void {
+  let hasChecks = false;
+  let hasPlugins = false;
+  const measure = async (): Promise<void> => {
+    const list = (await agent.plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
+    hasPlugins ||= Boolean(list?.plugins.length);
+    if (hasPlugins) metrics.gauge("agent.pools.kept", new Set(list?.plugins.flatMap(({ kept = [] }) => kept)).size);
+    const states = (await agent.health.checks()).map(({ state }) => state);
+    hasChecks ||= states.length > 0;
+    if (!hasChecks) return;
+    metrics.gauge("agent.checks.down", states.filter((state) => state === "down").length);
+    metrics.gauge("agent.checks.warning", states.filter((state) => state === "warning").length);
+  };
+  // Plugins refuse while the agent stops.
+  const timer = setInterval(() => measure().catch(() => undefined), everyMs).unref();
+  return () => clearInterval(timer);
+}

@@ -1,0 +1,11 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Agent } from "../../agent/agent.ts";
+
+/** The agent's own plugins get the tag within this time, and save it with their members. */
+const pluginsMs = 100;
+
+/** Tells the members that this node is back in a moment. It leaves instead if its services end with it. */
+export async function prepareRestart(agent: Agent, endsServices: boolean): Promise<void> {
+  if (endsServices) await agent.leaveCluster();
+  else await Promise.all([agent.ownTags.announceRestart(), sleep(pluginsMs)]);
+}

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { judgePool } from "./keep-rule.ts";
+
+const kinds = {
+  answers: { isGone: false, answers: true },
+  dead: { isGone: false, answers: false },
+  killed: { isGone: true, answers: true },
+};
+
+test.each<[string, number, (keyof typeof kinds)[], number, number]>([
+  ["one silent member of three goes, and is not tested", 2, ["answers"], 0, 0],
+  ["half of a pool goes", 1, ["answers"], 0, 0],
+  ["two of three stay", 1, ["answers", "answers"], 2, 2],
+  ["the only member stays", 0, ["answers"], 1, 1],
+  ["a member whose service does not answer goes, but counts", 1, ["answers", "dead"], 2, 1],
+  ["killed members go, and do not count", 1, ["killed", "killed", "answers"], 0, 0],
+])("%s", (_, serving, absent, doubted, kept) => {
+  const verdict = judgePool(
+    serving,
+    absent.map((kind) => kinds[kind]),
+  );
+  expect([verdict.doubted.length, verdict.kept.length]).toEqual([doubted, kept]);
+});

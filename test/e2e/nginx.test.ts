@@ -133,8 +133,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     expect([after.mtimeMs, after.ino]).toEqual([before.mtimeMs, before.ino]);
   });
 
-  test("keeps a file of an nginx that runs already", async () => {
-    const [[, one], [, two]] = [await startWeb("web1"), await startWeb("web2")];
+  async function startService() {
     const folder = await sandbox.folder();
     await chmod(folder, 0o755);
     await mkdir(join(folder, "conf.d"));
@@ -153,7 +152,22 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
       await exit;
     });
     await waitFor(async () => (await readFile(join(folder, "pid"), "utf8")) !== "", { what: "nginx" });
-    const config = join(folder, "conf.d", "serf.conf");
+    return { main, config: join(folder, "conf.d", "serf.conf") };
+  }
+
+  test("does not take the reload of another nginx for that of its own", async () => {
+    const [own, other] = [await startService(), await startService()];
+    const { bench } = await startBench({
+      run: "service",
+      config: own.config,
+      reload: `nginx -c ${other.main} -s reload`,
+    });
+    expect(bench.problem).toContain("goes on with its old configuration");
+  });
+
+  test("keeps a file of an nginx that runs already", async () => {
+    const [[, one], [, two]] = [await startWeb("web1"), await startWeb("web2")];
+    const { main, config } = await startService();
     const { bench, port } = await startBench({ run: "service", config, reload: `nginx -c ${main} -s reload` }, [one]);
     await waitFor(async () => (await ask(port)) === "web1", { what: "an answer of web1" });
     bench.setMember(two);

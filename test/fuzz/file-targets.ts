@@ -16,6 +16,7 @@ import { decodeText } from "../../src/base/text-encoding.ts";
 import { historyRecord } from "../../src/dashboard/history/history.ts";
 import { parseRecords } from "../../src/dashboard/history/record-file.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
+import { includesIn } from "../../src/plugins/nginx/own-master.ts";
 import { readWrittenServers } from "../../src/plugins/shared/written-servers.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
@@ -66,6 +67,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     ].map((text) => utf8Encode(`# Written by the plugin web of serf from the members\n${text}`)),
     decode: (input) => readWrittenServers(utf8Decode(input)),
     isRefusal: (result) => result === undefined,
+    resultBytesMax: (bytes) => 4000 + 40 * bytes,
+  },
+  "nginx-includes": {
+    ...shortText,
+    seeds: ['http { # include a;\n include "conf.d/*.conf"; include /b; }'].map(utf8Encode),
+    decode: (input) => includesIn(utf8Decode(input)),
+    isRefusal: (result) => (result as readonly string[]).length === 0,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
   "service-tag": {

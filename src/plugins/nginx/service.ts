@@ -5,7 +5,8 @@ import type { PluginContext } from "../plugin.ts";
 import { runOn } from "../shared/file-commands.ts";
 import type { NginxProcess } from "./nginx.ts";
 import type { NginxOptions } from "./options.ts";
-import { confirmReload, explain, findMasters, workersOf } from "./workers.ts";
+import { findOwnMasters } from "./own-master.ts";
+import { confirmReload, explain, workersOf } from "./workers.ts";
 
 /** Reloads a running nginx. */
 export class NginxService implements NginxProcess {
@@ -16,6 +17,7 @@ export class NginxService implements NginxProcess {
   readonly folder = "";
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
+  private defaultConfig: Promise<string | undefined> | undefined;
 
   constructor(options: NginxOptions, processes: PluginContext["processes"]) {
     this.options = options;
@@ -23,22 +25,34 @@ export class NginxService implements NginxProcess {
   }
 
   async load(): Promise<void> {
+    const defaultConfig = await this.findDefaultConfig();
+    const findMasters = () => findOwnMasters(this.options.config, defaultConfig);
     const masters = await findMasters();
     const before = await workersOf(masters);
     const logs = await Promise.all(masters.map(followErrorLog));
     const problem = await runOn(this.options.config, this.options.reload, this.processes);
     if (problem !== undefined) throw new Error(`nginx does not reload: ${problem}`);
-    this.note = before === undefined ? "reload not confirmed: the processes of nginx cannot be seen" : "";
+    this.note =
+      before === undefined
+        ? "reload not confirmed: the processes of nginx cannot be seen, or none is known to include the file"
+        : "";
     if (before === undefined) return;
     const workers = async () => {
-      const now = await findMasters();
-      // A new master process counts only after a restart. Otherwise it is another nginx.
-      return workersOf(masters.every((pid) => now.includes(pid)) ? masters : now);
+      // After a restart, the master process is a new one. There can be none for a moment.
+      return (await workersOf(masters)) ?? (await workersOf(await findMasters())) ?? before;
     };
     await confirmReload(workers, before, async () => explain((await Promise.all(logs.map((read) => read()))).flat()));
   }
 
   async stop(): Promise<void> {}
+
+  private findDefaultConfig(): Promise<string | undefined> {
+    this.defaultConfig ??= this.processes.run([this.options.program, "-V"]).then(
+      ({ stderr }) => /--conf-path=(\S+)/.exec(stderr)?.[1],
+      () => undefined,
+    );
+    return this.defaultConfig;
+  }
 }
 
 /**

@@ -55,7 +55,23 @@ tests:
       - { series: 'serf_service_available{service="db"}', values: "1x10" }
       - { series: 'serf_member_recent_failures{member="web-3"}', values: "3x10" }
       - { series: 'serf_history_unsaved', values: "1x10" }
+      - { series: 'serf_check_warning{member="web-3",check="certificate"}', values: "1x10" }
+      - { series: 'serf_agent_pools_kept', values: "2x10" }
     alert_rule_test:
+      - eval_time: 8m
+        alertname: SerfCheckWarning
+        exp_alerts:
+          - exp_labels: { severity: warning, member: web-3, check: certificate }
+            exp_annotations:
+              summary: "The check certificate has a warning on web-3"
+              description: "The member's page in the dashboard shows it."
+      - eval_time: 8m
+        alertname: SerfPoolKept
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "Failed members stay in pools"
+              description: "Their services answer, but their agents do not. Run `serf doctor`."
       - eval_time: 8m
         alertname: SerfMemberMissing
         exp_alerts:

@@ -35,6 +35,22 @@ groups:
         annotations:
           summary: "{{ $labels.service }} is down on {{ $labels.member }}"
           description: "The member's page in the dashboard shows the output of the check."
+      - alert: SerfCheckWarning
+        expr: serf_check_warning > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The check {{ $labels.check }} has a warning on {{ $labels.member }}"
+          description: "The member's page in the dashboard shows it."
+      - alert: SerfPoolKept
+        expr: serf_agent_pools_kept > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Failed members stay in pools"
+          description: "Their services answer, but their agents do not. Run `serf doctor`."
       - alert: SerfServiceUnavailable
         expr: serf_service_available == 0
         for: 1m

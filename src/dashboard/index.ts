@@ -8,6 +8,7 @@ import type { AddressInfo } from "node:net";
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
 import { connectSerf } from "../client/client.ts";
+import { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClusterWatch, type WatchOptions } from "./cluster-watch.ts";
 import { ConnectionPool } from "./connection-pool.ts";
@@ -133,7 +134,7 @@ async function openDashboard(
     rpcAddress,
     publicUrl,
     readOnly,
-    metrics: new ClusterMetrics(cluster, watch, coordinates, directory),
+    metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), directory),
     logs: new LogFeed(cluster),
     runs: new Runs(cluster, watch, closed),
     epoch: randomBytes(4).toString("hex"),

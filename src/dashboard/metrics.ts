@@ -6,6 +6,7 @@ import { whyNotJoined } from "../base/join-state.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
+import type { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import { type Coordinates, type Place, roundTripTimes } from "./coordinates.ts";
@@ -31,6 +32,7 @@ export class ClusterMetrics {
   private readonly cluster: Pick<Cluster, "telemetry">;
   private readonly watch: ClusterWatch;
   private readonly coordinates: Coordinates;
+  private readonly warnings: CheckWarnings;
   private readonly directory: DataDirectory | undefined;
   private readonly roundTrips = new Histogram({
     name: "serf_round_trip_seconds",
@@ -45,8 +47,10 @@ export class ClusterMetrics {
     cluster: Pick<Cluster, "telemetry">,
     watch: ClusterWatch,
     coordinates: Coordinates,
+    warnings: CheckWarnings,
     directory?: DataDirectory,
   ) {
+    this.warnings = warnings;
     this.directory = directory;
     this.cluster = cluster;
     this.watch = watch;
@@ -76,6 +80,14 @@ export class ClusterMetrics {
       counter("serf_event_gaps_total", "Times at which events of the agent were lost.", counts["missed"] ?? 0),
       ...this.countMembers(),
       ...this.nameTroubles(),
+      gauge(
+        "serf_check_warning",
+        "1 for each check that passes with a warning. The members are asked once a minute at most.",
+        (problem === undefined ? await this.warnings.list() : []).map((labels) => ({
+          labels: { ...labels },
+          value: 1,
+        })),
+      ),
       counter("serf_member_events_total", "Changes of members, by event.", events),
       counter("serf_user_events_total", "User events received.", counts["user"] ?? 0),
       counter("serf_queries_total", "Queries received.", counts["query"] ?? 0),

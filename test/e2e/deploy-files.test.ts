@@ -17,6 +17,7 @@ import { parseAllDocuments } from "yaml";
 import { agentOptions } from "../../src/agent/options/agent-options.ts";
 import { type Option, variableOf } from "../../src/base/options.ts";
 import { commandLoaders } from "../../src/cli/commands/index.ts";
+import { telemetryFamily } from "../../src/dashboard/agent-telemetry.ts";
 import { parseJoinAddress } from "../../src/memberlist/sync/join-address.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -193,6 +194,8 @@ describe("alert rules and the Grafana dashboard", () => {
     const server = readFileSync(`${root}/src/dashboard/metrics.ts`, "utf8");
     const names = new Set(readFileSync(`${root}/${path}`, "utf8").match(/\bserf_[a-z_]+/g));
     expect(names.size).toBeGreaterThan(2);
+    const gauges = readFileSync(`${root}/docs/TELEMETRY.md`, "utf8").matchAll(/^\| `(\S+)` \| g \|/gm);
+    for (const [, name = ""] of gauges) names.delete(telemetryFamily({ kind: "gauge", name, value: 0, count: 0 }).name);
     for (const name of names) expect(server).toContain(`"${name.replace(/_bucket$/, "")}"`);
   });
 

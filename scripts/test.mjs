@@ -30,6 +30,8 @@ function run() {
     return (
       spawnSync(process.execPath, ["scripts/check-package.mjs", ...rest], { cwd: root, stdio: "inherit" }).status ?? 1
     );
+  if (name === "faults" && rest[0] === "pools")
+    return runContained("--import", "tsx", "test/faults/pools/main.ts", ...rest);
   if (checks.has(name)) return runContained("--import", "tsx", checks.get(name), ...rest);
   return runContained(...vitest, ...(projects.includes(name) ? ["--project"] : []), ...parameters);
 }

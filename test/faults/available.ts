@@ -9,3 +9,10 @@ export async function whyNoFaults(): Promise<string | undefined> {
     if (requirePeer(peer) === undefined) return `the faults need ${peer}`;
   return whyNoMounts() ?? (await whyNoNetworks()) ?? whyNoRelay();
 }
+
+/** The same for the trial of pools. */
+export async function whyNoPools(): Promise<string | undefined> {
+  for (const peer of ["haproxy", "nginx", "dig"] as const)
+    if (requirePeer(peer) === undefined) return `the trial of pools needs ${peer}`;
+  return whyNoMounts() ?? (await whyNoNetworks());
+}

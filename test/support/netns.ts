@@ -149,6 +149,10 @@ export class HostNetwork {
     await run("ip", ["-n", this.switchNamespace, "link", "set", host.port, "down"]);
   }
 
+  async plugIn(host: NetworkHost): Promise<void> {
+    await run("ip", ["-n", this.switchNamespace, "link", "set", host.port, "up"]);
+  }
+
   async addHosts(count: number): Promise<readonly NetworkHost[]> {
     const added: NetworkHost[] = [];
     for (let n = 0; n < count; n++) added.push(await this.addHost());

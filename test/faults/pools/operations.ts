@@ -1,0 +1,212 @@
+/** What operators and accidents do to a site. Operations overlap unless they claim the same thing. */
+
+import type { SeededRandom } from "../../../src/simulator/seeded-random.ts";
+import { sleep, waitFor } from "../../support/wait-for.ts";
+import type { Clients } from "./clients.ts";
+import type { AgentService } from "./service.ts";
+import { type Backend, newKey, type Site } from "./site.ts";
+import type { Breakage } from "./verdict.ts";
+
+export interface Stage {
+  readonly site: Site;
+  readonly clients: Clients;
+  readonly random: SeededRandom;
+  readonly builds: { readonly current: string; readonly former: string };
+  readonly breakages: Breakage[];
+  /** The claims of the operations under way. */
+  readonly claimed: readonly string[];
+}
+
+export interface Plan {
+  readonly subject: string;
+  /**
+   * "agent NAME": it alone starts or stops that agent. "out NAME": the backend may be out of its pools. "absence": some
+   * agent may miss a change of keys.
+   */
+  readonly claims: readonly string[];
+  run(): Promise<unknown>;
+}
+
+/** Returns undefined if the operation cannot begin now. */
+type Operation = (stage: Stage) => Plan | undefined;
+
+const backendsMax = 5;
+const backendsMin = 3;
+/** The wait can include a firewall and a full disk at the balancer, and a round of reconnects after them. */
+export const patience = { deadlineMs: 180_000, intervalMs: 250 };
+
+export const operations: Readonly<Record<string, Operation>> = {
+  "power loss": (stage) =>
+    takeOut(stage, ["absence"], async (backend) => {
+      const { agent } = backend;
+      const beganMs = Date.now();
+      await agent.server.losePower();
+      stage.breakages.push({ backend: agent.name, beganMs, doneMs: Date.now() });
+      await pause(stage, 5, 25);
+      await agent.server.powerOn();
+      backend.program = await agent.server.startBackend(stage.site.downloadSeconds);
+      await agent.start();
+    }),
+  "blocked gossip": (stage) =>
+    plan(stage, "lb", ["wall", "absence"], async () => {
+      const unblock = await stage.site.balancer.server.block("7946");
+      await pause(stage, 30, 50);
+      await unblock();
+      await allAgree(stage);
+    }),
+  "restart of backends": (stage) => restart(stage, stage.site.agents.slice(1)),
+  "restart of the seed": (stage) => restart(stage, [stage.site.balancer]),
+  "restart of all": (stage) => restart(stage, stage.site.agents),
+  maintenance: (stage) =>
+    takeOut(stage, [], async ({ agent }) => {
+      await agent.serf("maint", "-enable");
+      await pause(stage, 1, 15);
+      await agent.serf("maint", "-disable");
+    }),
+  "failed check": (stage) =>
+    takeOut(stage, [], async ({ program }) => {
+      program.signal("SIGUSR2");
+      // The next check comes within 5 seconds.
+      await sleep(7_000);
+    }),
+  "key rotation": (stage) =>
+    stage.claimed.includes("absence")
+      ? undefined
+      : plan(stage, "all", ["keys"], async () => {
+          const { site } = stage;
+          const [before, key] = [site.key, newKey()];
+          await allAgree(stage);
+          for (const step of [`-install=${key}`, `-use=${key}`, `-remove=${before}`])
+            await site.balancer.serf("keys", step);
+          site.key = key;
+        }),
+  reload: (stage) => {
+    const isFree = ({ name }: AgentService) =>
+      [`agent ${name}`, `disk ${name}`].every((claim) => !stage.claimed.includes(claim));
+    const agent = draw(stage, stage.site.agents.filter(isFree));
+    const tags = { version: `${stage.random.below(1_000)}` };
+    return (
+      agent &&
+      plan(stage, agent.name, [`agent ${agent.name}`], () =>
+        Promise.resolve(agent.reload({ tags })).then(() => sleep(1_000)),
+      )
+    );
+  },
+  "new backend": (stage) =>
+    stage.site.backends.size >= backendsMax
+      ? undefined
+      : plan(stage, "", ["size", "absence"], async () => {
+          const { builds, random, site } = stage;
+          const backend = await site.startBackend(random.below(2) === 0 ? builds.former : builds.current);
+          await backInPools(stage, backend);
+          site.backends.add(backend);
+        }),
+  "removed backend": (stage) =>
+    stage.site.backends.size <= backendsMin
+      ? undefined
+      : takeOut(stage, ["size", "absence"], async (backend) => {
+          const { agent, program } = backend;
+          const quietMs = (stage.site.downloadSeconds + 2) * 1_000;
+          await agent.serf("maint", "-enable");
+          await sleep(quietMs);
+          const isIdle = () => stage.clients.routesTo(agent.name, Date.now() - quietMs).size === 0;
+          await waitFor(isIdle, { what: `${agent.name} to get no requests`, ...patience });
+          stage.site.backends.delete(backend);
+          await agent.stop();
+          await program.kill();
+        }),
+  upgrade: (stage) => {
+    const { builds, site } = stage;
+    const upgrade = (agent: AgentService) => {
+      agent.build = builds.current;
+      return agent.restart();
+    };
+    if (site.balancer.build !== builds.current)
+      return plan(stage, "lb", ["agent lb", "absence"], () => upgrade(site.balancer).then(() => allAgree(stage)));
+    return takeOut(
+      stage,
+      ["absence"],
+      ({ agent }) => upgrade(agent),
+      ({ agent }) => agent.build !== builds.current,
+    );
+  },
+  "full disk": (stage) => {
+    const agent = draw(stage, [stage.site.balancer, ...stage.site.agents]);
+    // The balancer's agent may restart meanwhile. Other operations write to the disk of a backend.
+    const claim = agent === stage.site.balancer ? "disk lb" : `agent ${agent?.name}`;
+    return (
+      agent &&
+      plan(stage, agent.name, [claim, "absence"], async () => {
+        const free = agent.server.fillDisk();
+        await pause(stage, 10, 25);
+        free();
+      })
+    );
+  },
+};
+
+function plan({ claimed }: Stage, subject: string, claims: readonly string[], run: Plan["run"]): Plan | undefined {
+  const isTaken = (claim: string) => claimed.includes(claim === "absence" ? "keys" : claim);
+  return claims.some(isTaken) ? undefined : { subject, claims, run };
+}
+
+/** Another backend stays in the pools. It has today's version, because a restart takes the former one out. */
+function takeOut(
+  stage: Stage,
+  claims: readonly string[],
+  act: (backend: Backend) => Promise<unknown>,
+  fits: (backend: Backend) => boolean = () => true,
+): Plan | undefined {
+  const { builds, claimed, site } = stage;
+  const isIn = ({ agent }: Backend) => !claimed.includes(`out ${agent.name}`);
+  const solid = [...site.backends].filter((one) => isIn(one) && one.agent.build === builds.current);
+  const free = [...site.backends].filter((one) => fits(one) && !claimed.includes(`agent ${one.agent.name}`));
+  const backend = draw(
+    stage,
+    free.filter((one) => solid.some((other) => other !== one)),
+  );
+  if (backend === undefined) return undefined;
+  const { name } = backend.agent;
+  return plan(stage, name, [...claims, `agent ${name}`, `out ${name}`], async () => {
+    await act(backend);
+    if (site.backends.has(backend)) await backInPools(stage, backend);
+  });
+}
+
+function restart(stage: Stage, wanted: readonly AgentService[]): Plan | undefined {
+  const agents = wanted.filter(({ name }) => !stage.claimed.includes(`agent ${name}`));
+  const claims = [...agents.map(({ name }) => `agent ${name}`), "absence"];
+  const run = () => Promise.all(agents.map((agent) => agent.restart()));
+  return agents.length === 0 ? undefined : plan(stage, agents.map(({ name }) => name).join(" "), claims, run);
+}
+
+async function backInPools({ clients }: Stage, { agent }: Backend): Promise<void> {
+  // The balancer may only now hear that it was out.
+  const sinceMs = Date.now() + 2_000;
+  await waitFor(() => clients.isServedBy(agent.name, sinceMs), {
+    what: `${agent.name} in all pools`,
+    witnesses: [agent],
+    ...patience,
+  });
+}
+
+/** Waits until each running agent lists all running ones as alive. */
+async function allAgree({ site }: Stage): Promise<void> {
+  const agree = async () => {
+    const running = site.agents.filter(({ hasEnded }) => !hasEnded);
+    for (const agent of running) {
+      const alive = await agent.serf("members", "-status=alive");
+      const missing = running.find(({ name }) => !alive.includes(`${name} `));
+      if (missing !== undefined) throw new Error(`${agent.name} does not list ${missing.name} as alive`);
+    }
+  };
+  await waitFor(agree, { what: "all agents to agree", ...patience, intervalMs: 1_000 });
+}
+
+function draw<T>({ random }: Stage, all: readonly T[]): T | undefined {
+  return all.length === 0 ? undefined : all[random.below(all.length)];
+}
+
+function pause({ random }: Stage, secondsMin: number, secondsMax: number): Promise<void> {
+  return sleep(1_000 * secondsMin + random.below(1_000 * (secondsMax - secondsMin)));
+}

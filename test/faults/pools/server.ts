@@ -1,0 +1,125 @@
+/** A machine with a network namespace and a small disk of its own, and the programs on it. */
+
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { withMounts } from "../../support/mounts.ts";
+import type { HostNetwork, NetworkHost } from "../../support/netns.ts";
+import { RunningProcess } from "../../support/processes.ts";
+import type { Sandbox } from "../../support/sandbox.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+const diskMib = 16;
+
+export class Server {
+  readonly name: string;
+  readonly host: NetworkHost;
+  /** Where its programs see its disk. */
+  readonly disk: string;
+  readonly programs: RunningProcess[] = [];
+  private readonly holder: RunningProcess;
+  private readonly network: HostNetwork;
+
+  private constructor(name: string, network: HostNetwork, host: NetworkHost, disk: string) {
+    this.name = name;
+    this.network = network;
+    this.host = host;
+    this.disk = disk;
+    const mount = withMounts(`mount -t tmpfs -o size=${diskMib}m,mode=755 none ${disk} && echo mounted`);
+    const [program = "", ...args] = [...host.exec, ...mount, "sleep", "infinity"];
+    this.holder = new RunningProcess(program, args, { title: `the disk of ${name}` });
+  }
+
+  static async add(sandbox: Sandbox, network: HostNetwork, name: string): Promise<Server> {
+    const server = new Server(name, network, await network.addHost({ families: "ipv4" }), await sandbox.folder());
+    sandbox.onClose(() => server.killAll().then(() => server.holder.kill()));
+    await waitFor(() => server.holder.stdout !== "", { what: `the disk of ${name}`, witnesses: [server.holder] });
+    return server;
+  }
+
+  /** The path of a file of its disk for this process. */
+  outside(file: string): string {
+    return `/proc/${this.holder.pid}/root${join(this.disk, file)}`;
+  }
+
+  /** Returns the path for its programs. */
+  write(file: string, content: string): string {
+    mkdirSync(dirname(this.outside(file)), { recursive: true });
+    writeFileSync(this.outside(file), content);
+    return join(this.disk, file);
+  }
+
+  start(command: readonly string[], env: Readonly<Record<string, string>> = {}): RunningProcess {
+    const program = this.launch(command, env);
+    this.programs.push(program);
+    return program;
+  }
+
+  /** Resolves to the output. Rejects if the command fails. */
+  async run(command: readonly string[]): Promise<string> {
+    const program = this.launch(["timeout", "60", ...command]);
+    if ((await program.exited) !== 0) throw new Error(program.describe());
+    return program.stdout;
+  }
+
+  async startBackend(downloadSeconds: number): Promise<RunningProcess> {
+    const backend = this.start([
+      process.execPath,
+      join(import.meta.dirname, "backend.mjs"),
+      this.name,
+      `${downloadSeconds}`,
+    ]);
+    await waitFor(() => backend.stdout !== "", { what: `the backend ${this.name}`, witnesses: [backend] });
+    return backend;
+  }
+
+  async losePower(): Promise<void> {
+    await this.network.unplug(this.host);
+    await this.killAll();
+  }
+
+  powerOn(): Promise<void> {
+    return this.network.plugIn(this.host);
+  }
+
+  /** Drops all packets from and to these ports. Resolves to a function that ends it. */
+  async block(ports: string): Promise<() => Promise<unknown>> {
+    const rule = (hook: string) =>
+      `add chain ip wall ${hook} { type filter hook ${hook} priority 0; }; ` +
+      ["dport", "sport"]
+        .map(
+          (end) => `add rule ip wall ${hook} ip saddr != 127.0.0.1 meta l4proto { tcp, udp } th ${end} ${ports} drop`,
+        )
+        .join("; ");
+    await this.run(["nft", `add table ip wall; ${rule("input")}; ${rule("output")}`]);
+    return () => this.run(["nft", "delete table ip wall"]);
+  }
+
+  /** Returns a function that makes room again. */
+  fillDisk(): () => void {
+    try {
+      this.write("ballast", "x".repeat(diskMib * 2 ** 20));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOSPC") return () => rmSync(this.outside("ballast"));
+      throw error;
+    }
+    throw new Error(`the disk of ${this.name} is not full`);
+  }
+
+  /** Each program leads a process group, so the workers of balancers end too. */
+  private async killAll(): Promise<void> {
+    const running = this.programs.filter(({ exit }) => exit === undefined);
+    for (const { pid } of running) {
+      try {
+        process.kill(-pid, "SIGKILL");
+      } catch {
+        // It has no group yet, or has just ended.
+      }
+    }
+    await Promise.all(running.map((program) => program.kill()));
+  }
+
+  private launch(command: readonly string[], env: Readonly<Record<string, string>> = {}): RunningProcess {
+    const args = ["--target", `${this.holder.pid}`, "--net", "--mount", "setsid", ...command];
+    return new RunningProcess("nsenter", args, { title: `${this.name}: ${command.join(" ")}`, env });
+  }
+}

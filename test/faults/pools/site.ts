@@ -1,0 +1,115 @@
+/** A balancer with HAProxy, nginx and DNS, which is the only seed, and web servers behind it. All is encrypted. */
+
+import { randomBytes } from "node:crypto";
+import { chmodSync, existsSync, readFileSync } from "node:fs";
+import { readServersState } from "../../../src/plugins/haproxy/runtime-socket.ts";
+import type { HostNetwork } from "../../support/netns.ts";
+import { requirePeer } from "../../support/peers.ts";
+import type { RunningProcess } from "../../support/processes.ts";
+import type { Sandbox } from "../../support/sandbox.ts";
+import { waitFor } from "../../support/wait-for.ts";
+import type { Route } from "./clients.ts";
+import { Server } from "./server.ts";
+import { AgentService } from "./service.ts";
+
+export interface Backend {
+  readonly agent: AgentService;
+  program: RunningProcess;
+}
+
+export class Site {
+  readonly balancer: AgentService;
+  readonly backends = new Set<Backend>();
+  readonly downloadSeconds: number;
+  key: string;
+  private readonly sandbox: Sandbox;
+  private readonly network: HostNetwork;
+  private added = 0;
+
+  private constructor(sandbox: Sandbox, network: HostNetwork, server: Server, build: string, downloadSeconds: number) {
+    this.sandbox = sandbox;
+    this.network = network;
+    this.downloadSeconds = downloadSeconds;
+    this.key = newKey();
+    this.balancer = new AgentService(server, build, { encrypt_key: this.key, retry_join: [server.host.address] });
+  }
+
+  static async start(sandbox: Sandbox, build: string, routes: readonly Route[], downloadSeconds = 0): Promise<Site> {
+    const network = await sandbox.network();
+    const site = new Site(sandbox, network, await Server.add(sandbox, network, "lb"), build, downloadSeconds);
+    await site.balancer.start();
+    for (const route of routes) await site.balancer.serf("plugin", "install", route, ...(await site.prepare(route)));
+    return site;
+  }
+
+  get agents(): readonly AgentService[] {
+    return [this.balancer, ...[...this.backends].map(({ agent }) => agent)];
+  }
+
+  /** The caller adds it to `backends`. */
+  async startBackend(build: string): Promise<Backend> {
+    const server = await Server.add(this.sandbox, this.network, `web-${++this.added}`);
+    const retry_join = [this.balancer.server.host.address];
+    const agent = new AgentService(server, build, { encrypt_key: this.key, retry_join, services: ["web:8000/health"] });
+    const program = await server.startBackend(this.downloadSeconds);
+    await agent.start();
+    return { agent, program };
+  }
+
+  /** The sorted addresses in a pool. A server that HAProxy has but does not use is marked. */
+  async pool(route: Route): Promise<readonly string[]> {
+    const { server } = this.balancer;
+    if (route === "dns")
+      return (await server.run(["dig", "+short", "@127.0.0.1", "-p", "8600", "web.service.serf"]))
+        .split(/\s+/)
+        .filter(Boolean)
+        .sort();
+    if (route === "nginx")
+      return [...readFileSync(server.outside("upstreams.conf"), "utf8").matchAll(/server ([\d.]+):8000 weight/g)]
+        .map(([, address]) => address!)
+        .sort();
+    const states = readServersState(await this.balancer.serf("plugin", "haproxy", "servers"));
+    return states
+      .map(({ address, admin, weight }) =>
+        admin === "ready" && weight === 1 ? address : `${address} ${admin} ${weight}`,
+      )
+      .sort();
+  }
+
+  /** Starts the program of a route as a service. Returns the options of its plugin. */
+  private async prepare(route: Route): Promise<readonly string[]> {
+    const { server } = this.balancer;
+    const { disk } = server;
+    if (route === "dns") return [];
+    if (route === "haproxy") {
+      const config = await startHaproxy(server);
+      const sockets = [`socket=${disk}/admin.sock`, `master_socket=${disk}/master.sock`];
+      return ["run=service", `config=${config}`, ...sockets, "bind=127.0.0.1:8080", "service=web"];
+    }
+    const config = server.write("upstreams.conf", "");
+    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+      (name) => `${name}_temp_path ${disk}/${name};`,
+    );
+    const http = `access_log off; ${temporary.join(" ")} include ${config};`;
+    const main = server.write(
+      "nginx.conf",
+      `daemon off; pid ${disk}/nginx.pid; error_log stderr; events {} http { ${http} }`,
+    );
+    chmodSync(server.outside(""), 0o755);
+    const nginx = server.start([requirePeer("nginx")!, "-c", main]);
+    await waitFor(() => existsSync(server.outside("nginx.pid")), { what: "nginx", witnesses: [nginx] });
+    return ["run=service", `config=${config}`, `reload=kill -HUP ${nginx.pid}`, "bind=127.0.0.1:8081", "service=web"];
+  }
+}
+
+export function newKey(): string {
+  return randomBytes(32).toString("base64");
+}
+
+/** Starts an HAProxy without servers, whose master listens at master.sock. Returns the path of its file. */
+export async function startHaproxy(server: Server): Promise<string> {
+  const config = server.write("haproxy.cfg", "frontend none\n  bind 127.0.0.1:8080\n  timeout client 1s\n");
+  const haproxy = server.start([requirePeer("haproxy")!, "-W", "-S", `${server.disk}/master.sock`, "-f", config]);
+  await waitFor(() => /Loading success|New worker/.test(haproxy.output), { what: "HAProxy", witnesses: [haproxy] });
+  return config;
+}

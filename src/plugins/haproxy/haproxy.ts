@@ -9,7 +9,7 @@ import { describeFailure } from "../shared/file-commands.ts";
 import { type ConfigText, readConfig } from "./config-text.ts";
 import { explain } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
-import { Roster } from "./roster.ts";
+import { Roster, type RosterNotes } from "./roster.ts";
 import { askSocket } from "./runtime-socket.ts";
 
 /** An HAProxy that the plugin or another program runs. */
@@ -27,17 +27,18 @@ export class Haproxy implements BalancerProgram {
   readonly title = "HAProxy";
   readonly process: HaproxyProcess;
   private readonly context: Context;
-  private readonly roster: Roster;
+  readonly roster: Roster;
   /** The configuration of the running worker. */
   private loaded: ConfigText | undefined;
 
-  constructor(process: HaproxyProcess, context: Context) {
+  constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
     this.process = process;
     this.context = context;
     this.roster = new Roster({
       ask: (command) => askSocket(process.socket, command),
       nowMs: () => performance.now(),
       drainMs: context.options.drainMs,
+      notes,
     });
   }
 

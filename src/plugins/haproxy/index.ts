@@ -11,6 +11,7 @@ import { HaproxyChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { Haproxy, type HaproxyProcess } from "./haproxy.ts";
 import { checkHaproxyOptions, type HaproxyOptions, haproxyOptions, serverSettings, templatePools } from "./options.ts";
+import { saveNotes, takeSavedNotes } from "./roster-notes.ts";
 import { askSocket } from "./runtime-socket.ts";
 import { HaproxyService } from "./service.ts";
 
@@ -31,9 +32,11 @@ export const plugin = definePlugin({
   start: async (context) => {
     const { options, instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
+    // A child ends with the plugin, and all its states with it.
+    const program = new Haproxy(process, context, process.isChild ? undefined : await takeSavedNotes(context));
     const balancer = new Balancer(
       {
-        program: new Haproxy(process, context),
+        program,
         config,
         remove,
         template: defaultTemplate,
@@ -51,7 +54,13 @@ export const plugin = definePlugin({
       if (process.socket === "") throw new Error("no socket is known: set the option socket");
       return askSocket(process.socket, "show servers state");
     };
-    return { actions: { ...actions, servers }, stop };
+    return {
+      actions: { ...actions, servers },
+      stop: async (ending) => {
+        await stop(ending);
+        if (!process.isChild && ending === "stopped") await saveNotes(context, () => program.roster.takeNotes());
+      },
+    };
   },
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { readConfig } from "./config-text.ts";
-import { Roster } from "./roster.ts";
+import { Roster, type RosterNotes } from "./roster.ts";
 
 const drainMs = 1_000;
 const config = (...servers: string[]) =>
@@ -19,8 +19,13 @@ class Worker {
     this.rows = rows;
   }
 
-  roster(): Roster {
-    return new Roster({ ask: (command) => Promise.resolve(this.answer(command)), nowMs: () => this.nowMs, drainMs });
+  roster(notes: RosterNotes | "none" = { drained: [], settings: [] }): Roster {
+    return new Roster({
+      ask: (command) => Promise.resolve(this.answer(command)),
+      nowMs: () => this.nowMs,
+      drainMs,
+      notes: notes === "none" ? undefined : notes,
+    });
   }
 
   private answer(command: string): string {
@@ -145,6 +150,22 @@ describe("Roster", () => {
     worker.rows = ["web a 10.0.0.1 80 7 0"];
     await roster.bring(config("a 10.0.0.1:80 weight 2"), one);
     expect(worker.told.at(-1)).toBe("set server web/a weight 2");
+  });
+
+  test("brings a server back that serf-ts 0.3.0 has drained", async () => {
+    const worker = new Worker("web a 10.0.0.1 80 1 8");
+    await worker.roster("none").bring(one, config());
+    expect(worker.told).toEqual(["set server web/a state ready"]);
+  });
+
+  test("tells its next process of an operator's drain with the weight 0, and of the weights of deleted servers", async () => {
+    const worker = new Worker("web a 10.0.0.1 80 1 0", "web b 10.0.0.2 80 7 0");
+    const both = config("a 10.0.0.1:80", "b 10.0.0.2:80");
+    const roster = worker.roster();
+    await roster.bring(one, both);
+    worker.rows = ["web a 10.0.0.1 80 0 8"];
+    await worker.roster(await roster.takeNotes()).bring(both, one);
+    expect(worker.told.slice(1)).toEqual([expect.stringContaining("add server web/b 10.0.0.2:80 weight 7")]);
   });
 
   test("sets an operator's state and weight again after a reload", async () => {

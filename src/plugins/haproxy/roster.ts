@@ -3,7 +3,7 @@
  * time.
  *
  * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
- * so that its next process can tell such a server from one that an operator has drained.
+ * so that its next process can tell such a server from one that an operator has drained, also after a crash.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
@@ -20,6 +20,15 @@ export interface RosterOptions {
   ask(command: string): Promise<string>;
   nowMs(): number;
   readonly drainMs: number;
+  /** Undefined if the former process has left none: serf-ts 0.3.0 drained servers without a mark. */
+  readonly notes?: RosterNotes | undefined;
+}
+
+/** What the worker does not show to the next process of the plugin. */
+export interface RosterNotes {
+  /** The servers that an operator has drained. */
+  readonly drained: readonly string[];
+  readonly settings: readonly (readonly [key: string, setting: Setting])[];
 }
 
 /** "reload" if the change is not possible over the socket, with the reason. */
@@ -35,6 +44,7 @@ interface Leaving {
   isOwn: boolean;
   /** The weight that it had before. */
   readonly weight: number | undefined;
+  readonly configuredWeight: number | undefined;
   deletion?: { readonly sinceMs: number; readonly lastMs: number };
 }
 
@@ -43,22 +53,31 @@ interface Setting {
   readonly admin: ServerState["admin"];
   readonly weight: number;
   /** The operator's weight lasts until this one changes. */
-  readonly configuredWeight: number | undefined;
+  readonly configuredWeight?: number | undefined;
 }
 
 export class Roster {
   private readonly options: RosterOptions;
   private readonly leaving = new Map<string, Leaving>();
-  private readonly settings = new Map<string, Setting>();
+  private readonly settings: Map<string, Setting>;
   /** No configuration has been applied yet, so the worker may have servers that a former process took out. */
   private isNew = true;
 
   constructor(options: RosterOptions) {
     this.options = options;
+    this.settings = new Map(options.notes?.settings);
   }
 
   get leavingCount(): number {
     return this.leaving.size;
+  }
+
+  /** Rejects if HAProxy does not answer. */
+  async takeNotes(): Promise<RosterNotes> {
+    const states = [...(await this.readStates())];
+    const isHeld = ([key, state]: (typeof states)[number]) =>
+      state.admin === "drain" && !(this.leaving.get(key)?.isOwn ?? this.isLeftOver(key, state, true));
+    return { drained: states.filter(isHeld).map(([key]) => key), settings: [...this.settings] };
   }
 
   /** Call this if the worker has ended. */
@@ -73,7 +92,7 @@ export class Roster {
     for (const [key, state] of states) {
       const leaving = this.leaving.get(key);
       const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;
-      const isOwn = leaving?.isOwn ?? (this.isNew && isLeftOver(state));
+      const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, loaded?.servers.has(key) ?? false);
       const weight = isOwn ? leaving?.weight : state.weight;
       const admin = isOwn && state.admin === "drain" ? "ready" : state.admin;
       // A state from the file is not an operator's.
@@ -155,20 +174,33 @@ export class Roster {
     return new Map(states.map((state) => [serverKey(state.backend, state.name), state]));
   }
 
+  /** Whether a former process of this plugin has taken the server out. */
+  private isLeftOver(key: string, { admin, weight }: ServerState, isInFile: boolean): boolean {
+    const { notes } = this.options;
+    if (!this.isNew || admin !== "drain" || notes?.drained.includes(key)) return false;
+    return weight === 0 || (notes === undefined && !isInFile);
+  }
+
   private async takeOut(key: string, state: ServerState | undefined, configured: ConfigServer | undefined) {
     if (state === undefined || this.leaving.has(key)) return;
-    const isOwn = this.isNew && isLeftOver(state);
+    const isOwn = this.isLeftOver(key, state, configured !== undefined);
     const weight = isOwn ? undefined : state.weight;
-    const leaving = { closeMs: this.options.nowMs() + this.options.drainMs, isOwn, weight };
+    const leaving = {
+      closeMs: this.options.nowMs() + this.options.drainMs,
+      isOwn,
+      weight,
+      configuredWeight: configured?.weight,
+    };
     this.leaving.set(key, leaving);
     this.noteSetting(key, "ready", weight, configured?.weight);
     await this.hold(key, state, leaving);
   }
 
   /** An operator can change the state of a leaving server at any time. */
-  private async hold(key: string, { admin }: ServerState, leaving: Leaving): Promise<void> {
+  private async hold(key: string, { admin, weight }: ServerState, leaving: Leaving): Promise<void> {
     const { ask } = this.options;
-    if (admin === "ready") {
+    if (admin === "ready" || (admin === "drain" && leaving.isOwn && weight !== 0)) {
+      if (leaving.isOwn && weight !== 0) this.noteSetting(key, "ready", weight, leaving.configuredWeight);
       leaving.isOwn = true;
       await ask(`set server ${key} weight 0; set server ${key} state drain`);
     } else if (admin === "maint" && leaving.isOwn) {
@@ -229,7 +261,7 @@ export class Roster {
       if (!/changed|no need to change/i.test(answer)) return `server ${key} does not move: ${answer}`;
     }
     const leaving = this.leaving.get(key);
-    const isOwn = leaving?.isOwn ?? (this.isNew && isLeftOver(state));
+    const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, before !== undefined);
     const { weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
     if (state.weight !== weight && (isOwn || before?.weight !== server.weight)) {
@@ -251,9 +283,4 @@ export class Roster {
     leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
     return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
   }
-}
-
-/** Whether a former process of this plugin has taken the server out. */
-function isLeftOver({ admin, weight }: ServerState): boolean {
-  return admin === "drain" && weight === 0;
 }

@@ -6,6 +6,9 @@ import type { PluginMember, PluginScheduler } from "../plugin.ts";
 /** After this time, a member that is not back counts as failed. */
 export const restartMsMax = 60_000;
 
+/** A member that this node does not meet after its own restart may have left meanwhile. */
+const unmetMsMax = 15_000;
+
 interface Restart {
   /** The member as it announced the restart. */
   readonly before: PluginMember;
@@ -54,12 +57,23 @@ export class Restarts {
   private begin(before: PluginMember, isUnmet: boolean): void {
     if (this.restarts.get(before.name)?.before === before) return;
     this.end(before.name);
-    const cancel = this.scheduler.after(restartMsMax, () => {
+    const cancelLimit = this.scheduler.after(restartMsMax, () => {
       restart.isOver = true;
       this.expired();
     });
-    const restart = { before, cancel, isUnmet, isOver: false };
+    const cancelUnmet = isUnmet ? this.scheduler.after(unmetMsMax, () => this.giveUp(restart)) : undefined;
+    const cancel = (): void => {
+      cancelLimit();
+      cancelUnmet?.();
+    };
+    const restart: Restart = { before, cancel, isUnmet, isOver: false };
     this.restarts.set(before.name, restart);
+  }
+
+  private giveUp(restart: Restart): void {
+    if (!restart.isUnmet) return;
+    restart.isOver = true;
+    this.expired();
   }
 
   private end(name: string): void {

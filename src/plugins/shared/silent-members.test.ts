@@ -79,6 +79,15 @@ test("a kept member survives one missed test, and is given up after ten minutes 
   expect(await pool()).toBe("bc");
 });
 
+test("a kept member goes when its agent's port begins to refuse", async () => {
+  const { bench, ports, pool, fail } = await setUp();
+  fail(...names);
+  await bench.advance(10_000);
+  ports["10.0.1.1:7946"] = "refused";
+  await bench.advance(3_000);
+  expect(await pool()).toBe("bc");
+});
+
 test("members that had left or failed their check are not kept", async () => {
   const { bench, pool, fail } = await setUp();
   bench.setMember({ name: "a", status: "left" });

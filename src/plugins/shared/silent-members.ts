@@ -35,8 +35,7 @@ interface Failure {
   /** Only the saved members have it. If its agent accepts connections, it belongs to another cluster now. */
   readonly isUnmet: boolean;
   readonly seats: Map<number, Seat>;
-  /** Undefined until its agent's port was tried. */
-  isGone: boolean | undefined;
+  isGone: boolean;
   cancel: () => void;
 }
 
@@ -130,7 +129,7 @@ export class SilentMembers {
     for (const [name, one] of failed) {
       if (this.failures.has(name)) continue;
       const member = { ...one, status: "alive" } as const;
-      const failure = { member, isUnmet: unmet.has(one), seats: new Map(), isGone: undefined, cancel: () => {} };
+      const failure = { member, isUnmet: unmet.has(one), seats: new Map(), isGone: false, cancel: () => {} };
       this.failures.set(name, failure);
       this.forgetLater(failure);
       if (this.alive.has(name)) fresh.add(failure);
@@ -188,7 +187,7 @@ export class SilentMembers {
   /** Resolves to whether the result is news. */
   private async testSeat(seat: Seat): Promise<boolean> {
     const { failure, answers, misses } = seat;
-    failure.isGone ??= await this.isAgentGone(failure);
+    if (await this.isAgentGone(failure)) failure.isGone = true;
     if (failure.isGone) return true;
     const result = await this.context.pools.connect(failure.member.address, seat.port, serviceTimeoutMs);
     if (result !== "silent" && this.failures.get(failure.member.name) === failure) this.forgetLater(failure);
@@ -223,7 +222,7 @@ function seatOf(failure: Failure, port: number, hasJustFailed: boolean): Seat {
       answers: hasJustFailed,
       misses: undefined,
       get isGone() {
-        return failure.isGone === true;
+        return failure.isGone;
       },
     };
     failure.seats.set(port, seat);

@@ -119,7 +119,7 @@ listen web
   bind 127.0.0.1:8080
   balance roundrobin
 END
-sed 's/.*/  server & &:8000 check inter 2s/'; } >${config}.new
+sed '/./!d; s/.*/  server & &:8000 check inter 2s/'; } >${config}.new
 cmp -s ${config}.new ${config} || { mv ${config}.new ${config}; kill -USR2 ${master}; sleep 0.5; }
 `;
 }

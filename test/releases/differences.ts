@@ -171,4 +171,10 @@ export const differences: readonly Difference[] = [
       [`${simulate} > says what is wrong with ["-scenario=/nonexistent/scenario.json"]`, "no such file"],
     ],
   },
+  {
+    versions: ["0.2.0", "0.3.0"],
+    reason: "an addition",
+    what: "The plugin `check` follows maintenance. This test gives it a made-up context without `members.onChange`.",
+    failures: [["src/plugins/check/check.test.ts > a tag that cannot be set is shown", "onChange is not a function"]],
+  },
 ];

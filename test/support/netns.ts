@@ -72,6 +72,7 @@ export class HostNetwork {
   readonly id: string;
   private readonly switchNamespace: string;
   private cuts: { readonly from: NetworkHost; readonly to: NetworkHost }[] = [];
+  private walls: { readonly host: NetworkHost; readonly ports: string }[] = [];
   private lossPercent = 0;
   private relay: PacketRelay | undefined;
 
@@ -171,6 +172,12 @@ export class HostNetwork {
     await this.cutOneWay(others, some);
   }
 
+  /** Loses a host's packets from and to these ports. A firewall on the host would report that to its senders. */
+  async block(host: NetworkHost, ports: string): Promise<void> {
+    this.walls.push({ host, ports });
+    await this.applyRules();
+  }
+
   /** Loses so many of a hundred packets, drawn at random, on every way through the switch. */
   async lose(percent: number): Promise<void> {
     this.lossPercent = percent;
@@ -189,6 +196,7 @@ export class HostNetwork {
   /** Ends all cuts, all loss and all disturbance. */
   async heal(): Promise<void> {
     this.cuts = [];
+    this.walls = [];
     this.lossPercent = 0;
     await this.applyRules();
     await this.relay?.follow([]);
@@ -267,6 +275,10 @@ export class HostNetwork {
     const rules = this.cuts.map(
       ({ from, to }) => `ether saddr ${from.mac} oifname "${to.port}" ${affected} counter drop`,
     );
+    for (const { host, ports } of this.walls)
+      for (const way of ["iifname", "oifname"])
+        for (const end of ["sport", "dport"])
+          rules.push(`${way} "${host.port}" ${affected} th ${end} ${ports} counter drop`);
     if (this.lossPercent > 0) rules.push(`${affected} numgen random mod 100 < ${this.lossPercent} counter drop`);
     await this.onSwitch(
       "nft",

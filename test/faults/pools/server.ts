@@ -83,15 +83,13 @@ export class Server {
 
   /** Drops all packets from and to these ports. Resolves to a function that ends it. */
   async block(ports: string): Promise<() => Promise<unknown>> {
-    const rule = (hook: string) =>
-      `add chain ip wall ${hook} { type filter hook ${hook} priority 0; }; ` +
-      ["dport", "sport"]
-        .map(
-          (end) => `add rule ip wall ${hook} ip saddr != 127.0.0.1 meta l4proto { tcp, udp } th ${end} ${ports} drop`,
-        )
-        .join("; ");
-    await this.run(["nft", `add table ip wall; ${rule("input")}; ${rule("output")}`]);
-    return () => this.run(["nft", "delete table ip wall"]);
+    const { host, network } = this;
+    await network.block(host, ports);
+    return async () => {
+      const lost = await network.packetsLost();
+      await network.heal();
+      if (lost === 0) throw new Error(`the firewall of ${this.name} has dropped nothing`);
+    };
   }
 
   /** Returns a function that makes room again. */

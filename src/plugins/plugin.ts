@@ -123,8 +123,8 @@ export interface PluginContext<O = unknown> {
   dataDirectory(): Promise<string>;
   readonly scheduler: PluginScheduler;
   readonly processes: PluginProcesses;
-  /** @internal For the built-in plugins that keep pools. */
-  readonly pools: {
+  /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
+  readonly pools?: {
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     reportKept(names: readonly string[]): void;

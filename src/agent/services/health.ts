@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { isAvailable, isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
-import { type CheckStatus, explainResult, readStatuses, statusOf } from "../../checks/status.ts";
+import { type CheckStatus, explainResult, readStatuses } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -73,7 +73,7 @@ export class AgentHealth {
 
   /** Does not wait for the results. An instance that does not answer shows that in `collect`. */
   private runNow(checks: readonly Check[]): void {
-    for (const { service } of checks) void this.tags.checks.get(service)?.loop.runNow();
+    for (const { service } of checks) this.tags.runCheck(service);
     for (const name of new Set(checks.flatMap(({ instance }) => instance ?? [])))
       this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
   }
@@ -91,7 +91,7 @@ export class AgentHealth {
   private async collect(): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined ? [] : await pluginChecks(plugins);
-    const ofServices = [...this.tags.checks].map(([service, { check }]) => ({ ...toCheck(statusOf(check)), service }));
+    const ofServices = this.tags.checks.map(([service, status]) => ({ ...toCheck(status), service }));
     return [...ofServices, ...ofPlugins].map((check) => ({
       ...check,
       name: cut(check.name),

@@ -4,7 +4,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
 import { maintenanceOf, maintenanceTag, restartTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
-import { explainResult } from "../../checks/status.ts";
+import { type CheckStatus, explainResult, statusOf } from "../../checks/status.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -50,9 +50,14 @@ export class OwnTags {
     return announcedTags(tags, this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
   }
 
-  /** The checks of the services, by service. */
-  get checks(): ReadonlyMap<string, Pick<ServiceWatch, "check" | "loop">> {
-    return this.watches;
+  /** @internal The checks of the services, by service. */
+  get checks(): readonly (readonly [service: string, status: CheckStatus])[] {
+    return [...this.watches].map(([service, { check }]) => [service, statusOf(check)]);
+  }
+
+  /** Asks the check of a service to run now. */
+  runCheck(service: string): void {
+    void this.watches.get(service)?.loop.runNow();
   }
 
   /** The section of `serf info`, or undefined if the node is not in maintenance. */

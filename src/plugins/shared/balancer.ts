@@ -287,7 +287,7 @@ export class Balancer {
         const status = statuses.get(server) ?? "failed";
         return status === "leaving" ? "left" : status;
       },
-      answers: async (address, port) => (await this.context.pools.connect(address, port, connectMsMax)) !== "silent",
+      answers: async (address, port) => (await this.context.pools!.connect(address, port, connectMsMax)) !== "silent",
     };
   }
 

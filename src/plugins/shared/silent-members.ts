@@ -154,7 +154,7 @@ export class SilentMembers {
     if (names.length === before.size && names.every((name) => before.has(name))) return;
     this.known.keptNames = new Set(names);
     const { logger, pools } = this.context;
-    pools.reportKept(names);
+    pools!.reportKept(names);
     if (names.length === 0) logger.info("keeps no failed members any more");
     else if (before.size === 0)
       logger.warn("most of a pool has failed, but services answer, so they stay. Run serf doctor");
@@ -189,7 +189,7 @@ export class SilentMembers {
     const { failure, answers, misses } = seat;
     if (await this.isAgentGone(failure)) failure.isGone = true;
     if (failure.isGone) return true;
-    const result = await this.context.pools.connect(failure.member.address, seat.port, serviceTimeoutMs);
+    const result = await this.context.pools!.connect(failure.member.address, seat.port, serviceTimeoutMs);
     if (result !== "silent" && this.failures.get(failure.member.name) === failure) this.forgetLater(failure);
     seat.misses = result === "silent" ? (misses ?? 1) + 1 : 0;
     // One miss after an answer can be a slow moment of this node.
@@ -198,7 +198,7 @@ export class SilentMembers {
   }
 
   private async isAgentGone({ member: { address, port }, isUnmet }: Failure): Promise<boolean> {
-    const { pools } = this.context;
+    const pools = this.context.pools!;
     const result = await pools.connect(address, port, agentTimeoutMs);
     if (result !== "refused") return isUnmet && result === "accepted";
     // A firewall of this machine that rejects the port also rejects it for this agent.

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { isAvailable, isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
-import { type CheckStatus, explainResult, readStatuses } from "../../checks/status.ts";
+import { type CheckStatus, explainResult, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -91,7 +91,7 @@ export class AgentHealth {
   private async collect(): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined ? [] : await pluginChecks(plugins);
-    const ofServices = this.tags.checks.map(([service, status]) => ({ ...toCheck(status), service }));
+    const ofServices = this.tags.checks.map(([service, check]) => ({ ...toCheck(statusOf(check)), service }));
     return [...ofServices, ...ofPlugins].map((check) => ({
       ...check,
       name: cut(check.name),

@@ -4,7 +4,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
 import { maintenanceOf, maintenanceTag, restartTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
-import { type CheckStatus, explainResult, statusOf } from "../../checks/status.ts";
+import { explainResult } from "../../checks/status.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, sameTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -50,9 +50,9 @@ export class OwnTags {
     return announcedTags(tags, this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
   }
 
-  /** @internal The checks of the services, by service. */
-  get checks(): readonly (readonly [service: string, status: CheckStatus])[] {
-    return [...this.watches].map(([service, { check }]) => [service, statusOf(check)]);
+  /** The checks of the services, by service. */
+  get checks(): readonly (readonly [service: string, check: HealthCheck])[] {
+    return [...this.watches].map(([service, { check }]) => [service, check]);
   }
 
   /** Asks the check of a service to run now. */

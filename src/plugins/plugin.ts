@@ -127,6 +127,7 @@ export interface PluginContext<O = unknown> {
   readonly pools?: {
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
+    /** Names the failed members that stay in its pools, for the doctor and the metrics. */
     reportKept(names: readonly string[]): void;
   };
   /** Aborted when the plugin must stop. */

@@ -45,8 +45,8 @@ class Worker {
 const one = config("a 10.0.0.1:80");
 const takeOut = "set server web/a weight 0; set server web/a state drain";
 
-function departures(status: "alive" | "left" | "failed", answers = false) {
-  return { statusOf: () => status, answers: () => Promise.resolve(answers) };
+function departures(status: "alive" | "left" | "failed", answers = false, isSilent = false) {
+  return { statusOf: () => status, answers: async () => answers, isSilent: async () => isSilent };
 }
 
 /** A server with one connection, which the roster has taken out. */
@@ -91,6 +91,7 @@ describe("Roster", () => {
 
   test.each([
     ["has left", departures("left", true), true],
+    ["has left, and may be back behind a firewall", departures("left", true, true), false],
     ["has failed and is silent", departures("failed"), true],
     ["has failed, but its service answers", departures("failed", true), false],
     ["is alive", departures("alive"), false],

@@ -19,6 +19,8 @@ export interface Departures {
   /** "alive": it has only failed a check, is in maintenance, or has other tags. "failed" also if it is unknown. */
   statusOf(server: string): "alive" | "left" | "failed";
   answers(address: string, port: number): Promise<boolean>;
+  /** Nothing comes from the port of its agent. So a member that has left may be back without this node hearing of it. */
+  isSilent(server: string): Promise<boolean>;
 }
 
 /** HAProxy or nginx, run by the plugin or as a service. */

@@ -281,13 +281,16 @@ export class Balancer {
   }
 
   private departures(): Departures {
-    const statuses = new Map(this.known.list().map(({ name, status }) => [serverName(name), status]));
+    const members = new Map(this.known.list().map((member) => [serverName(member.name), member]));
+    const isSilent = async (address: string, port: number) =>
+      (await this.context.pools!.connect(address, port, connectMsMax)) === "silent";
     return {
       statusOf: (server) => {
-        const status = statuses.get(server) ?? "failed";
+        const status = members.get(server)?.status ?? "failed";
         return status === "leaving" ? "left" : status;
       },
-      answers: async (address, port) => (await this.context.pools!.connect(address, port, connectMsMax)) !== "silent",
+      answers: async (address, port) => !(await isSilent(address, port)),
+      isSilent: (server) => isSilent(members.get(server)!.address, members.get(server)!.port),
     };
   }
 

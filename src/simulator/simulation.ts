@@ -97,7 +97,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   }
 
   passesPackets(from: SimulatedNode, to: SimulatedNode): boolean {
-    const isSlow = [from, to].some(({ host }) => host.process.processor.isSlowed);
+    const isSlow = [from, to].some(({ host }) => host.process.processor.isSlowed && host.process.processor.isBusy);
     return !isSlow && this.network.passesPackets(from.host, to.host);
   }
 

@@ -201,12 +201,8 @@ describe("a planted bug is found:", () => {
   });
 
   test("user events of a push/pull in any order", () => {
-    mutate(ReceivedEvents.prototype, "recent", (real) => real().toReversed());
     mutate(EventOrder.prototype, "takeAll", (_, self, [events]) => {
-      for (const [, event] of events) self.deliver(event);
-    });
-    vi.spyOn(Array.prototype, "toSorted").mockImplementation(function (this: unknown[]) {
-      return [...this];
+      for (const [, event] of events.toReversed()) self.deliver(event);
     });
     const late: Scenario = {
       steps: [

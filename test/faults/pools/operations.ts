@@ -59,6 +59,7 @@ export const operations: Readonly<Record<string, Operation>> = {
   "restart of all": (stage) => restart(stage, stage.site.agents),
   maintenance: (stage) =>
     takeOut(stage, [], async ({ agent }) => {
+      await agent.serf("wait", "-joined");
       await agent.serf("maint", "-enable");
       await pause(stage, 1, 15);
       await agent.serf("maint", "-disable");
@@ -107,6 +108,7 @@ export const operations: Readonly<Record<string, Operation>> = {
       : takeOut(stage, ["size", "absence"], async (backend) => {
           const { agent, program } = backend;
           const quietMs = (stage.site.downloadSeconds + 2) * 1_000;
+          await agent.serf("wait", "-joined");
           await agent.serf("maint", "-enable");
           await sleep(quietMs);
           const isIdle = () => stage.clients.routesTo(agent.name, Date.now() - quietMs).size === 0;

@@ -109,6 +109,12 @@ describe("a push/pull", () => {
       { ...sinceStart, reserve: { fromMs: 1_100, untilMs: 10_010 } },
       false,
     ],
+    [
+      "with a member that has forgotten it trusts the gossip of those that probed it",
+      { isFirst: true, wasPinged: true, hasAges: false },
+      { ...sinceStart, gossip: { fromMs: 1_100, untilMs: nowMs } },
+      false,
+    ],
     ["between members skips nothing more", { listing: "living" }, joined, false],
     ["of a late return skips by time", { listing: "gone", returnTime: 8 }, { ...joined, sinceTime: 8 }, false],
     ["that strangers begin skips nothing more: they may be a lost half", {}, joined, false],

@@ -99,6 +99,8 @@ export interface Meeting {
   readonly replay: boolean;
   /** How the other side lists this node's name. */
   readonly listing: "living" | "gone" | "none";
+  /** Members have probed this node before it met one. The other side may have restarted, and forgotten it. */
+  readonly wasPinged?: boolean;
   /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
   readonly own: Omit<OwnJoin, "replay"> | undefined;
   /** The oldest Lamport time of the events that gossip brought before the first push/pull. */
@@ -159,13 +161,14 @@ function findHistoryTime({ nowMs, startedMs }: Meeting, events: PushPullMessage[
 }
 
 function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, eventTime: number): Horizon {
-  const { earlyTime = eventTime, listing, nowMs, own, startedMs } = meeting;
+  const { earlyTime = eventTime, listing, nowMs, own, startedMs, wasPinged } = meeting;
+  const wasKnown = listing !== "none" || wasPinged === true || restoredTime > 0;
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
   return {
     restoredTime,
     sinceMs: own !== undefined && listing === "none" ? own.beganMs : startedMs,
     sinceTime: Math.max(sinceTime, eventTime),
     blindUntilMs: startedMs + repeatMs,
-    ...(listing !== "none" && eventTime - earlyTime < backlogTimes && { reserve }),
+    ...(wasKnown && eventTime - earlyTime < backlogTimes && { reserve }),
   };
 }

@@ -60,3 +60,13 @@ test("a warning reaches the doctor, the agent's metrics, and the dashboard of an
     '"kind":"check-warning","detail":"api has a warning: exit code 1: soon"',
   );
 });
+
+test("members that a plugin keeps reach the doctor and the agent's metrics", async () => {
+  const agent = await agentWith("lb");
+  const plugins = [{ instance: "haproxy", plugin: "haproxy", state: "running", problem: "", kept: ["b1", "b2"] }];
+  agent.plugins = { perform: async () => ({ plugins }), summary: () => ({}) };
+  await expect.poll(() => agent.metrics().find(({ name }) => name === "agent.pools.kept")?.value, soon).toBe(2);
+  const client = await connectSerf({ address: agent.rpcAddress });
+  onTestFinished(() => client.close());
+  expect(await client.examine(["lb"])).toContain('"kind":"pool-kept","detail":"haproxy keeps b1, b2"');
+});

@@ -196,3 +196,22 @@ test.each([
 ])("the options %j are refused", (fileOptions, problem) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
 });
+
+test("a service keeps its failed members while their ports answer, with the names that SRV records need", async () => {
+  const port = await sandbox.port();
+  const bench = createPluginBench(plugin, {
+    members: [1, 2].map((n) => ({
+      name: `b${n}`,
+      address: `10.0.1.${n}`,
+      tags: { "svc.api": "80" },
+      status: "failed",
+    })),
+    fileOptions: { listen: [`${loopback}:${port}`] },
+    connect: (address, asked) => (asked === 80 && address === "10.0.1.1" ? "accepted" : "silent"),
+  });
+  await bench.start();
+  closes.push(() => bench.stop());
+  expect((await askUdp(port, questionOf("api.service.serf"))).data).toEqual(["10.0.1.1"]);
+  expect((await askUdp(port, questionOf("b1.node.serf"))).data).toEqual(["10.0.1.1"]);
+  expect((await askUdp(port, questionOf("b2.node.serf"))).data).toEqual([]);
+});

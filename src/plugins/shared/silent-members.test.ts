@@ -1,5 +1,8 @@
 /** Silent and restarting members, as the plugin `template` shows them in virtual time. */
 
+import { rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "../template/index.ts";
@@ -8,6 +11,7 @@ type Answer = "accepted" | "refused" | "silent";
 
 const up = { "svc.web": "80:up" };
 const restarting = { ...up, "serf.restarting": "" };
+const destination = join(tmpdir(), `serf-silent-${process.pid}`);
 const names = ["a", "b", "c"];
 
 /** Ports answer as `ports` says. By default, services accept, and the agents of others are silent. */
@@ -101,6 +105,18 @@ test("a plugin that starts after the failures has the members in its first file,
   expect((await setUp({}, "failed")).first).toBe("abc");
   const { first, asked } = await setUp({ keep_silent: false }, "failed");
   expect([first, asked]).toEqual(["", []]);
+});
+
+test("a plugin starts after three seconds, however many failed members wait for their test", async () => {
+  const bench = createPluginBench(plugin, {
+    fileOptions: { templates: [{ text: '{{#each (where alive service="web")}}{{name}}{{/each}}', destination }] },
+    members: names.map((name) => ({ name, tags: up, status: "failed" })),
+    connect: () => new Promise(() => {}) as never,
+  });
+  onTestFinished(() => bench.stop().then(() => rm(destination, { force: true })));
+  let hasStarted = false;
+  void bench.start().then(() => (hasStarted = true));
+  await expect.poll(() => bench.advance(1_000).then(() => hasStarted), { timeout: 20_000 }).toBe(true);
 });
 
 test("a member whose agent restarts stays until the first result of its check", async () => {

@@ -26,7 +26,9 @@ const agentTimeoutMs = 500;
 /** Long enough for one lost packet. */
 const serviceTimeoutMs = 2_000;
 const testsAtOnce = 64;
-/** A member is given up if its host has not answered for this time. Another machine may get its address. */
+/** The longest that a first file or answer waits for tests. Later results are changes. */
+const settleMsMax = 3_000;
+/** A member is given up this long after its failure or its last answer. Another machine may get its address. */
 const forgetMs = 10 * 60_000;
 
 interface Failure {
@@ -83,9 +85,17 @@ export class SilentMembers {
     this.listeners.push(listener);
   }
 
-  /** Resolves when each doubted member has been tested once. Call it before the first use, and if pools are added. */
+  /** Waits a moment for the first test of each doubted member. Call it before the first use, and if pools are added. */
   async settle(): Promise<void> {
     if (this.context.options.keepSilent) this.review();
+    if (this.testing.size === 0) return;
+    await new Promise<void>((resolve) => {
+      const cancel = this.context.scheduler.after(settleMsMax, resolve);
+      void this.whenTested().then(cancel).then(resolve);
+    });
+  }
+
+  private async whenTested(): Promise<void> {
     while (this.testing.size > 0) await Promise.all(this.testing.values());
   }
 

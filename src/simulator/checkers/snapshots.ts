@@ -70,13 +70,14 @@ class Snapshots implements Checker {
 export function readClocks(content: Uint8Array | undefined) {
   if (content === undefined) return undefined;
   const clocks = { clock: 0, eventClock: 0, queryClock: 0 };
-  const text = utf8Decode(content);
-  for (const line of text.slice(0, text.lastIndexOf("\n") + 1).split("\n")) {
+  const lines = utf8Decode(content).split("\n").slice(0, -1);
+  if (lines.at(-1) === "leave") return undefined;
+  // A node that starts after a leave appends to the file.
+  for (const line of lines.slice(lines.lastIndexOf("leave") + 1)) {
     const [, key, time] = /^(clock|event-clock|query-clock): (\d+)$/.exec(line) ?? [];
     if (key === "clock") clocks.clock = Number(time);
     else if (key === "event-clock") clocks.eventClock = Number(time);
     else if (key === "query-clock") clocks.queryClock = Number(time);
-    else if (line === "leave") return undefined;
   }
   return clocks;
 }

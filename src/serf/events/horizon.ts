@@ -168,7 +168,7 @@ function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, ev
     restoredTime,
     sinceMs: own !== undefined && listing === "none" ? own.beganMs : startedMs,
     sinceTime: Math.max(sinceTime, eventTime),
-    blindUntilMs: startedMs + repeatMs,
+    blindUntilMs: (wasKnown ? nowMs : startedMs) + repeatMs,
     ...(wasKnown && eventTime - earlyTime < backlogTimes && { reserve }),
   };
 }

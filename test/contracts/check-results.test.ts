@@ -64,7 +64,7 @@ test("a warning reaches the doctor, the agent's metrics, and the dashboard of an
 test("members that a plugin keeps reach the doctor and the agent's metrics", async () => {
   const agent = await agentWith("lb");
   const plugins = [{ instance: "haproxy", plugin: "haproxy", state: "running", problem: "", kept: ["b1", "b2"] }];
-  agent.plugins = { perform: async () => ({ plugins }), summary: () => ({}) };
+  agent.plugins = { perform: async () => ({ plugins }), summary: () => ({}) } as never;
   await expect.poll(() => agent.metrics().find(({ name }) => name === "agent.pools.kept")?.value, soon).toBe(2);
   const client = await connectSerf({ address: agent.rpcAddress });
   onTestFinished(() => client.close());

@@ -54,6 +54,8 @@ export class SimulatedNode {
   hasExchanged = false;
   /** True if its push/pulls do not carry the ages of events, like those of HashiCorp Serf. */
   omitsAges = false;
+  /** @internal The names of the events that a push/pull has brought it without an age. */
+  readonly agelessEvents = new Set<string>();
   /** The snapshot file that a previous process left. Undefined if there was none. */
   readonly formerSnapshot: Uint8Array | undefined;
   /** False if a fault can explain an incomplete snapshot. */
@@ -115,6 +117,8 @@ export class SimulatedNode {
     const recent = events.recent.bind(events);
     events.merge = (...given) => {
       this.hasExchanged = true;
+      for (const { ageMs, name } of given[0].events.flatMap(({ items }) => items))
+        if (ageMs === undefined) this.agelessEvents.add(name);
       return merge(...given);
     };
     events.recent = (digest) => {

@@ -46,7 +46,7 @@ class OldEvents implements Checker {
     this.reported.set(event.name, now);
     const earlierMs = node.startedMs - last.atMs;
     if (earlierMs <= node.serf.memberlist.options.streamTimeoutMs) return;
-    const excuse = this.excuseOf(node, reporters, last.atMs, earlierMs - (now.driftMs - last.driftMs));
+    const excuse = this.excuseOf(node, event.name, last.atMs, earlierMs - (now.driftMs - last.driftMs));
     if (excuse !== undefined) countDelivery(this.counts, excuse, false);
     else this.report(`received the event ${event.name} from ${Math.round(earlierMs / 1000)} s before its start`, node);
   }
@@ -56,13 +56,9 @@ class OldEvents implements Checker {
   }
 
   /** `certainMs`: how long before the node's start the event had spread, less the drift of all clocks since then. */
-  private excuseOf(
-    node: SimulatedNode,
-    reporters: ReadonlySet<SimulatedNode>,
-    spreadMs: number,
-    certainMs: number,
-  ): string | undefined {
+  private excuseOf(node: SimulatedNode, name: string, spreadMs: number, certainMs: number): string | undefined {
     const { lives, nowMs } = this.world;
+    const reporters = this.reporters.get(name)!;
     if (certainMs <= node.serf.memberlist.options.streamTimeoutMs) return "within the clocks' error of the start";
     if (node.host.resumedMs > node.startedMs) return "the node was paused";
     // Gossip has no age. So the node cannot know an event for old that the other side of its first push/pull lacked.
@@ -70,6 +66,9 @@ class OldEvents implements Checker {
     const sinceExchangeMs = nowMs - (this.exchangedMs.get(node) ?? nowMs);
     const mayBeGossip = node.host.process.cause !== "stream" || sinceExchangeMs < earlyGossipMs;
     if (mayBeGossip && lives.some(isLacking)) return "gossip that had not reached all members";
+    // Without an age, it looks like the events that the other side of a partition has sent since the start.
+    if (node.agelessEvents.has(name) && lives.some(isLacking))
+      return "without an age, and it had not reached all members";
     // The first push/pull may have been with that node, whose clock did not show which events are old.
     const hasCompany = lives.some((other) => other !== node && other.startedMs > spreadMs);
     return hasCompany && lives.some(({ omitsAges }) => omitsAges)

@@ -111,8 +111,14 @@ describe("a push/pull", () => {
     ],
     [
       "with a member that has forgotten it trusts the gossip of those that probed it",
-      { isFirst: true, wasPinged: true, hasAges: false },
+      { isFirst: true, wasMember: true, hasAges: false },
       { ...sinceStart, gossip: { fromMs: 1_100, untilMs: nowMs } },
+      false,
+    ],
+    [
+      "of a restarted node with a member that never heard of it keeps the events since its join began",
+      { isFirst: true, own: newcomer, wasMember: true },
+      { ...sinceStart, sinceMs: beganMs, reserve: { fromMs: 1_100, untilMs: nowMs } },
       false,
     ],
     ["between members skips nothing more", { listing: "living" }, joined, false],

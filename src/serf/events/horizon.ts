@@ -99,8 +99,8 @@ export interface Meeting {
   readonly replay: boolean;
   /** How the other side lists this node's name. */
   readonly listing: "living" | "gone" | "none";
-  /** Members have probed this node before it met one. The other side may have restarted, and forgotten it. */
-  readonly wasPinged?: boolean;
+  /** A former process of this node was a member. The other side may have restarted too, or not have heard of it. */
+  readonly wasMember?: boolean;
   /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
   readonly own: Omit<OwnJoin, "replay"> | undefined;
   /** The oldest Lamport time of the events that gossip brought before the first push/pull. */
@@ -115,8 +115,8 @@ export interface Meeting {
  * Whether the push/pull answers a join of members that did not know this node. All its events are old. Their ages alone
  * do not show that, because they lack the time that the answer took.
  */
-export function isIntroduction({ isFirst, listing, own, replay }: Meeting): boolean {
-  return own !== undefined && !replay && listing === "none" && (isFirst || !own.isNewcomer);
+export function isIntroduction({ isFirst, listing, own, replay, wasMember }: Meeting): boolean {
+  return own !== undefined && !replay && listing === "none" && ((isFirst && !wasMember) || !own.isNewcomer);
 }
 
 export function allHaveAges(events: PushPullMessage["events"]): boolean {
@@ -161,8 +161,8 @@ function findHistoryTime({ nowMs, startedMs }: Meeting, events: PushPullMessage[
 }
 
 function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, eventTime: number): Horizon {
-  const { earlyTime = eventTime, listing, nowMs, own, startedMs, wasPinged } = meeting;
-  const wasKnown = listing !== "none" || wasPinged === true || restoredTime > 0;
+  const { earlyTime = eventTime, listing, nowMs, own, startedMs, wasMember } = meeting;
+  const wasKnown = listing !== "none" || wasMember === true || restoredTime > 0;
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
   return {
     restoredTime,

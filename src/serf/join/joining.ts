@@ -88,6 +88,11 @@ export class Joining {
     return this.rejoiner?.unmet ?? [];
   }
 
+  /** @internal Whether its former members or their probes show that it has restarted. */
+  get wasMember(): boolean {
+    return this.wasPingedByName || this.rejoiner?.isEmpty === false;
+  }
+
   /** True once the node has met a member. */
   get hasJoined(): boolean {
     return this.metMs !== undefined;

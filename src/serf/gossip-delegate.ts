@@ -136,7 +136,7 @@ export class GossipDelegate implements UserDataDelegate {
 
   private describe(remote: PushPullMessage, own: OwnJoin | undefined): Meeting {
     const { joining, memberlist, options } = this.deps;
-    const { hasJoined, replays, wasMember } = joining();
+    const { hasJoined, replays } = joining();
     // Serf lists failed members for longer than memberlist does.
     const { listedState = "dead" } = memberlist().names.own;
     const listing = !remote.statusTimes.has(options.nodeName) ? "none" : isGone(listedState) ? "gone" : "living";
@@ -146,7 +146,7 @@ export class GossipDelegate implements UserDataDelegate {
       isFirst: !hasJoined,
       replay,
       listing,
-      wasMember,
+      wasMember: !hasJoined && joining().wasAmong(remote.statusTimes),
       own,
       returnTime,
       earlyTime: Math.min(remote.eventTime, ...this.earlyEvents.map(({ time }) => time)),

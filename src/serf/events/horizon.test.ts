@@ -116,9 +116,9 @@ describe("a push/pull", () => {
       false,
     ],
     [
-      "of a restarted node with a member that never heard of it keeps the events since its join began",
+      "of a restarted node with a member that never heard of it keeps the events since its start",
       { isFirst: true, own: newcomer, wasMember: true },
-      { ...sinceStart, sinceMs: beganMs, reserve: { fromMs: 1_100, untilMs: nowMs } },
+      { ...sinceStart, reserve: { fromMs: 1_100, untilMs: nowMs } },
       false,
     ],
     ["between members skips nothing more", { listing: "living" }, joined, false],

@@ -99,7 +99,7 @@ export interface Meeting {
   readonly replay: boolean;
   /** How the other side lists this node's name. */
   readonly listing: "living" | "gone" | "none";
-  /** A former process of this node was a member. The other side may have restarted too, or not have heard of it. */
+  /** A former process of this node was in that cluster. The other side may have restarted too, or not have heard of it. */
   readonly wasMember?: boolean;
   /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
   readonly own: Omit<OwnJoin, "replay"> | undefined;
@@ -166,7 +166,7 @@ function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, ev
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
   return {
     restoredTime,
-    sinceMs: own !== undefined && listing === "none" ? own.beganMs : startedMs,
+    sinceMs: own !== undefined && listing === "none" && !wasMember ? own.beganMs : startedMs,
     sinceTime: Math.max(sinceTime, eventTime),
     blindUntilMs: (wasKnown ? nowMs : startedMs) + repeatMs,
     ...(wasKnown && eventTime - earlyTime < backlogTimes && { reserve }),

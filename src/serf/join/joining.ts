@@ -88,9 +88,9 @@ export class Joining {
     return this.rejoiner?.unmet ?? [];
   }
 
-  /** @internal Whether its former members or their probes show that it has restarted. */
-  get wasMember(): boolean {
-    return this.wasPingedByName || this.rejoiner?.isEmpty === false;
+  /** @internal Whether a former process of this node was in the cluster that has these members. */
+  wasAmong(members: Pick<ReadonlySet<string>, "has">): boolean {
+    return this.wasPingedByName || [...(this.rejoiner?.formerNames ?? [])].some((name) => members.has(name));
   }
 
   /** True once the node has met a member. */

@@ -37,7 +37,7 @@ export interface RejoinerDeps extends SerfDeps {
 export class Rejoiner {
   private readonly deps: RejoinerDeps;
   private readonly host: Host;
-  private readonly formerNames: ReadonlySet<string>;
+  readonly formerNames: ReadonlySet<string>;
   private readonly expected: Set<PreviousMember>;
   /** A retry can overlap a slow attempt, so that a member answers twice. */
   private readonly answered = new Set<PreviousMember>();

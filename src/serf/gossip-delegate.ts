@@ -149,7 +149,7 @@ export class GossipDelegate implements UserDataDelegate {
       wasMember: !hasJoined && joining().wasAmong(remote.statusTimes),
       own,
       returnTime,
-      earlyTime: Math.min(remote.eventTime, ...this.earlyEvents.map(({ time }) => time)),
+      earlyTimes: this.earlyEvents.map(({ time }) => time),
       startedMs: this.startedMs,
       nowMs: this.host.clock.monotonicMs(),
     };

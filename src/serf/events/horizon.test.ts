@@ -121,6 +121,12 @@ describe("a push/pull", () => {
       { ...sinceStart, reserve: { fromMs: 1_100, untilMs: nowMs } },
       false,
     ],
+    [
+      "without ages trusts no gossip that has jumped back like the backlog of a burst",
+      { isFirst: true, listing: "living", hasAges: false, earlyTimes: [40, 8] },
+      sinceStart,
+      false,
+    ],
     ["between members skips nothing more", { listing: "living" }, joined, false],
     ["of a late return skips by time", { listing: "gone", returnTime: 8 }, { ...joined, sinceTime: 8 }, false],
     ["that strangers begin skips nothing more: they may be a lost half", {}, joined, false],

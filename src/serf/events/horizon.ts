@@ -103,8 +103,8 @@ export interface Meeting {
   readonly wasMember?: boolean;
   /** Undefined for a push/pull that another node began, a regular one, and a reconnect. */
   readonly own: Omit<OwnJoin, "replay"> | undefined;
-  /** The oldest Lamport time of the events that gossip brought before the first push/pull. */
-  readonly earlyTime?: number;
+  /** The Lamport times of the events that gossip brought before the first push/pull, in their order. */
+  readonly earlyTimes?: readonly number[];
   /** This node, or one that it had met, finds its former cluster only now. That one's event clock shows this time. */
   readonly returnTime?: number | undefined;
   readonly startedMs: number;
@@ -161,7 +161,7 @@ function findHistoryTime({ nowMs, startedMs }: Meeting, events: PushPullMessage[
 }
 
 function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, eventTime: number): Horizon {
-  const { earlyTime = eventTime, listing, nowMs, own, startedMs, wasMember } = meeting;
+  const { earlyTimes = [], listing, nowMs, own, startedMs, wasMember } = meeting;
   const wasKnown = listing !== "none" || wasMember === true || restoredTime > 0;
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
   return {
@@ -169,6 +169,15 @@ function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, ev
     sinceMs: own !== undefined && listing === "none" && !wasMember ? own.beganMs : startedMs,
     sinceTime: Math.max(sinceTime, eventTime),
     blindUntilMs: (wasKnown ? nowMs : startedMs) + repeatMs,
-    ...(wasKnown && eventTime - earlyTime < backlogTimes && { reserve }),
+    ...(wasKnown && !isBacklog(earlyTimes, eventTime) && { reserve }),
   };
+}
+
+/** New events come about in their order. The backlog of a burst jumps back, or is far behind the members' clock. */
+function isBacklog(times: readonly number[], eventTime: number): boolean {
+  let newest = 0;
+  return times.some((time) => {
+    newest = Math.max(newest, time);
+    return newest - time >= burstTimes || eventTime - time >= backlogTimes;
+  });
 }

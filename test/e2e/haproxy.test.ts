@@ -265,6 +265,28 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     }
   });
 
+  test("brings back a server that an old state file shows as on its way out", async () => {
+    const [, one] = await startWeb("web1");
+    const folder = await sandbox.folder();
+    const [config, base, socket, master_socket, state] = ["p.cfg", "b.cfg", "a", "m", "s"].map((it) =>
+      join(folder, it),
+    );
+    const global = `global\nstats socket ${socket} level admin\nserver-state-file ${state}`;
+    await writeFile(base!, `${global}\ndefaults\nload-server-state-from-file global\n`);
+    await writeFile(config!, "");
+    const service = spawn(program!, ["-W", "-S", master_socket!, "-f", base!, "-f", config!]);
+    cleanups.push(() => end(service));
+    await waitFor(() => askSocket(socket!, "show info"), { what: "HAProxy" });
+    const balanced = await startBench({ run: "service", config, base_config: [base], socket, master_socket }, [one]);
+    await askSocket(socket!, "set server web/web1 weight 0; set server web/web1 state drain");
+    await writeFile(state!, `${await askSocket(socket!, "show servers state")}\n`);
+    service.kill("SIGUSR2");
+    const reloads = async () => readProcesses(await askSocket(master_socket!, "show proc"))?.reloads === 2;
+    await waitFor(reloads, { what: "the reload" });
+    await balanced.expectServers("web1 1");
+    await expect.poll(() => balanced.held()).toEqual([]);
+  });
+
   test("takes the ports over from an HAProxy that outlived its agent", async () => {
     const [, one] = await startWeb("web1");
     const balanced = await startBench({}, [one]);

@@ -1,7 +1,9 @@
 /** The short form of `npm test -- faults pools`. */
 
+import { appendFileSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { whyNoPools } from "../faults/available.ts";
+import { Site } from "../faults/pools/site.ts";
 import { runPoolTrial } from "../faults/pools/trial.ts";
 import { buildRelease, isInHistory, releases, root } from "../releases/builds.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -17,5 +19,28 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
     expect(result.problems, result.timeline.join("\n")).toEqual([]);
     expect(result.operations).toEqual(expect.arrayContaining(["blocked gossip", "restart of all", "maintenance"]));
     expect(result.downloads).toBeGreaterThan(20);
+  });
+
+  test("follows its backends in HAProxy after the balancer's agent has restarted on a full disk", async () => {
+    const site = await Site.start(sandbox, root, ["haproxy"]);
+    const [one, two] = [(await site.startBackend(root)).agent, (await site.startBackend(root)).agent];
+    const expectPool = (...agents: (typeof one)[]) =>
+      expect
+        .poll(() => site.pool("haproxy"), { timeout: 20_000 })
+        .toEqual(agents.map(({ server }) => server.host.address));
+    await expectPool(one, two);
+    const file = site.balancer.server.outside("haproxy.cfg");
+    await expect.poll(() => readFileSync(file, "utf8").match(/server web-/g), { timeout: 20_000 }).toHaveLength(2);
+    // So that the plugin has to write at its start, however soon the agent joins.
+    appendFileSync(file, "# edited\n");
+    site.balancer.server.fillDisk();
+    await one.serf("maint", "-enable");
+    await expectPool(two);
+    await site.balancer.restart();
+    await site.balancer.serf("wait", "-members=3");
+    await expect.poll(() => site.balancer.serf("plugin", "list"), { timeout: 20_000 }).toMatch(/running +ENOSPC/);
+    await one.serf("maint", "-disable");
+    await two.serf("maint", "-enable");
+    await expectPool(one);
   });
 });

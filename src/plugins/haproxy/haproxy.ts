@@ -30,6 +30,9 @@ export class Haproxy implements BalancerProgram {
   readonly roster: Roster;
   /** The configuration of the running worker. */
   private loaded: ConfigText | undefined;
+  private base = "";
+  /** The process id of the worker at the last look. */
+  private worker: string | undefined;
 
   constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
     this.process = process;
@@ -81,6 +84,17 @@ export class Haproxy implements BalancerProgram {
     await this.change(readConfig(text, base));
   }
 
+  async hasLoadedOldState(): Promise<boolean> {
+    if (!this.hasSocket || !/^\s*load-server-state-from-file\s+(global|local)/m.test(this.base + this.loaded!.rest))
+      return false;
+    const before = this.worker;
+    const info = await askSocket(this.process.socket, "show info").catch(() => "");
+    this.worker = /^Pid: (\d+)/m.exec(info)?.[1] ?? before;
+    if (this.worker === before) return false;
+    this.roster.meetAnew();
+    return true;
+  }
+
   async drain(servers: readonly string[]): Promise<void> {
     if (this.hasSocket) await this.roster.drain(servers, this.loaded!);
   }
@@ -127,7 +141,8 @@ export class Haproxy implements BalancerProgram {
       const names = isFolder ? (await readdir(path)).filter((name) => /^[^.].*\.cfg$/.test(name)).sort() : [""];
       return (await Promise.all(names.map((name) => readFile(join(path, name), "utf8")))).join("\n");
     });
-    return (await Promise.all(texts)).join("\n");
+    this.base = (await Promise.all(texts)).join("\n");
+    return this.base;
   }
 }
 

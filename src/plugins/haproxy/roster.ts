@@ -85,6 +85,11 @@ export class Roster {
     this.leaving.clear();
   }
 
+  /** The worker has read a state file, which may be from a time when this plugin had taken servers out. */
+  meetAnew(): void {
+    this.isNew = true;
+  }
+
   /** Runs `load`, and gives the new worker the settings of operators. It has only the servers in its file. */
   async reload(loaded: ConfigText | undefined, wanted: ConfigText, load: () => Promise<void>): Promise<void> {
     const states = await this.readStates().catch(() => new Map<string, ServerState>());

@@ -40,6 +40,8 @@ export interface BalancerProgram {
   apply(text: string, isNew: boolean, before?: string): Promise<void>;
   /** Changes the servers of the running program, if it can do that without its file. */
   applyUnsaved?(text: string): Promise<void>;
+  /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */
+  hasLoadedOldState?(): Promise<boolean>;
   /** Stops new connections to servers immediately. If undefined, the file is written immediately instead. */
   drain?(servers: readonly string[]): Promise<void>;
   /** Deletes the leaving servers that have no more clients. Called until none is left. */

@@ -17,6 +17,7 @@ import { SilentMembers } from "./silent-members.ts";
 import { readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
 /** How often to check whether the leaving servers still have connections. */
+const watchMs = 2_000;
 const sweepMs = 250;
 /** The delay after a failure. It doubles with each one, and returns to the minimum after a minute without any. */
 const retryMsMin = 500;
@@ -96,6 +97,13 @@ export class Balancer {
     };
     this.known.onChange(follow);
     this.silent.onChange(follow);
+    const { program } = this.options;
+    if (program.hasLoadedOldState !== undefined)
+      this.context.scheduler.every(watchMs, () =>
+        this.inTurn(async () => {
+          if (await program.hasLoadedOldState?.()) await this.updateNow(false);
+        }),
+      );
     return {
       actions: { render: () => this.render(this.model(), true), template: () => this.options.template },
       stop: (ending) => this.stop(ending),
@@ -157,7 +165,7 @@ export class Balancer {
     } catch (error) {
       // A service that is not running yet reads the file when it starts.
       const needsFile = isFirst && (program.process.isChild || !this.isAccepted);
-      if (needsFile && !(await this.fallsBack())) throw error;
+      if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
       this.fail(messageOf(error));
     } finally {
       this.showStatus();
@@ -248,10 +256,12 @@ export class Balancer {
   }
 
   /**
-   * After a start of the agent, a mistake in the template must not keep the program down. Later the start fails, so
-   * that `serf plugin configure` refuses the mistake.
+   * A full disk must not keep the plugin down, and after a start of the agent, nor must a mistake in the template. Later
+   * the start fails, so that `serf plugin configure` refuses the mistake.
    */
-  private async fallsBack(): Promise<boolean> {
+  private async goesOnWithoutFile(error: unknown): Promise<boolean> {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
     return !this.isAccepted && this.known.isWaiting && !(await this.known.hasRunBefore()) && this.runOldFile();
   }
 

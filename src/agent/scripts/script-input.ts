@@ -12,6 +12,10 @@ export type ScriptTrigger =
       readonly name: string;
       readonly id: string;
       readonly from: string;
+      /** The verified name of a signed order. */
+      readonly signer?: string;
+      /** As the caller claims. */
+      readonly user?: string;
       readonly payload: Uint8Array;
     };
 
@@ -37,7 +41,13 @@ function namedEnvironment(event: ScriptTrigger): Record<string, string> {
     case "query":
       return { SERF_QUERY_NAME: event.name, SERF_QUERY_LTIME: String(event.lamportTime) };
     case "run":
-      return { SERF_RUN_NAME: event.name, SERF_RUN_ID: event.id, SERF_RUN_FROM: event.from };
+      return {
+        SERF_RUN_NAME: event.name,
+        SERF_RUN_ID: event.id,
+        SERF_RUN_FROM: event.from,
+        SERF_RUN_SIGNER: event.signer ?? "",
+        SERF_RUN_CLAIMED_USER: event.user ?? "",
+      };
     default:
       return {};
   }

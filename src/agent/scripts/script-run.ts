@@ -5,8 +5,10 @@ import { Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import { goSignalNames } from "../../base/go-signals.ts";
 import { OutputTail } from "../../base/output-tail.ts";
+import { endSession } from "../../host/processes.ts";
 import { system } from "../../host/system.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
+import { type LastingFiles, readNotes } from "./lasting-script.ts";
 import { type ScriptTrigger, scriptEnvironment, scriptInput } from "./script-input.ts";
 import { type ShellProcess, startShell } from "./shell-process.ts";
 
@@ -22,7 +24,12 @@ export interface ScriptRun {
   readonly exitCode: number | undefined;
   /** Why the run failed, such as "exit status 3" or "signal: killed". Undefined if it succeeded. */
   readonly problem: string | undefined;
+  /** Set if `stop` could not end all its processes. */
+  readonly survives?: true;
 }
+
+export const stopGraceMsDefault = 5_000;
+export const survivorsText = "but some processes still run, such as those of another user";
 
 export interface StartedScript {
   /**
@@ -32,13 +39,13 @@ export interface StartedScript {
   readonly ended: Promise<ScriptRun>;
   /** Reads output again after `onOutput` has returned false. */
   resume(): void;
-  /** Allows this process to exit before the script, which then continues. */
+  /** Allows this process to exit before the script, which then continues. After `stop`, it is killed at once. */
   unref(): void;
   /**
-   * Stops the script with SIGTERM, then with SIGKILL. If it was started `detached`, this includes all processes that it
-   * started.
+   * Stops a `detached` script and the processes that it started: with SIGTERM, then with SIGKILL. `ended` waits for all
+   * of them. Returns false if the script had already ended.
    */
-  stop(): void;
+  stop(): boolean;
 }
 
 export interface ScriptRunOptions {
@@ -53,6 +60,8 @@ export interface ScriptRunOptions {
   readonly stopGraceMs?: number;
   /** A directory in memory for the script's input and output. Linux only. */
   readonly memoryFolder?: string;
+  /** Keeps its output open and its exit code if this process ends. Linux only. */
+  readonly lasting?: LastingFiles | undefined;
   /** How much of the end of the output is kept. */
   readonly outputBytesMax?: number;
   /** Receives the output while the script runs. If it returns false, the script has to wait until `resume`. */
@@ -77,7 +86,7 @@ export function startScript(
   self: SerfMember,
   options: ScriptRunOptions = {},
 ): StartedScript {
-  const { detached = false, stopGraceMs = 5_000, memoryFolder, outputBytesMax = loggedOutputBytesMax } = options;
+  const { detached = false, lasting, memoryFolder, outputBytesMax = loggedOutputBytesMax } = options;
   const output = new OutputTail(outputBytesMax);
   const result = (problem: string | undefined, exitCode?: number): ScriptRun => ({
     exitCode,
@@ -88,39 +97,66 @@ export function startScript(
   let shell: ShellProcess;
   try {
     const env = { ...process.env, ...options.variables, ...scriptEnvironment(event, self) };
-    shell = startShell(script, scriptInput(event), { env, detached, memoryFolder });
+    shell = startShell(script, scriptInput(event), { env, detached, lasting, memoryFolder });
   } catch (error) {
     // For example, a name with a zero byte cannot be an environment variable.
     const nothing = () => undefined;
-    return { ended: Promise.resolve(result(messageOf(error))), resume: nothing, unref: nothing, stop: nothing };
+    return { ended: Promise.resolve(result(messageOf(error))), resume: nothing, unref: nothing, stop: () => false };
   }
   const resume = readOutput(shell, output, options);
   const ends = [once(shell.child, "exit"), ...shell.outputs.map((stream) => once(stream, "close"))];
   const closed = Promise.all(ends);
-  let isStopped = false;
+  const hurry = new AbortController();
+  let stopped: Promise<boolean> | undefined;
   const ended = new Promise<ScriptRun>((resolve) => {
     // If the shell could not be started, no other event follows.
     shell.child.once("error", (error) => resolve(result(messageOf(error))));
-    shell.child.once("exit", (code, signal) => {
-      const end = (): void => resolve(result(describeExit(code, signal), code ?? undefined));
-      const letGo = (): void => {
-        leaveOpen(shell, closed);
-        end();
-      };
-      // After `stop`, all processes of the script end, so their output closes without a time limit.
-      // If this process was paused, timers come before the waiting output. `setImmediate` comes after it.
-      const late = isStopped ? undefined : setTimeout(() => setImmediate(letGo), outputGraceMs).unref();
-      void closed.then(() => {
-        clearTimeout(late);
-        end();
-      });
+    shell.child.once("exit", async (exitCode, exitSignal) => {
+      const { code, signal } = (lasting && readNotes(lasting).ending) ?? { code: exitCode, signal: exitSignal };
+      await stopped;
+      await untilOutputEnds(shell, closed);
+      resolve(result(describeExit(code, signal), code ?? undefined));
     });
   });
-  const stop = (): void => {
-    isStopped = true;
-    stopGroup(shell, closed, stopGraceMs);
+  let giveUp = (): void => undefined;
+  const abandoned = new Promise<ScriptRun>((resolve) => {
+    giveUp = () => resolve({ ...result("it cannot be stopped"), survives: true });
+  });
+  const stop = (): boolean => {
+    if (shell.child.exitCode !== null || shell.child.signalCode !== null) return stopped !== undefined;
+    stopped ??= stopAll(shell, options.stopGraceMs ?? stopGraceMsDefault, hurry.signal);
+    void stopped.then((isDead) => isDead || giveUp());
+    return true;
   };
-  return { ended, resume, unref: () => unrefAll(shell), stop };
+  const unref = (): void => {
+    hurry.abort();
+    unrefAll(shell);
+    if (lasting !== undefined) handOver(shell);
+  };
+  return { ended: Promise.race([ended, abandoned]), resume, unref, stop };
+}
+
+function untilOutputEnds(shell: ShellProcess, closed: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const letGo = (): void => {
+      leaveOpen(shell, closed);
+      resolve();
+    };
+    // If this process was paused, timers come before the waiting output. `setImmediate` comes after it.
+    const late = setTimeout(() => setImmediate(letGo), outputGraceMs).unref();
+    void closed.then(() => {
+      clearTimeout(late);
+      resolve();
+    });
+  });
+}
+
+/** Reads what this process already has, and leaves further output to the keeper. */
+function handOver({ outputs }: ShellProcess): void {
+  for (const stream of outputs) {
+    stream.pause().read();
+    stream.destroy();
+  }
 }
 
 /** Returns the function that resumes reading. */
@@ -160,14 +196,11 @@ function leaveOpen(shell: ShellProcess, closed: Promise<unknown>): void {
   for (const stream of oldest?.outputs ?? []) stream.destroy();
 }
 
-function stopGroup({ child, outputs }: ShellProcess, closed: Promise<unknown>, graceMs: number): void {
-  system.signalGroup(child, "SIGTERM");
-  const force = setTimeout(() => {
-    system.signalGroup(child, "SIGKILL");
-    // Processes that have left the group may keep the pipes open, so this does not wait for them.
-    for (const stream of outputs) stream.destroy();
-  }, graceMs).unref();
-  void closed.then(() => clearTimeout(force));
+/** Resolves to whether all processes are dead. */
+async function stopAll({ child }: ShellProcess, graceMs: number, hurry: AbortSignal): Promise<boolean> {
+  if (system.isUnix && child.pid !== undefined) return endSession(child.pid, graceMs, hurry);
+  system.signalGroup(child, "SIGKILL");
+  return true;
 }
 
 function unrefAll({ child, outputs }: ShellProcess): void {
@@ -176,7 +209,7 @@ function unrefAll({ child, outputs }: ShellProcess): void {
   for (const pipe of [child.stdin, ...outputs]) if (pipe instanceof Socket) pipe.unref();
 }
 
-function describeExit(code: number | null, signal: NodeJS.Signals | null): string | undefined {
+export function describeExit(code: number | null, signal: NodeJS.Signals | null): string | undefined {
   if (signal !== null) return `signal: ${goSignalNames[signal] ?? signal}`;
   return code === 0 ? undefined : `exit status ${code}`;
 }

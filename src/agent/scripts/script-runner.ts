@@ -11,7 +11,7 @@ import { matchesEvent } from "./event-filter.ts";
 import type { EventScript } from "./event-handler.ts";
 import { FirstAnswer } from "./first-answer.ts";
 import { ScriptQueue, type WaitingRun } from "./script-queue.ts";
-import { loggedOutputBytesMax, type ScriptRun, type StartedScript, startScript } from "./script-run.ts";
+import { loggedOutputBytesMax, type ScriptRun, type StartedScript, startScript, survivorsText } from "./script-run.ts";
 
 export interface ScriptRunnerOptions {
   readonly scripts: readonly EventScript[];
@@ -209,7 +209,8 @@ export class ScriptRunner {
     running.delete(started);
     this.metrics.sample(`agent.invoke.${script}`, performance.now() - startedMs);
     if (limit?.isExceeded) this.metrics.increment("agent.handler.timeout");
-    settle(this.report(script, event, limit?.isExceeded ? { ...run, problem: limit.problem } : run));
+    const problem = limit?.isExceeded ? `${limit.problem}${run.survives ? `, ${survivorsText}` : ""}` : run.problem;
+    settle(this.report(script, event, { ...run, problem }));
     this.proceed(lane);
   }
 
@@ -250,8 +251,7 @@ class TimeLimit {
   constructor(timeoutMs: number, started: StartedScript) {
     this.problem = `time limit of ${formatDuration(timeoutMs)} exceeded`;
     this.timer = setTimeout(() => {
-      this.isExceeded = true;
-      started.stop();
+      this.isExceeded = started.stop();
     }, timeoutMs).unref();
   }
 

@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import { openStdio } from "../../host/openable-stdio.ts";
 import { hasPipes } from "../../host/process-limits.ts";
 import { system } from "../../host/system.ts";
+import { type LastingFiles, lastingArguments, startKeeper } from "./lasting-script.ts";
 
 export interface ShellOptions {
   readonly env: NodeJS.ProcessEnv;
@@ -12,6 +13,8 @@ export interface ShellOptions {
   readonly detached: boolean;
   /** A directory in memory. Linux only. */
   readonly memoryFolder?: string | undefined;
+  /** Lets the command outlive this process. Linux only. */
+  readonly lasting?: LastingFiles | undefined;
 }
 
 export interface ShellProcess {
@@ -26,16 +29,19 @@ export interface ShellProcess {
  * `spawn`.
  */
 export function startShell(command: string, input: Uint8Array | string, options: ShellOptions): ShellProcess {
-  const { env, detached, memoryFolder } = options;
+  const { env, detached, lasting, memoryFolder } = options;
   if (!system.isUnix) {
     const [file, ...args] = system.shell(command);
     return feed(spawn(file, args, { env, ...system.spawnOptions([file, ...args], detached) }), input);
   }
   const stdio = openStdio(input, memoryFolder);
   // The redirection is on the first line of the command, so that line numbers in error messages are correct.
-  if (stdio === undefined) return feed(spawn("/bin/sh", ["-c", `exec 2>&1; ${command}`], { env, detached }), input);
+  const line = stdio === undefined ? `exec 2>&1; ${command}` : command;
+  const args = lasting === undefined ? ["-c", line] : lastingArguments(command, lasting);
+  if (stdio === undefined) return feed(spawn("/bin/sh", args, { env, detached }), input);
   try {
-    const child = spawn("/bin/sh", ["-c", command], { env, detached, stdio: [...stdio.descriptors] });
+    if (lasting !== undefined) startKeeper(stdio, lasting, env);
+    const child = spawn("/bin/sh", args, { env, detached, stdio: [...stdio.descriptors] });
     return { child, outputs: [stdio.output] };
   } catch (error) {
     stdio.output.destroy();

@@ -1,0 +1,89 @@
+/** Knows other processes by what Linux shows of them, and ends all processes of a script. */
+
+import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+
+export interface ProcessFacts {
+  readonly pid: number;
+  readonly parent: number;
+  readonly session: number;
+  /** In ticks since the boot. With the id, it tells a process from a later one. */
+  readonly started: string;
+}
+
+const pollMs = 25;
+/** A process that waits for a disk dies only when that has answered. */
+const killedMs = 2_000;
+
+/** Reads a line of /proc/PID/stat. Returns undefined for another text, and for a process that has ended. */
+export function parseProcess(stat: string): ProcessFacts | undefined {
+  const [, pid, rest = ""] = /^(\d+) \(.*\) ([^ZX] .*)/s.exec(stat) ?? [];
+  const [, parent, , session, ...others] = rest.split(" ");
+  const started = others[15];
+  return started === undefined
+    ? undefined
+    : { pid: Number(pid), parent: Number(parent), session: Number(session), started };
+}
+
+/** Returns "" if the process has ended, or hides that file. */
+export function readOfProcess(pid: number | string, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, "latin1");
+  } catch {
+    return "";
+  }
+}
+
+export function isRunning({ pid, started }: ProcessFacts): boolean {
+  return parseProcess(readOfProcess(pid, "stat"))?.started === started;
+}
+
+/** Empty on other systems than Linux. */
+export function listProcesses(): ProcessFacts[] {
+  if (readOfProcess("self", "stat") === "") return [];
+  const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
+  return pids.flatMap((pid) => parseProcess(readOfProcess(pid, "stat")) ?? []);
+}
+
+/** Changes when the machine boots, or the container starts anew. Empty if that is not known. */
+export function bootIdentity(): string {
+  const boot = readOfProcess("sys", "kernel/random/boot_id").trim();
+  return boot && `${boot} ${parseProcess(readOfProcess(1, "stat"))?.started ?? ""}`;
+}
+
+/**
+ * Ends the processes of a session on Unix: by SIGTERM, and by SIGKILL after `graceMs` or when `hurry` fires. Resolves
+ * to whether all are dead. Those of another user cannot be ended.
+ */
+export async function endSession(leader: number, graceMs: number, hurry: AbortSignal): Promise<boolean> {
+  const kill = (): void => void signalSession(leader, "SIGKILL");
+  const killMs = performance.now() + graceMs;
+  signalSession(leader, "SIGTERM");
+  hurry.addEventListener("abort", kill, { once: true });
+  try {
+    while (signalSession(leader, performance.now() < killMs ? 0 : "SIGKILL")) {
+      if (performance.now() > killMs + killedMs) return false;
+      await sleep(pollMs);
+    }
+    return true;
+  } finally {
+    hurry.removeEventListener("abort", kill);
+  }
+}
+
+/** Returns whether it has processes. Programs such as `timeout` leave the process group, but not the session. */
+function signalSession(leader: number, signal: NodeJS.Signals | 0): boolean {
+  const all = listProcesses();
+  if (all.length === 0) return signalProcess(-leader, signal);
+  const own = all.filter(({ session }) => session === leader);
+  return own.map(({ pid }) => signalProcess(pid, signal)).includes(true);
+}
+
+/** Returns whether the process exists. */
+export function signalProcess(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "EPERM";
+  }
+}

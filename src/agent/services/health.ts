@@ -52,9 +52,10 @@ export class AgentHealth {
 
   /**
    * Resolves when every check has passed again, and the tags put the node into its pools. Checks that began before the
-   * call do not count. If the signal fires first, it resolves with what is missing.
+   * call do not count. If the signal fires first, it resolves with what is missing. With
+   * `allowsMaintenance`, the checks are enough for a node in maintenance.
    */
-  async untilPassed(signal: AbortSignal): Promise<HealthVerdict> {
+  async untilPassed(signal: AbortSignal, allowsMaintenance = false): Promise<HealthVerdict> {
     const sinceMs = Date.now();
     // Times have whole milliseconds, and a check must begin in a later one.
     await sleep(2);
@@ -64,7 +65,8 @@ export class AgentHealth {
         askMs = performance.now() + askAgainMs;
         this.runNow(checks.filter((check) => problemOf(check, sinceMs) !== undefined));
       }
-      const problem = checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") || this.tagProblem();
+      const problem =
+        checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") || this.tagProblem(allowsMaintenance);
       if (problem === "" || signal.aborted || this.agent.serf.state !== "alive")
         return { passed: problem === "", checks: checks.length, problem };
       await sleep(pollMs);
@@ -78,10 +80,10 @@ export class AgentHealth {
       this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
   }
 
-  private tagProblem(): string {
+  private tagProblem(allowsMaintenance: boolean): string {
     const { localMember: self, state } = this.agent.serf;
     if (state !== "alive") return "the agent is stopping";
-    if (maintenanceOf(self) !== undefined) return "the node is in maintenance";
+    if (maintenanceOf(self) !== undefined) return allowsMaintenance ? "" : "the node is in maintenance";
     if (isCutOff(self)) return "no member can connect to the node";
     if (!isServing(self)) return "the node has the tag check=down";
     const missing = servicesOf(self).filter((instance) => !isAvailable(instance));

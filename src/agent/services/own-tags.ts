@@ -21,6 +21,8 @@ export interface OwnTagsDeps {
   log(level: LogLevel, message: string): void;
 }
 
+const drainReason = "serf run -drain";
+
 /** The only writer of an agent's tags: those that were set, its services with their verdicts, and maintenance. */
 export class OwnTags {
   /** The agent writes its tags as at its start, even if a later configuration differs. */
@@ -30,6 +32,8 @@ export class OwnTags {
   private tags: Tags;
   private services: readonly ServiceDeclaration[];
   private isRestarting = false;
+  /** The runs that keep this node out of its pools. Their records save that. */
+  private readonly drains = new Set<string>();
   private readonly watches = new Map<string, ServiceWatch>();
 
   /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
@@ -47,7 +51,7 @@ export class OwnTags {
   /** The tags that other members see. */
   get announced(): Tags {
     const tags = this.isRestarting ? { ...this.tags, [restartTag]: "" } : this.tags;
-    return announcedTags(tags, this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
+    return announcedTags(this.withDrain(tags), this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
   }
 
   /** The checks of the services, by service. */
@@ -82,6 +86,27 @@ export class OwnTags {
   async announceRestart(): Promise<void> {
     checkTags({ ...this.announced, [restartTag]: "" }, this.config.protocolVersion);
     this.isRestarting = true;
+    await this.announce();
+  }
+
+  /** Shows the node in maintenance, besides any of the operator. Throws TAGS_TOO_LARGE. `announce` sends the change. */
+  beginDrain(runId: string): void {
+    checkRoom({ [maintenanceTag]: "", ...this.tags }, this.services, this.config.protocolVersion);
+    this.drains.add(runId);
+  }
+
+  endDrain(runId: string): void {
+    this.drains.delete(runId);
+  }
+
+  /** Begins the checks of the services anew, because a drained node has replaced them. */
+  forgetVerdicts(): void {
+    this.stop();
+    this.watch([]);
+  }
+
+  /** Rejects with TIMEOUT or NOT_RUNNING. */
+  async announce(): Promise<void> {
     await completed((done) => this.deps.serf().setTags(this.announced, done));
   }
 
@@ -95,7 +120,7 @@ export class OwnTags {
         `The tag of the service ${owned.name} follows the configuration. Change it there`,
       );
     this.change(set, remove, this.services);
-    await completed((done) => this.deps.serf().setTags(this.announced, done));
+    await this.announce();
   }
 
   /** Only tags that changed in the configuration are set or removed, so that tags set at run time stay. */
@@ -107,14 +132,25 @@ export class OwnTags {
     if (changed.length + removed.length === 0 && isDeepStrictEqual(wanted, this.services)) return;
     this.change(Object.fromEntries(changed), removed, wanted);
     this.configured = tags;
-    if (!sameTags(announced, this.announced)) await completed((done) => this.deps.serf().setTags(this.announced, done));
+    if (!sameTags(announced, this.announced)) await this.announce();
+  }
+
+  private withDrain(tags: Tags): Tags {
+    if (this.drains.size === 0) return tags;
+    try {
+      const drained = { [maintenanceTag]: drainReason, ...tags };
+      checkRoom(drained, this.services, this.config.protocolVersion);
+      return drained;
+    } catch {
+      return { [maintenanceTag]: "", ...tags };
+    }
   }
 
   /** Changes nothing if it throws. */
   private change(set: Tags, remove: readonly string[], services: readonly ServiceDeclaration[]): void {
     const kept = Object.entries(this.tags).filter(([name]) => !remove.includes(name));
     const tags = { ...Object.fromEntries(kept), ...set };
-    checkRoom(tags, services, this.config.protocolVersion);
+    checkRoom(this.drains.size > 0 ? { [maintenanceTag]: "", ...tags } : tags, services, this.config.protocolVersion);
     this.save(tags);
     // Maintenance is the time to replace a service, so the verdicts from before its end do not count.
     const returns = this.maintenance !== undefined && maintenanceOf({ tags }) === undefined;

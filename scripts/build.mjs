@@ -71,7 +71,18 @@ const pluginsApart = {
  */
 const lateFunctions = {
   "node:child_process": ["execFile", "spawn", "spawnSync"],
-  "node:fs/promises": ["access", "open", "readdir", "readFile", "readlink", "rename", "rm", "stat"],
+  "node:fs/promises": [
+    "access",
+    "mkdtemp",
+    "open",
+    "readdir",
+    "readFile",
+    "readlink",
+    "rename",
+    "rm",
+    "stat",
+    "writeFile",
+  ],
   "node:readline": ["createInterface"],
   "node:timers/promises": ["setTimeout"],
   "node:vm": ["runInNewContext"],

@@ -31,7 +31,7 @@ import { shareOpenFiles } from "./resources/open-files.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
 import { createRpcServer, type RpcServer } from "./rpc/rpc-server.ts";
 import type { AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
-import { type AgentRuns, serveRuns } from "./runs/agent-runs.ts";
+import { type AgentRuns, restoreRuns, serveRuns } from "./runs/agent-runs.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { createSerfOptions } from "./serf-options.ts";
 import { AgentHealth } from "./services/health.ts";
@@ -85,6 +85,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.telemetry = telemetry;
     this.shared = shared;
     this.logs = logs.buffer;
+    const runRecords = restoreRuns(config, this.ownTags, logs);
     const options = createSerfOptions(config, { ...restored, tags: this.ownTags.announced }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
@@ -97,7 +98,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       logger: logs,
       metrics: host.metrics,
     });
-    this.runs = serveRuns(this.serf, host, () => this.config, this);
+    this.runs = serveRuns(this, runRecords, host, () => this.config);
     this.examiner = new Examiner({ agent: this, host, scripts: this.scripts, config: () => this.config });
     this.watch = new ResourceWatch({
       logger: logs,
@@ -355,14 +356,14 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.watch.stop();
     this.stopGauges?.();
     this.ownTags.stop();
-    this.runs.stop();
+    const runsSaved = this.runs.stop();
     this.formerCluster?.stop();
     this.log("INFO", "requesting serf shutdown");
     // Reports the events that coalescing held back. Their scripts start, but the agent does not wait for them.
     this.serf.drain(() => this.serf.shutdown());
     if (!this.isOver()) await completed((done) => this.serf.drain(done));
     this.endStreams();
-    await Promise.all([this.scripts.stop(), this.rpc?.close(), this.discovery?.stop(), this.host.close()]);
+    await Promise.all([runsSaved, this.scripts.stop(), this.rpc?.close(), this.discovery?.stop(), this.host.close()]);
     await this.telemetry.close();
     this.log("INFO", "shutdown complete");
     this.resolveEnded({ reason });

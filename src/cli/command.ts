@@ -60,6 +60,8 @@ export interface Terminal {
   flushed(): Promise<void>;
   /** Calls `interrupt` for every Ctrl-C instead of ending the process. */
   onInterrupt(interrupt: () => void): void;
+  /** The same for SIGTERM and SIGHUP. */
+  onTerminate?(terminate: () => void): void;
   /** Defined if stdout is a terminal and not a pipe or a file. */
   readonly screen?: Screen | undefined;
 }

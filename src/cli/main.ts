@@ -25,6 +25,7 @@ const terminal: Terminal = {
   printError: (line: string) => errors.write(`${process.stderr.isTTY ? printable(line) : line}\n`),
   flushed: () => output.flushed(),
   onInterrupt: (interrupt: () => void) => void process.on("SIGINT", interrupt),
+  onTerminate: (terminate: () => void) => void process.on("SIGTERM", terminate).on("SIGHUP", terminate),
   get screen() {
     screen ??= isTerminal() && new ProcessScreen(output);
     return screen || undefined;

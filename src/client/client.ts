@@ -38,9 +38,10 @@ import {
   streamBounds,
 } from "./options.ts";
 import { toQueryRequest } from "./query-request.ts";
-import { ReconnectingLink, type Reconnector } from "./reconnecting.ts";
-import { type Connect, Runs } from "./runs/runs.ts";
-import type { RunOptions, RunReport, RunTargets } from "./runs/types.ts";
+import { processDeps, ReconnectingLink, type Reconnector } from "./reconnecting.ts";
+import { Runs } from "./runs/runs.ts";
+import type { Connect } from "./runs/side-link.ts";
+import type { RunList, RunOptions, RunReport, RunTargets } from "./runs/types.ts";
 import { subscribe } from "./subscribe.ts";
 
 export type { QueryAnswer } from "../async/answers.ts";
@@ -49,16 +50,6 @@ export type { MemberFilter } from "./options.ts";
 
 /** The number of unread answers that are kept. Answers arrive in a burst, before their reader can run. */
 const queryAnswersMax = 65_536;
-
-const processDeps: Pick<Reconnector, "timers" | "random"> = {
-  timers: {
-    after: (delayMs, fire) => {
-      const timer = setTimeout(fire, delayMs);
-      return { cancel: () => clearTimeout(timer) };
-    },
-  },
-  random: { fraction: Math.random },
-};
 
 /**
  * Connects to an agent, performs the handshake and authenticates. Rejects with CONNECTION_FAILED, TIMEOUT, AGENT_ERROR
@@ -340,6 +331,16 @@ export class SerfClient {
   /** Asks members for their results of an earlier run, with the last 64 KiB of output. Rejects as `run` does. */
   runResult(id: string, targets: RunTargets = {}): Promise<RunReport> {
     return this.runs.result(id, targets);
+  }
+
+  /** Asks members for the runs that they remember. Rejects as `run` does. */
+  listRuns(targets: RunTargets = {}): Promise<RunList> {
+    return this.runs.list(targets);
+  }
+
+  /** Stops a run and its scripts. The report is ok if all its targets have confirmed that. Rejects as `run` does. */
+  cancelRun(id: string, options: RunTargets & Pick<RunOptions, "sign" | "user"> = {}): Promise<RunReport> {
+    return this.runs.cancel(id, options);
   }
 
   /**

@@ -19,7 +19,7 @@ export type {
   PluginOptionView,
   PluginState,
 } from "../rpc/plugin-actions.ts";
-export type { RunStatus } from "../rpc/runs.ts";
+export type { RunPhase, RunStatus } from "../rpc/runs.ts";
 export type { AgentMember, AgentMetric, AgentStats, MetricKind } from "../rpc/views.ts";
 export { connectSerf, type SerfClient } from "./client.ts";
 export type { ConnectionEnd } from "./connection.ts";
@@ -32,4 +32,14 @@ export type {
   ReconnectOptions,
   StreamOptions,
 } from "./options.ts";
-export type { RunOptions, RunProgress, RunReport, RunResult, RunTargets } from "./runs/types.ts";
+export type {
+  ListedRun,
+  RunList,
+  RunNotice,
+  RunOptions,
+  RunProgress,
+  RunReport,
+  RunResult,
+  RunState,
+  RunTargets,
+} from "./runs/types.ts";

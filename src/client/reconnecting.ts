@@ -23,6 +23,16 @@ export interface Reconnector {
   connect(signal: AbortSignal): Promise<RpcConnection>;
 }
 
+export const processDeps: Pick<Reconnector, "timers" | "random"> = {
+  timers: {
+    after: (delayMs, fire) => {
+      const timer = setTimeout(fire, delayMs);
+      return { cancel: () => clearTimeout(timer) };
+    },
+  },
+  random: { fraction: Math.random },
+};
+
 interface WaitingCall {
   start(connection: RpcConnection): void;
   reject(reason: SerfError): void;

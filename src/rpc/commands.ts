@@ -152,6 +152,22 @@ const readKeyReport = body(keyChangeRecord);
 const readKeyList = body(keyListRecord);
 const keyChange = { request: body(v.object({ Key: text })), response: readKeyReport };
 
+/** What a target knows about a run, besides its result. */
+const runFactsRecord = v.object({
+  From: text,
+  Held: flag,
+  ID: text,
+  LateBytes: number,
+  Name: text,
+  OutputBytes: number,
+  Phase: text,
+  Problem: text,
+  Saved: flag,
+  Signer: text,
+  Started: wallTime,
+  User: text,
+});
+
 const memberList = body(v.object({ Members: v.nullish(v.array(memberRecord), () => []) }));
 
 /**
@@ -241,30 +257,44 @@ export const commands = {
   },
   respond: { request: body(v.object({ ID: unsigned, Payload: bytes })) },
   "remove-key": keyChange,
-  /** Only serf-ts has this command and the next. `rpc/runs` has their vocabulary. */
+  /** Only serf-ts has this command and the next. docs/RPC.md explains the fields. */
   run: {
     request: body(
       v.object({
-        Action: v.picklist(["run", "dry-run", "result"]),
+        Action: v.picklist(["run", "dry-run", "result", "renew", "release", "cancel", "list"]),
+        DrainMs: natural,
         HealthTimeoutMs: natural,
+        HeldMs: number,
+        Hold: flag,
         ID: label,
         Name: text,
         Node: text,
+        Nonce: text,
+        PayloadHash: text,
+        RestartTimeoutMs: natural,
+        Signature: text,
+        Signs: flag,
         Targets: natural,
+        Tickets: bytes,
         TimeoutMs: natural,
         User: text,
+        Verdict: v.exactOptional(v.object({ Problem: text, Reason: text, Status: text })),
       }),
     ),
     record: body(
       v.object({
+        Cancelled: flag,
         Cut: flag,
         DurationMs: number,
         ExitCode: number,
+        Nonce: text,
         Output: bytes,
         Reason: text,
+        Run: v.exactOptional(runFactsRecord),
         Status: text,
         Targets: natural,
         Type: text,
+        Version: natural,
       }),
     ),
   },

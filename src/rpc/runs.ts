@@ -6,6 +6,13 @@ import type { RecordOf, RequestOf } from "./commands.ts";
 export type RunRequest = RequestOf<"run">;
 export type RunRecord = RecordOf<"run">;
 
+export type RunFacts = NonNullable<RunRecord["Run"]>;
+
+/** serf-ts 0.3.0 sends no version, and removes it from the records that it passes on. */
+export const runVersion = 2;
+/** A target keeps a handler for a rolling run this long after the caller's last word. */
+export const runHoldMs = 25_000;
+export const runHealthTimeoutMsDefault = 60_000;
 export const runPayloadBytesMax = 16 * 1024 * 1024;
 export const runPayloadTooLarge = "the payload is larger than 16 MiB. Send a URL that the script downloads";
 /** The longest time limit and pause: 24 hours. */
@@ -15,7 +22,7 @@ export const runWaitMsMax = 24 * 3600 * 1000;
  * How a run ended on one member.
  *
  * - `ok`: the script exited with 0, and the checks passed if the run waited for them.
- * - `failed`: the script failed, or the checks did not pass.
+ * - `failed`: the script failed or was cancelled, or the checks did not pass.
  * - `timeout`: the script was stopped at its time limit.
  * - `refused`, `unreachable`, `skipped`: the script did not start.
  * - `unknown`: the script may have run, or may still be running.
@@ -32,19 +39,63 @@ export const runStatuses: readonly RunStatus[] = [
   "skipped",
 ];
 
+/** What a member does before it has a result. "waiting": for its turn. "restarting": it waits for its agent's restart. */
+export type RunPhase = "waiting" | "draining" | "running" | "restarting" | "checking";
+
+export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running", "restarting", "checking"];
+
 /** "ready" asks the calling agent for the payload, and does not reach clients. "result" is the last record. */
-type RecordType = "ready" | "started" | "output" | "checking" | "result";
+type RecordType = "ready" | "draining" | "started" | "output" | "restarting" | "checking" | "entry" | "result";
+
+export function runRequest(Action: RunRequest["Action"], ID: string, fields: Partial<RunRequest> = {}): RunRequest {
+  const times = { DrainMs: 0, HealthTimeoutMs: 0, HeldMs: 0, RestartTimeoutMs: 0, TimeoutMs: 0 };
+  const signing = { PayloadHash: "", Signature: "", Signs: false, Tickets: emptyBytes };
+  return {
+    Action,
+    Hold: false,
+    ID,
+    Name: "",
+    Node: "",
+    Nonce: "",
+    Targets: 0,
+    User: "",
+    ...times,
+    ...signing,
+    ...fields,
+  };
+}
+
+/** Returns the reason for a refusal if the request needs more than the version of an agent on its way can do. */
+export function whyTooOld(request: RunRequest, version: number): string | undefined {
+  const flags = {
+    "-drain": request.DrainMs > 0,
+    "-wait-restart": request.RestartTimeoutMs > 0,
+    "-sign": request.Signs,
+  };
+  const [flag] = Object.entries(flags).find(([, isUsed]) => isUsed) ?? [];
+  return flag === undefined || version >= runVersion
+    ? undefined
+    : `${flag} needs serf-ts 0.4.0 or later, on the target and on the local agent`;
+}
+
+/** Names who has ordered a run. Only a signature proves that. */
+export function describeCaller({ From, Signer, User }: Pick<RunFacts, "From" | "Signer" | "User">): string {
+  return Signer === "" ? `claimed:${User && `${User}@`}${From}` : `${Signer} (signed)`;
+}
 
 export function runRecord(Type: RecordType, fields: Partial<RunRecord> = {}): RunRecord {
   return {
+    Cancelled: false,
     Cut: false,
     DurationMs: 0,
     ExitCode: -1,
+    Nonce: "",
     Output: emptyBytes,
     Reason: "",
     Status: "",
     Targets: 0,
     Type,
+    Version: runVersion,
     ...fields,
   };
 }

@@ -2,53 +2,15 @@
 
 import { execSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { findMissing } from "../../src/cli/wait-conditions.ts";
-import { connectSerf, type RunProgress, type RunReport } from "../../src/client/index.ts";
-import { commandHere } from "../support/command-here.ts";
+import type { RunProgress } from "../../src/client/index.ts";
 import { leasePort } from "../support/ports.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
-
-/** Ends when the test creates the file "go", or is over. */
-const gate = 'while [ -d "$PWD" ] && [ ! -e go ]; do sleep 0.05; done';
-const statuses = ({ results }: RunReport) => results.map(({ status }) => status).join(" ");
-
-/** Starts web-1, web-2 … with the script as their handler "job". It runs in a folder that they share. */
-async function start(script: string, members: readonly Partial<AgentOptions>[] = [{}, {}, {}], limits = {}) {
-  const folder = mkdtempSync(join(tmpdir(), "serf-ts-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
-  const handler = JSON.stringify({ events: "run:job", script: `cd ${folder} || exit; ${script}`, ...limits });
-  const agents: Agent[] = [];
-  const log: string[] = [];
-  for (const [index, options] of members.entries()) {
-    const startJoin = agents.slice(0, 1).map(({ bound }) => `127.0.0.1:${bound.port}`);
-    const common = { nodeName: `web-${index + 1}`, bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", startJoin };
-    const agent = await createAgent(
-      { ...common, eventHandlers: [handler], ...options },
-      { printLine: (line) => log.push(line) },
-    );
-    onTestFinished(() => agent.shutdown());
-    agents.push(agent);
-  }
-  await waitFor(() => agents[0]!.members().length === agents.length, { what: "all members" });
-  const address = agents[0]!.rpcAddress;
-  const client = await connectSerf({ address, reconnect: true });
-  onTestFinished(() => client.close());
-  const path = (name: string) => join(folder, name);
-  return {
-    agents,
-    client,
-    log,
-    path,
-    serf: (...args: string[]) => commandHere(["run", ...args], { SERF_RPC_ADDR: address }),
-    openGate: () => writeFileSync(path("go"), ""),
-    untilFile: (name: string) => waitFor(() => existsSync(path(name)), { what: `the file ${name}` }),
-  };
-}
+import { gate, start, statuses } from "./run-cluster.ts";
 
 describe.skipIf(process.platform === "win32")("serf run", () => {
   test("stops at the first failure, and prints a command that runs the rest", async () => {

@@ -3,26 +3,24 @@
 import { ValiError } from "valibot";
 import { decodeAnswer, decodeRequest } from "../../src/agent/examination/messages.ts";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
-import { RunServer } from "../../src/agent/runs/run-server.ts";
-import { concatBytes, emptyBytes, utf8Encode } from "../../src/base/bytes.ts";
+import { parseNotes } from "../../src/agent/scripts/lasting-script.ts";
+import { concatBytes, emptyBytes, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
 import type { Channel, ChannelHandler } from "../../src/memberlist/calls/channel.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
-import { type RunRecord, resultRecord, runRecord } from "../../src/rpc/runs.ts";
+import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { serfMember } from "../support/members.ts";
+import { runServer } from "../support/run-server.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const ignore = () => {};
 const peer = serfMember("peer");
 const request = { HealthTimeoutMs: 0, ID: "1", Name: "job", Node: "peer", Targets: 1, TimeoutMs: 0, User: "ops" };
 const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
-const server = new RunServer({
+const server = runServer({
   host: { ...host, logger: { enabled: () => false, log: ignore } },
-  self: () => peer,
-  acceptsRuns: () => true,
-  scripts: () => [{ filter: { event: "run", name: "job" }, script: "job" }],
-  health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
+  serf: { localMember: peer, state: "alive" },
   startScript: () => assert(false, "a request alone starts no script") as never,
 });
 const report = { version: "1", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
@@ -37,7 +35,9 @@ const surroundings = {
 export const runTargets: Readonly<Record<string, FuzzTarget>> = {
   "run-request": {
     inputBytesMax: 9_000,
-    seeds: ["run", "dry-run", "result"].map((Action) => encodeFrame({ ...request, Action })),
+    seeds: ["run", "dry-run", "result", "renew", "release", "cancel", "list"].map((Action) =>
+      encodeFrame({ ...request, Action }),
+    ),
     decode: serve,
     isRefusal: (isAborted) => isAborted === true,
     resultBytesMax: () => 1000,
@@ -50,6 +50,15 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     ],
     decode: call,
     isRefusal: (reason) => /invalid record|no result/.test(String(reason)),
+    resultBytesMax: (bytes) => 1000 + 4 * bytes,
+  },
+  "script-notes": {
+    inputBytesMax: 1_024,
+    seeds: ["exit 3\n", "Killed\nexit 137\n", ""].map((end) =>
+      utf8Encode(`7 (s) h) S 1 7 7 0 -1 4 9 0 0 0 0 0 0 0 20 0 1 0 4242 9 9\n${end}  `),
+    ),
+    decode: (input) => parseNotes(utf8Decode(input)),
+    isRefusal: (notes) => (notes as { leader: unknown }).leader === undefined,
     resultBytesMax: (bytes) => 1000 + 4 * bytes,
   },
   "doctor-message": {
@@ -117,7 +126,7 @@ function call(input: Uint8Array): string {
   };
   const records: RunRecord[] = [];
   const serf = { member: () => peer, memberlist: { channels: { open } } } as never;
-  callRun(serf, { ...request, Action: "run" }, emptyBytes, (record) => records.push(record));
+  callRun(serf, runRequest("run", "1", request), emptyBytes, (record) => records.push(record));
   for (let at = 0; at < input.length; at += 1 + input[at]!) handler!.received(input.slice(at + 1, at + 1 + input[at]!));
   handler!.ended!();
   assert(sent <= 2, "the payload, which starts the script, is sent at most once");

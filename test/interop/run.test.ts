@@ -53,6 +53,40 @@ describe("serf run", () => {
     expect(readFileSync(`${folder}/restarts`, "utf8")).toBe("once\n");
   });
 
+  test("with data_dir, gets the result of a script whose agent is killed, and marks the gap in its output", async () => {
+    const { folder, start, began, release } = await setUp();
+    const args = [`-data-dir=${folder}/data`];
+    const a = await start("a");
+    const b = await start("b", { join: [a], args });
+    await waitForView([a], { a: "alive", b: "alive" });
+    const running = run(a, "-node=b", "hold", "x");
+    await began("x");
+    await b.kill();
+    release("x");
+    const again = await start("b", { join: [a], place: b.place, args });
+    expect(await running).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/may be missing here]\nb \| end\n1 ok: b/),
+    });
+    const restarting = run(a, "-node=b", "-wait-restart", "restart");
+    await again.process.exited;
+    await start("b", { join: [a], place: b.place, args });
+    expect((await restarting).code).toBe(0);
+  });
+
+  test.each(["SIGTERM", "SIGHUP"] as const)("ends with its summary at %s, and frees its targets", async (signal) => {
+    const { start, began } = await setUp();
+    const a = await start("a");
+    await start("b", { join: [a] });
+    await waitForView([a], { a: "alive", b: "alive" });
+    const command = sandbox.startCommand("ours", ["run", `-rpc-addr=${a.rpcAddress}`, "-batch=1", "hold", "x"]);
+    await began("x");
+    command.signal(signal);
+    expect(await command.exited).toBe(1);
+    expect(command.stdout).toMatch(/1 unknown: a .*1 skipped: b .*-result=/s);
+    expect((await run(a, "-node=b", "-dry-run", "hold")).code).toBe(0);
+  });
+
   test("waits after one Ctrl-C, exits after two, and does not exit with 0 at a closed pipe", async () => {
     const { start, began, release } = await setUp();
     const a = await start("a");

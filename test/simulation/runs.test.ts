@@ -5,15 +5,14 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
 import { runService } from "../../src/agent/runs/run-messages.ts";
-import { RunServer } from "../../src/agent/runs/run-server.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
 import { emptyResult, rollOut } from "../../src/client/runs/rollout.ts";
 import type { RunOptions, RunResult } from "../../src/client/runs/types.ts";
-import type { RunStatus } from "../../src/rpc/runs.ts";
+import { type RunStatus, runRequest } from "../../src/rpc/runs.ts";
+import { runServer } from "../support/run-server.ts";
 import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
 
 const options = { memberlist: { keys: [new Uint8Array(16)] } };
-const request = { HealthTimeoutMs: 0, ID: "1", Name: "job", Targets: 6, TimeoutMs: 0, User: "" };
 
 function setUp(seed: number) {
   const cluster = new SerfCluster(seed, 10);
@@ -21,12 +20,9 @@ function setUp(seed: number) {
   const started: string[] = [];
   const succeeded: string[] = [];
   const serve = ({ name, host, serf }: SimulatedNode): void => {
-    const server = new RunServer({
+    const server = runServer({
       host,
-      self: () => serf.localMember,
-      acceptsRuns: () => true,
-      scripts: () => [{ filter: { event: "run", name: "job" }, script: "job" }],
-      health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
+      serf,
       startScript: () => {
         started.push(name);
         const exitCode = host.random.below(8) === 0 ? 1 : 0;
@@ -39,7 +35,7 @@ function setUp(seed: number) {
             outputBytes: 0,
           };
         });
-        return { ended, resume() {}, stop() {}, unref() {} };
+        return { ended, resume() {}, stop: () => false, unref() {} };
       },
     });
     serf.memberlist.channels.serve(runService, server);
@@ -53,9 +49,14 @@ function setUp(seed: number) {
       {
         ask: (Node, Action) =>
           new Promise((resolve) =>
-            callRun(nodes[0]!.serf, { ...request, Action, Node }, emptyBytes, ({ Type, Status, Reason }) => {
-              if (Type === "result") resolve(emptyResult(Node, Status as RunStatus, Reason));
-            }),
+            callRun(
+              nodes[0]!.serf,
+              runRequest(Action, "1", { Name: "job", Node, Targets: 6 }),
+              emptyBytes,
+              ({ Type, Status, Reason }) => {
+                if (Type === "result") resolve(emptyResult(Node, Status as RunStatus, Reason));
+              },
+            ),
           ),
         pause: async () => undefined,
         whyStop: () => undefined,

@@ -208,7 +208,7 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     if (runPayload.isTooLarge) return { error: runPayloadTooLarge };
     const start = () => {
       const ended = () => streams.delete(sequence);
-      const stream = streamRun(runs, request, runPayload.bytes(), client.sinkFor(sequence), ended);
+      const stream = streamRun(runs, client, request, runPayload.bytes(), client.sinkFor(sequence), ended);
       if (stream !== undefined) streams.set(sequence, stream);
     };
     return { error: "", afterwards: start };

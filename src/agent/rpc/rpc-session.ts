@@ -260,6 +260,7 @@ export class RpcSession implements RpcClient {
   private hangUp(): void {
     for (const stream of this.streams.values()) stream.stop();
     this.streams.clear();
+    this.agent.runs?.release(this);
     this.queries.clear();
     this.monitor?.stream.stop();
     this.monitor = undefined;

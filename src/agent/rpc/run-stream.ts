@@ -30,12 +30,13 @@ export class RunPayload {
  */
 export function streamRun(
   runs: AgentRuns,
+  client: object,
   request: RunRequest,
   payload: Uint8Array,
   sink: RecordSink,
   ended: () => void,
 ): ClientStream | undefined {
-  const call = runs.call(request, payload, (record) => {
+  const call = runs.call(client, request, payload, (record) => {
     sink.sendRecord(record);
     if (record.Type === "result") ended();
     else if (sink.blocked) call?.pause();

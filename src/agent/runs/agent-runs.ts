@@ -1,3 +1,6 @@
+import { emptyBytes } from "../../base/bytes.ts";
+import type { Logger } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import { isLoopback } from "../../host/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
@@ -5,39 +8,80 @@ import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-run.ts";
+import type { OwnTags } from "../services/own-tags.ts";
+import { ClientHolds } from "./client-holds.ts";
 import { callRun, type RunCall } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
-import { RunServer, type RunServerDeps } from "./run-server.ts";
+import { RunRecords } from "./run-records.ts";
+import { RunServer } from "./run-server.ts";
+import { RunTarget, type RunTargetDeps } from "./run-target.ts";
 
 /** An agent's part in `serf run`. */
 export interface AgentRuns {
   /** Sends a request to one member, as `callRun` does. */
-  call(request: RunRequest, payload: Uint8Array, receive: (record: RunRecord) => void): RunCall | undefined;
-  /** Allows the agent to exit. Running scripts continue. */
-  stop(): void;
+  call(
+    client: object,
+    request: RunRequest,
+    payload: Uint8Array,
+    receive: (record: RunRecord) => void,
+  ): RunCall | undefined;
+  /** The connection of this client has ended. */
+  release(client: object): void;
+  /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */
+  noteReady(): void;
+  /** Allows the agent to exit. Running scripts continue. Resolves when their records are saved. */
+  stop(): Promise<void>;
+}
+
+interface Served {
+  readonly serf: Serf;
+  readonly health: RunTargetDeps["health"];
+  readonly ownTags: OwnTags;
+  readonly rpcAddress: string;
+}
+
+/** Call it before the tags are first announced: a node that a run has drained stays out of its pools. */
+export function restoreRuns({ dataDir }: AgentConfig, tags: OwnTags, logger: Logger): RunRecords {
+  const records = new RunRecords(dataDir, (message) => logger.log("WARN", `agent: ${escapeUnprintable(message)}`));
+  for (const { id, phase, plan } of records.all()) {
+    try {
+      if (phase !== "done" && plan.drainMs > 0) tags.beginDrain(id);
+    } catch {
+      // The configuration has more tags now, and no room for maintenance.
+    }
+  }
+  return records;
 }
 
 /** Offers the handlers `run:NAME` of the current configuration to the members. */
-export function serveRuns(
-  serf: Serf,
-  host: NodeHost,
-  config: () => AgentConfig,
-  agent: { readonly health: RunServerDeps["health"]; readonly rpcAddress: string },
-): AgentRuns {
+export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, config: () => AgentConfig): AgentRuns {
+  const { health, ownTags: tags, serf } = agent;
   // A reload does not change the key that the RPC server demands.
   const { rpcAuthKey } = config();
-  const server = new RunServer({
-    host,
-    health: agent.health,
-    startScript: (script, trigger, self, options) =>
-      startScript(script, trigger, self, {
-        ...options,
-        variables: runVariables(agent.rpcAddress, rpcAuthKey, process.env),
-      }),
-    self: () => serf.localMember,
-    scripts: () => config().eventScripts,
-    acceptsRuns: () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns,
+  let noteReady = (): void => undefined;
+  const isReady = new Promise<void>((resolve) => {
+    noteReady = resolve;
   });
-  serf.memberlist.channels.serve(runService, server);
-  return { call: (request, payload, receive) => callRun(serf, request, payload, receive), stop: () => server.stop() };
+  const start: typeof startScript = (script, trigger, self, options) =>
+    startScript(script, trigger, self, {
+      ...options,
+      variables: runVariables(agent.rpcAddress, rpcAuthKey, process.env),
+    });
+  const given = { scripts: () => config().eventScripts, isInMaintenance: () => tags.maintenance !== undefined };
+  const target = new RunTarget({ health, host, records, serf, tags, startScript: start, ...given }, isReady);
+  const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
+  serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
+  const holds = new ClientHolds(async (request) => {
+    if (serf.state === "alive") await new Promise((resolve) => callRun(serf, request, emptyBytes, resolve));
+  });
+  return {
+    call: (client, request, payload, receive) =>
+      callRun(serf, request, payload, (record) => {
+        if (record.Type === "result") holds.note(client, request, record);
+        receive(record);
+      }),
+    release: (client) => holds.release(client),
+    noteReady,
+    stop: () => target.stop(),
+  };
 }

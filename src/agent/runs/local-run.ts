@@ -1,112 +1,308 @@
-/** One run on this node: its script, its time limit, and the wait for its checks. */
+/**
+ * One run on this node, from its drain to its result. Its record has all that the next process of the agent needs to
+ * carry on.
+ *
+ *     draining ──► running ──► restarting ──► checking ──► done
+ */
 
+import { utf8Encode } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import { type RunRecord, type RunRequest, resultRecord, runRecord } from "../../rpc/runs.ts";
-import type { SerfMember } from "../../serf/members/member.ts";
-import type { EventScript } from "../scripts/event-handler.ts";
-import type { StartedScript, startScript } from "../scripts/script-run.ts";
+import { OutputTail } from "../../base/output-tail.ts";
+import { bootIdentity } from "../../host/processes.ts";
+import { type RunRecord, type RunStatus, runHealthTimeoutMsDefault, runRecord } from "../../rpc/runs.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { readNotes } from "../scripts/lasting-script.ts";
+import { type startScript, survivorsText } from "../scripts/script-run.ts";
+import type { OwnTags } from "../services/own-tags.ts";
+import { adoptScript, type FollowedScript, type ScriptEnding } from "./adopted-script.ts";
+import { factsOf } from "./run-answers.ts";
 import { recordOutputBytesMax } from "./run-messages.ts";
+import type { RunRecords, StoredRun } from "./run-records.ts";
 
 export interface LocalRunDeps {
   readonly host: Pick<Host, "clock" | "timers" | "logger">;
+  readonly records: RunRecords;
+  readonly tags: Pick<OwnTags, "announce" | "beginDrain" | "endDrain" | "forgetVerdicts">;
+  readonly serf: Pick<Serf, "localMember" | "state">;
   readonly startScript: typeof startScript;
-  self(): SerfMember;
   readonly health: {
     checks(): Promise<readonly unknown[]>;
     /** Counts only checks that begin after the call. */
-    untilPassed(signal: AbortSignal): Promise<{ passed: boolean; checks: number; problem: string }>;
+    untilPassed(
+      signal: AbortSignal,
+      allowsMaintenance: boolean,
+    ): Promise<{ passed: boolean; checks: number; problem: string }>;
   };
 }
 
-export interface RunOrder {
-  readonly request: RunRequest;
-  readonly handler: EventScript;
-  /** The name of the calling member. */
-  readonly from: string;
-  readonly payload: Uint8Array;
-  /** Sends a record to the caller. Returns false to hold further output until `resume`. */
-  send(record: RunRecord): boolean;
-}
+/** Sends a record to the caller. Returns false to hold further output until `resume`. */
+export type Send = (record: RunRecord) => boolean;
+type Outcome = readonly [status: RunStatus, reason: string];
+
+const ok: Outcome = ["ok", ""];
+const saveOutputMs = 2_000;
+/** After a failed script, a drained node waits this long for fresh verdicts. */
+const verdictMs = 5_000;
+const gapMark = utf8Encode("[the agent was killed: output may be missing here]\n");
 
 export class LocalRun {
-  readonly name: string;
-  /** The number of targets of the whole run. */
-  readonly targets: number;
-  /** Resolves with the result, which has the end of the output. Never rejects. */
-  readonly ended: Promise<RunRecord>;
+  readonly record: StoredRun;
   private readonly deps: LocalRunDeps;
-  private readonly script: StartedScript;
-  private readonly checking = new AbortController();
-  private timer: Timer | undefined;
+  private readonly output = new OutputTail(recordOutputBytesMax);
+  /** Fires when the run is cancelled, or the agent stops. */
+  private readonly interruption = new AbortController();
+  private send: Send = () => true;
+  private script: FollowedScript | undefined;
+  private outputTimer: Timer | undefined;
+  private limitTimer: Timer | undefined;
+  private isSaved = false;
+  private isAbandoned = false;
 
-  constructor(order: RunOrder, deps: LocalRunDeps) {
-    const { request, handler, from, payload, send } = order;
-    this.name = request.Name;
-    this.targets = Math.max(1, request.Targets);
+  constructor(record: StoredRun, deps: LocalRunDeps) {
+    this.record = record;
     this.deps = deps;
-    send(runRecord("started"));
-    const trigger = { kind: "run", name: request.Name, id: request.ID, from, payload } as const;
-    this.script = deps.startScript(handler.script, trigger, deps.self(), {
-      detached: true,
-      outputBytesMax: recordOutputBytesMax,
-      onOutput: (chunk) => {
-        let hasRoom = true;
-        for (let at = 0; at < chunk.length; at += recordOutputBytesMax)
-          hasRoom = send(runRecord("output", { Output: chunk.subarray(at, at + recordOutputBytesMax) }));
-        return hasRoom;
-      },
-    });
-    this.ended = this.conclude(order);
+  }
+
+  get outputSoFar(): Uint8Array {
+    return this.output.bytes();
+  }
+
+  /** Resolves when the record has the result, or never if the agent stops first. */
+  async begin(script: string, payload: Uint8Array, send: Send): Promise<void> {
+    this.send = send;
+    await this.finish(await this.perform(script, payload).catch((error): Outcome => ["refused", messageOf(error)]));
+  }
+
+  /** As `begin`, for a run of a former process. `isReady` resolves when the agent has all its checks. */
+  async carryOn(isReady: Promise<void>): Promise<void> {
+    const { record } = this;
+    const { records } = this.deps;
+    this.isSaved = true;
+    const files = records.lastingFiles(record.id);
+    const hasBegun = files !== undefined && readNotes(files).leader !== undefined;
+    if (record.phase === "draining" && !hasBegun)
+      return isReady.then(() => this.finish(["unreachable", "the agent restarted before the script began"]));
+    const hasBooted = record.boot !== bootIdentity();
+    this.output.append(records.output(record.id));
+    record.phase = "running";
+    record.scriptMs ||= record.startedMs + record.plan.drainMs;
+    const ending = await this.follow(adoptScript(files, !hasBooted));
+    if (record.lateBytes === 0) this.addLateOutput(records.rest(record.id));
+    // The end of the system or the container has ended the script, as its reboot does.
+    const isRebooted = record.plan.restartMs > 0 && hasBegun && hasBooted && record.wasHandedOver && isCutOff(ending);
+    await isReady;
+    await this.finish(
+      await this.afterScript(this.judge(isRebooted ? { exitCode: undefined, problem: undefined } : ending)),
+    );
   }
 
   resume(): void {
-    this.script.resume();
+    this.script?.resume();
   }
 
-  /** Allows the agent to exit. The script continues. */
-  abandon(): void {
-    this.timer?.cancel();
-    this.checking.abort();
-    this.script.unref();
+  /** The record already says who has cancelled it. */
+  cancel(): void {
+    this.interruption.abort();
+    if (this.record.phase === "running") this.script?.stop();
   }
 
-  private async conclude({ request, handler, send }: RunOrder): Promise<RunRecord> {
-    const { clock } = this.deps.host;
-    const startedMs = clock.monotonicMs();
-    let result = await this.awaitScript(Math.min(request.TimeoutMs || Infinity, handler.limits?.timeoutMs ?? Infinity));
-    if (result.Status === "ok" && request.HealthTimeoutMs > 0) {
-      send(runRecord("checking"));
-      const problem = await this.awaitChecks(request.HealthTimeoutMs).catch(messageOf);
-      if (problem !== undefined) result = { ...result, Status: "failed", Reason: problem };
+  /** Allows the agent to exit. The script continues. Returns whether the next process gets its result. */
+  abandon(): boolean {
+    const { record } = this;
+    this.isAbandoned = true;
+    this.interruption.abort();
+    this.limitTimer?.cancel();
+    this.script?.unref();
+    this.saveOutput();
+    record.wasHandedOver = true;
+    void this.deps.records.save(record);
+    return this.isSaved;
+  }
+
+  private async perform(script: string, payload: Uint8Array): Promise<Outcome> {
+    const { record } = this;
+    const { records, tags } = this.deps;
+    const { drainMs, restartMs } = record.plan;
+    record.boot = records.hasFolder ? bootIdentity() : "";
+    this.enter(drainMs > 0 ? "draining" : "running");
+    // A full disk must not keep out the script that frees it.
+    this.isSaved = await records.saveFirst(record);
+    if (!this.isSaved && restartMs > 0)
+      return ["refused", "-wait-restart needs a record in data_dir, which cannot be written"];
+    if (drainMs > 0) {
+      tags.beginDrain(record.id);
+      this.tell("draining");
+      await tags.announce();
+      await this.wait(drainMs);
+      await this.unlessStopping();
+      this.enter("running");
+      await records.save(record);
     }
-    return { ...result, DurationMs: Math.round(clock.monotonicMs() - startedMs), Targets: this.targets };
+    await this.unlessStopping();
+    if (record.cancelledBy !== "") return ["skipped", `cancelled by ${record.cancelledBy}`];
+    this.tell("started");
+    const ending = await this.follow(this.start(script, payload));
+    const outcome = this.judge(ending);
+    const awaitsRestart = restartMs > 0 && (outcome === ok || (!record.isLate && isCutOff(ending)));
+    return this.afterScript(awaitsRestart ? await this.awaitRestart(outcome) : outcome);
   }
 
-  private async awaitScript(limitMs: number): Promise<RunRecord> {
-    let isLate = false;
+  private enter(phase: "draining" | "running"): void {
+    this.record.phase = phase;
+    if (phase === "running") this.record.scriptMs = this.deps.host.clock.wallMs();
+  }
+
+  private start(script: string, payload: Uint8Array): FollowedScript {
+    const { id, name, from, signer, user } = this.record;
+    const { host, records, serf } = this.deps;
+    return this.deps.startScript(script, { kind: "run", name, id, from, signer, user, payload }, serf.localMember, {
+      detached: true,
+      lasting: this.isSaved ? records.lastingFiles(id) : undefined,
+      outputBytesMax: 0,
+      onOutput: (chunk) => {
+        this.addOutput(chunk);
+        if (this.isSaved) this.outputTimer ??= host.timers.after(saveOutputMs, () => this.saveOutput());
+        let hasRoom = true;
+        for (let at = 0; at < chunk.length; at += recordOutputBytesMax)
+          hasRoom = this.send(runRecord("output", { Output: chunk.subarray(at, at + recordOutputBytesMax) }));
+        return hasRoom;
+      },
+    });
+  }
+
+  private async follow(script: FollowedScript): Promise<ScriptEnding | undefined> {
+    const { record } = this;
+    const { host, records } = this.deps;
+    const { timeoutMs } = record.plan;
+    this.script = script;
     const stop = (): void => {
-      isLate = true;
-      this.script.stop();
+      if (!script.stop()) return;
+      record.isLate = true;
+      void records.save(record);
     };
-    if (limitMs < Infinity) this.timer = this.deps.host.timers.after(limitMs, stop);
-    const { exitCode = -1, output, outputBytes, problem } = await this.script.ended;
-    this.timer?.cancel();
-    const kept = { Cut: outputBytes > output.length, Output: output };
-    if (isLate) return resultRecord("timeout", `time limit of ${formatDuration(limitMs)} exceeded`, kept);
-    return resultRecord(problem === undefined ? "ok" : "failed", problem ?? "", { ...kept, ExitCode: exitCode });
+    const leftMs = Math.min(timeoutMs, Math.max(0, record.scriptMs + timeoutMs - host.clock.wallMs()));
+    if (timeoutMs > 0) this.limitTimer = host.timers.after(leftMs, stop);
+    if (record.cancelledBy !== "") script.stop();
+    const ending = await script.ended;
+    this.limitTimer?.cancel();
+    await this.unlessStopping();
+    return ending;
   }
 
-  /** Resolves with the problem, if there is one. */
-  private async awaitChecks(limitMs: number): Promise<string | undefined> {
-    const { health, host } = this.deps;
-    if (this.checking.signal.aborted) return "the agent stopped before its checks passed";
-    this.timer = host.timers.after(limitMs, () => this.checking.abort());
-    const { passed, checks, problem } = await health
-      .untilPassed(this.checking.signal)
-      .finally(() => this.timer?.cancel());
-    if (!passed) return `not healthy after ${formatDuration(limitMs)}: ${problem}`;
-    return checks === 0 ? "the checks were removed during the run" : undefined;
+  private judge(ending: ScriptEnding | undefined): Outcome {
+    const { record } = this;
+    const { cancelledBy, isLate, plan } = record;
+    if (isLate || cancelledBy !== "") {
+      const why = isLate ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded` : `cancelled by ${cancelledBy}`;
+      return ending?.survives ? ["unknown", `${why}, ${survivorsText}`] : [isLate ? "timeout" : "failed", why];
+    }
+    if (ending === undefined) return ["unknown", "the agent restarted, and the script has left no exit code"];
+    record.exitCode = ending.exitCode ?? -1;
+    return ending.problem === undefined ? ok : ["failed", ending.problem];
   }
+
+  /** Resolves only if the restart does not come. */
+  private async awaitRestart(outcome: Outcome): Promise<Outcome> {
+    const { record } = this;
+    record.phase = "restarting";
+    this.tell("restarting");
+    await this.wait(record.plan.restartMs);
+    await this.unlessStopping();
+    if (record.cancelledBy !== "") return ["failed", `cancelled by ${record.cancelledBy}`];
+    return outcome === ok
+      ? ["failed", `the agent did not restart within ${formatDuration(record.plan.restartMs)}`]
+      : outcome;
+  }
+
+  private async afterScript(outcome: Outcome): Promise<Outcome> {
+    const { record } = this;
+    const { drainMs, healthMs } = record.plan;
+    if (drainMs === 0 && (outcome !== ok || healthMs === 0)) return outcome;
+    record.phase = "checking";
+    if (outcome === ok) this.tell("checking");
+    if (drainMs > 0) this.deps.tags.forgetVerdicts();
+    const limitMs = outcome === ok ? healthMs || runHealthTimeoutMsDefault : verdictMs;
+    const checked = await this.awaitChecks(limitMs).catch((error): Outcome => ["failed", messageOf(error)]);
+    return outcome === ok ? checked : outcome;
+  }
+
+  private async awaitChecks(limitMs: number): Promise<Outcome> {
+    const { record } = this;
+    const { health, serf } = this.deps;
+    const over = new AbortController();
+    void this.wait(limitMs, over.signal).then(() => over.abort());
+    const { passed, checks, problem } = await health
+      .untilPassed(over.signal, record.wasInMaintenance || record.plan.drainMs > 0)
+      .finally(() => over.abort());
+    await this.unlessStopping();
+    if (record.cancelledBy !== "") return ["failed", `cancelled by ${record.cancelledBy}`];
+    if (serf.state !== "alive") return ["unknown", "the agent stopped before its checks passed"];
+    if (!passed) return ["failed", `not healthy after ${formatDuration(limitMs)}: ${problem}`];
+    return checks === 0 && record.plan.healthMs > 0 ? ["failed", "the checks were removed during the run"] : ok;
+  }
+
+  /** A service whose check has not passed stays out of its pools by that check. */
+  private async finish([status, reason]: Outcome): Promise<void> {
+    const { record } = this;
+    const { host, records, serf, tags } = this.deps;
+    if (record.plan.drainMs > 0) {
+      tags.endDrain(record.id);
+      // After a timeout, the node has the tags and continues to send them.
+      if (serf.state === "alive") await tags.announce().catch(() => undefined);
+    }
+    const durationMs = Math.max(0, Math.round(host.clock.wallMs() - record.startedMs));
+    Object.assign(record, { phase: "done", status, reason, durationMs });
+    this.saveOutput();
+    void records.save(record);
+  }
+
+  /** Stays pending if the next process of the agent has to decide. */
+  private unlessStopping(): Promise<void> {
+    const { phase } = this.record;
+    const isLeaving =
+      this.isSaved && this.deps.serf.state !== "alive" && (phase === "checking" || phase === "restarting");
+    return this.isAbandoned || isLeaving ? new Promise(() => undefined) : Promise.resolve();
+  }
+
+  /** Ends early at an interruption, or when `signal` fires. */
+  private wait(ms: number, signal?: AbortSignal): Promise<void> {
+    const signals = signal === undefined ? [this.interruption.signal] : [this.interruption.signal, signal];
+    return new Promise((resolve) => {
+      if (signals.some(({ aborted }) => aborted)) return resolve();
+      const timer = this.deps.host.timers.after(ms, resolve);
+      for (const one of signals) one.addEventListener("abort", () => resolve(timer.cancel()), { once: true });
+    });
+  }
+
+  private tell(type: "draining" | "started" | "restarting" | "checking"): void {
+    this.send(runRecord(type, { Run: { ...factsOf(this.record, false), Saved: this.isSaved } }));
+  }
+
+  private addOutput(chunk: Uint8Array): void {
+    this.output.append(chunk);
+    this.record.outputBytes += chunk.length;
+  }
+
+  private addLateOutput(rest: Uint8Array): void {
+    const { record } = this;
+    // The record on the disk can be older than the output there.
+    record.outputBytes = Math.max(record.outputBytes, this.output.totalBytes);
+    for (const chunk of record.wasHandedOver ? [rest] : [gapMark, rest]) {
+      this.addOutput(chunk);
+      record.lateBytes += chunk.length;
+    }
+  }
+
+  private saveOutput(): void {
+    this.outputTimer?.cancel();
+    this.outputTimer = undefined;
+    this.deps.records.saveOutput(this.record.id, this.output.bytes());
+  }
+}
+
+/** Whether the script may have ended only because the system shuts down. */
+function isCutOff(ending: ScriptEnding | undefined): boolean {
+  return ending === undefined || ending.problem === "signal: terminated" || ending.exitCode === 143;
 }

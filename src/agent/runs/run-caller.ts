@@ -3,7 +3,7 @@
 import type { Channel, ChannelFailure } from "../../memberlist/calls/channel.ts";
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
-import { type RunRecord, type RunRequest, resultRecord } from "../../rpc/runs.ts";
+import { type RunRecord, type RunRequest, resultRecord, whyTooOld } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { decodeRunMessage, runMessageBytesMax, runService } from "./run-messages.ts";
 
@@ -45,8 +45,10 @@ export function callRun(
       const record = decodeRunMessage(commands.run.record, message);
       if (record === undefined) giveUp("invalid record");
       else if (record.Type === "result") finish(record);
-      else if (phase === "running") receive(record);
+      else if (phase === "running" || record.Type === "entry") receive(record);
       else if (phase === "asking" && record.Type === "ready") {
+        const tooOld = whyTooOld(request, record.Version);
+        if (tooOld !== undefined) return finish(resultRecord("refused", tooOld));
         phase = "running";
         channel.send(payload);
       }
@@ -64,5 +66,7 @@ function notStarted({ kind, detail }: ChannelFailure): RunRecord {
       "refused",
       "not supported: the member is HashiCorp Serf, serf-ts before 0.3.0, or not an agent",
     );
+  if (kind === "aborted" && detail === "invalid request")
+    return resultRecord("refused", "not supported: the member is serf-ts 0.3.0");
   return resultRecord(kind === "unreachable" || kind === "lost" ? "unreachable" : "refused", detail);
 }

@@ -22,6 +22,8 @@ export interface EventScript {
   readonly script: string;
   /** Without limits, a script can run for any time, and it shares the queue of all scripts for events. */
   readonly limits?: ScriptLimits;
+  /** The path of OpenSSH's file of allowed signers. Runs must be signed by one of them. */
+  readonly signers?: string;
   /**
    * Selects members. A member event must be about one of them. For user events, queries and runs, this node must be
    * one of them.
@@ -50,7 +52,7 @@ export interface InvalidScript {
   readonly hint?: string | undefined;
 }
 
-const keys = ["events", "script", "timeout", "concurrency", "tags"] as const;
+const keys = ["events", "script", "timeout", "concurrency", "tags", "signers"] as const;
 /** Each run is a shell with its own open files. */
 const concurrencyMax = 64;
 /** 24 hours, within the longest delay of Node's timers (24.8 days). */
@@ -99,7 +101,13 @@ function parseHandlerObject(text: string): readonly EventScript[] | InvalidScrip
   if ("problem" in limits) return limits;
   const about = readTags(handler["tags"]);
   if ("problem" in about) return about;
-  return withFilters(events, { script, limits, ...about });
+  const { signers } = handler;
+  if (signers === undefined) return withFilters(events, { script, limits, ...about });
+  if (typeof signers !== "string" || signers === "") return { problem: '"signers" must be the path of a file' };
+  const scripts = withFilters(events, { script, limits, signers, ...about });
+  return "problem" in scripts || scripts.every(({ filter }) => filter.event === "run")
+    ? scripts
+    : { problem: '"signers" works only with "events" like "run:deploy". Every member can send events and queries' };
 }
 
 function describeUnknown(key: string): string {

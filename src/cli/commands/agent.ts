@@ -162,6 +162,7 @@ async function runUntilEnd(
   });
   agent.seeds.keep(retryJoinPlan(config, log, giveUp));
   const plugins = startPlugins(agent, config, log);
+  agent.runs.noteReady();
   const exitCode = await superviseAgent({
     agent,
     onSignal: (receive) => signals.forwardTo(receive),

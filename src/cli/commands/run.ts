@@ -1,92 +1,19 @@
 import { messageOf } from "../../base/errors.ts";
-import { boolean, durationMs, integer, text, texts } from "../../base/options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { RunOptions, RunReport, RunTargets } from "../../client/runs/types.ts";
-import { runPayloadBytesMax, runPayloadTooLarge, runWaitMsMax } from "../../rpc/runs.ts";
+import { runPayloadBytesMax, runPayloadTooLarge } from "../../rpc/runs.ts";
 import { fail } from "../advice.ts";
-import { defineCommand, type Invocation, misused, type Terminal } from "../command.ts";
-import { formatOption, printableJson } from "../output.ts";
-import { rpcOptions } from "../rpc-options.ts";
-import { LiveView, labelLines, nameWidth } from "../run/live-view.ts";
+import { defineCommand, misused, type Terminal } from "../command.ts";
+import { printableJson } from "../output.ts";
+import { printRunList } from "../run/list.ts";
+import { LiveView } from "../run/live-view.ts";
+import { findMistake, type RunInvocation, runOptions } from "../run/options.ts";
+import { LabelledOutput } from "../run/output-lines.ts";
 import { exactly, formatRunCommand, summaryLines } from "../run/summary.ts";
 import { separateTags } from "../tags.ts";
 import { withAgent } from "../with-agent.ts";
-
-const runOptions = {
-  nodes: {
-    type: texts(),
-    default: [],
-    doc: "Run on members whose name matches. Repeatable.",
-    flag: "node",
-    refusesEmpty: true,
-    valueName: "regexp",
-    suggests: "members",
-  },
-  tags: {
-    type: texts(),
-    default: [],
-    doc: "Run on members whose tag matches. Repeatable. All must match. key=^$ selects members that lack the tag.",
-    flag: "tag",
-    refusesEmpty: true,
-    valueName: "key=regexp",
-  },
-  dryRun: {
-    type: boolean(),
-    default: false,
-    doc: "Only list the targets, and whether each has the handler.",
-    flag: "dry-run",
-    refusesEmpty: true,
-  },
-  batch: {
-    type: text(),
-    default: "",
-    doc: "Run in batches of this size, such as 2 or 25%.",
-    flag: "batch",
-    refusesEmpty: true,
-    valueName: "size",
-  },
-  pauseMs: { type: durationMs(0, runWaitMsMax), default: 0, doc: "Time between two batches.", flag: "pause" },
-  timeoutMs: {
-    type: durationMs(0, runWaitMsMax),
-    default: 0,
-    doc: "Stop each script after this time. With 0, only the timeout of its handler applies.",
-    flag: "timeout",
-  },
-  maxFailures: {
-    type: integer(0, 2 ** 31 - 1),
-    default: 0,
-    doc: "Start no more when more targets than this are not ok. Without this flag and -batch, all targets run.",
-    valueName: "number",
-    flag: "max-failures",
-    refusesEmpty: true,
-  },
-  waitHealthy: {
-    type: boolean(),
-    default: false,
-    doc: "After each script, wait until the member's checks have passed again.",
-    flag: "wait-healthy",
-    refusesEmpty: true,
-  },
-  healthTimeoutMs: {
-    type: durationMs(1, runWaitMsMax),
-    default: 60_000,
-    doc: "With -wait-healthy: a member has failed if its checks do not pass in this time.",
-    flag: "health-timeout",
-  },
-  result: {
-    type: text(),
-    default: "",
-    doc: "Run nothing, and print the results of an earlier run.",
-    flag: "result",
-    refusesEmpty: true,
-    valueName: "id",
-  },
-  format: formatOption("Output format: text, printed live, or json, printed at the end."),
-  ...rpcOptions,
-} as const;
-
-type RunInvocation = Invocation<typeof runOptions>;
 
 export const runCommand = defineCommand({
   name: "run",
@@ -96,9 +23,9 @@ export const runCommand = defineCommand({
     "Run the handler run:NAME on members, and print their output and results.",
     "Agents declare it with -event-handler=run:NAME=SCRIPT. The payload is the script's standard input. The payload - reads up to 16 MiB from standard input.",
     "Each target ends as ok, failed, timeout, refused, unreachable, unknown or skipped. The exit code is 0 only if there is a target and all are ok.",
-    "Ctrl-C starts no more scripts and waits for the running ones. A second Ctrl-C exits, and they continue.",
+    "Ctrl-C starts no more scripts and waits for the running ones. A second Ctrl-C, SIGTERM and SIGHUP end the command with its summary, and they continue. -cancel stops them.",
   ],
-  example: "run -tag role=web -batch 2 deploy v1.2.3",
+  example: "run -service web -batch 1 -drain 10s -wait-healthy deploy v1.2.3",
   options: runOptions,
   async run(invocation, terminal) {
     const { options } = invocation;
@@ -114,39 +41,28 @@ export const runCommand = defineCommand({
     const targets = {
       ...(options.nodes.length > 0 && { nodes: options.nodes }),
       ...(options.tags.length > 0 && { tags }),
+      ...(options.service !== "" && { service: options.service }),
     };
     // A closed pipe ends the process at once, as in `serf run deploy | head -1`. That is not a success.
     const { exitCode } = process;
     process.exitCode = 1;
-    const isRecall = options.result !== "";
-    const code = await withAgent(
-      options,
-      terminal,
-      isRecall ? "Error reading results" : "Nothing was run",
-      async (client) => {
-        const report = await (isRecall
-          ? client.runResult(options.result, targets)
+    const { cancel, list, result, sign } = options;
+    const failure = cancel ? "Nothing was cancelled" : list || result ? "Error reading results" : "Nothing was run";
+    const code = await withAgent(options, terminal, failure, async (client) => {
+      if (list) return printRunList(await client.listRuns(targets), options.format, terminal);
+      const report = await (cancel
+        ? client.cancelRun(cancel, { ...targets, sign: sign || undefined })
+        : result
+          ? client.runResult(result, targets)
           : follow(client, targets, invocation, terminal));
-        if (options.format === "json") terminal.print(printableJson(runReportJson(report)));
-        else printText(report, invocation, terminal);
-        return report.ok ? 0 : 1;
-      },
-    );
+      if (options.format === "json") terminal.print(printableJson(runReportJson(report)));
+      else printText(report, invocation, terminal);
+      return report.ok ? 0 : 1;
+    });
     process.exitCode = exitCode;
     return code;
   },
 });
-
-function findMistake({ options, given, args }: RunInvocation): string | undefined {
-  if (options.format !== "text" && options.format !== "json")
-    return `Invalid format: ${options.format}. Use text or json.`;
-  if ("result" in given) return args.length > 0 ? "-result takes the ID of a run, and no name or payload." : undefined;
-  if (args.length === 0) return "The name of a handler must be specified.";
-  if (args.length > 2) return "Too many arguments. Put a payload with spaces into quotes.";
-  if ("pauseMs" in given && !("batch" in given)) return "-pause needs -batch.";
-  if ("healthTimeoutMs" in given && !options.waitHealthy) return "-health-timeout needs -wait-healthy.";
-  return undefined;
-}
 
 /** Performs the run, and shows its progress. */
 async function follow(
@@ -157,7 +73,7 @@ async function follow(
 ): Promise<RunReport> {
   const [name = "", argument] = args;
   const payload = argument === "-" ? await readInput() : argument;
-  const { dryRun, pauseMs, timeoutMs, waitHealthy, healthTimeoutMs } = options;
+  const { drainMs, dryRun, pauseMs, timeoutMs, waitHealthy, waitRestart, healthTimeoutMs } = options;
   // The client checks the size.
   const size = (/^\d+$/.test(options.batch) ? Number(options.batch) : options.batch) as RunOptions["batch"];
   const view = new LiveView(name, terminal);
@@ -167,11 +83,17 @@ async function follow(
     view.note("Starting no more scripts, and waiting for the running ones. Press Ctrl-C again to exit.");
     stop.abort();
   });
+  terminal.onTerminate?.(() => leave.abort());
   try {
     return await client.run(name, payload, {
       ...targets,
       batch: "batch" in given ? size : undefined,
       maxFailures: "maxFailures" in given ? options.maxFailures : undefined,
+      minAvailable: "minAvailable" in given ? options.minAvailable : undefined,
+      restartTimeoutMs: "restartTimeoutMs" in given ? options.restartTimeoutMs : undefined,
+      sign: options.sign || undefined,
+      drainMs,
+      waitRestart,
       dryRun,
       pauseMs,
       timeoutMs,
@@ -184,6 +106,7 @@ async function follow(
         view.show(progress);
         await terminal.flushed();
       },
+      onNotice: (notice) => view.notice(notice),
     });
   } finally {
     view.end();
@@ -202,27 +125,26 @@ async function readInput(): Promise<Uint8Array> {
 }
 
 function printText(report: RunReport, invocation: RunInvocation, terminal: Terminal): void {
-  const { dryRun, result } = invocation.options;
-  const before = result === "" ? [] : rememberedOutput(report);
-  const after = result === "" && !dryRun ? nextSteps(report, invocation) : [];
-  for (const line of [...before, ...summaryLines(report.results, dryRun), report.problem, ...after])
+  const { cancel, dryRun, result } = invocation.options;
+  const { notes = [], problem, results, state } = report;
+  const lines = new LabelledOutput(
+    results.map(({ node }) => node),
+    terminal,
+  );
+  for (const { node, output, outputCut } of result === "" ? [] : results)
+    if (output !== "") lines.print(node, outputCut ? `[earlier output was cut]\n${output}` : output);
+  const isNew = result === "" && cancel === "" && !dryRun;
+  const underWay = result !== "" && state === "running" ? "The run is under way." : "";
+  const about = [...notes, problem, underWay].map(escapeUnprintable);
+  for (const line of [...summaryLines(results, dryRun), ...about, ...(isNew ? nextSteps(report, invocation) : [])])
     if (line !== "") terminal.print(line);
-}
-
-function rememberedOutput({ results }: RunReport): string[] {
-  const width = nameWidth(results.map(({ node }) => node));
-  return results
-    .filter(({ output }) => output !== "")
-    .map(({ node, output, outputCut }) =>
-      labelLines(node, width, outputCut ? `[earlier output was cut]\n${output}` : output),
-    );
 }
 
 function nextSteps({ id, results }: RunReport, { given, args }: RunInvocation): string[] {
   const rest = results.filter(({ status }) => status !== "ok");
   if (rest.length === 0) return [];
-  const { nodes, tags, rpcAddress } = given;
-  const recall = formatRunCommand(runOptions, { rpcAddress, nodes, tags, result: id }, []);
+  const { nodes, service, tags, rpcAddress } = given;
+  const recall = formatRunCommand(runOptions, { rpcAddress, nodes, tags, service, result: id }, []);
   const repeat = formatRunCommand(runOptions, { ...given, nodes: rest.map(({ node }) => exactly(node)) }, args);
   return [
     rest.some(({ status }) => status === "unknown")

@@ -1,8 +1,9 @@
 /** Shows a run while it lasts: the output of the members, and on a terminal a line of progress below it. */
 
 import { escapeUnprintable } from "../../base/unprintable.ts";
-import type { RunProgress } from "../../client/runs/types.ts";
+import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
 import type { Terminal } from "../command.ts";
+import { LabelledOutput } from "./output-lines.ts";
 
 /** A line without an end is printed in parts of about this length. */
 const lineLengthMax = 64 * 1024;
@@ -15,7 +16,7 @@ export class LiveView {
   private readonly rests = new Map<string, string>();
   private readonly active = new Map<string, string>();
   private readonly startedMs = performance.now();
-  private width = 0;
+  private lines: LabelledOutput | undefined;
   private total = 0;
   private done = 0;
   private notOk = 0;
@@ -35,8 +36,15 @@ export class LiveView {
       if (this.rests.get(node)) this.addOutput(node, "\n");
       this.active.delete(node);
       this.done += 1;
-      if (status !== "ok") this.notOk += 1;
+      if (status !== "ok") this.noteFailure(progress.result);
     } else this.active.set(progress.node, progress.kind === "checking" ? " (checks)" : "");
+    this.drawProgress();
+  }
+
+  notice(notice: RunNotice): void {
+    if (notice.kind === "waiting") this.note(escapeUnprintable(`Waiting: ${notice.reason}`));
+    else if (notice.kind === "phase") this.active.set(notice.node, ` (${notice.phase})`);
+    else if (notice.result.status === "failed") this.noteFailure(notice.result);
     this.drawProgress();
   }
 
@@ -52,11 +60,19 @@ export class LiveView {
     this.ticker = undefined;
   }
 
+  /** A pipe gets only the summary, which scripts read. */
+  private noteFailure({ node, reason, status }: RunResult): void {
+    this.notOk += 1;
+    if (this.terminal.screen === undefined || this.lines === undefined || status === "skipped") return;
+    this.eraseProgress();
+    this.terminal.print(escapeUnprintable(`${node} ${status === "failed" ? "failed" : `is ${status}`}: ${reason}`));
+  }
+
   private begin(id: string, nodes: readonly string[]): void {
     if (nodes.length === 0) return;
     const { screen, environment } = this.terminal;
     this.total = nodes.length;
-    this.width = nameWidth(nodes);
+    this.lines = new LabelledOutput(nodes, this.terminal);
     this.terminal.print(`Run ${id}: ${this.title} on ${nodes.length} ${nodes.length === 1 ? "member" : "members"}`);
     if (screen !== undefined && environment["TERM"] !== "dumb")
       this.ticker = setInterval(() => this.drawProgress(), 1000);
@@ -70,7 +86,7 @@ export class LiveView {
     this.rests.set(node, all.slice(end));
     if (end === 0) return;
     this.eraseProgress();
-    this.terminal.print(labelLines(node, this.width, all.slice(0, end)));
+    this.lines?.print(node, all.slice(0, end));
   }
 
   private drawProgress(): void {
@@ -88,26 +104,4 @@ export class LiveView {
   private eraseProgress(): void {
     if (this.ticker !== undefined) this.terminal.screen?.write(eraseLine);
   }
-}
-
-export function nameWidth(nodes: readonly string[]): number {
-  return nodes.reduce((width, node) => Math.max(width, escapeUnprintable(node).length), 0);
-}
-
-/** Puts the member's name before each line. Escapes also in a pipe, because that often ends at a terminal. */
-export function labelLines(node: string, width: number, text: string): string {
-  const label = `${escapeUnprintable(node).padEnd(width)} | `;
-  const lines = escapeControls(text.replace(/\r\n?/g, "\n")).split("\n");
-  if (lines.at(-1) === "") lines.pop();
-  return label + lines.join(`\n${label}`);
-}
-
-const escapes = new Map<string, string>();
-
-/** Keeps tabs and line feeds. Binary output has millions of control characters, often in a row. */
-function escapeControls(text: string): string {
-  return text.replace(/([^\P{Cc}\n\t])\1{0,255}/gu, (row, character: string) => {
-    if (!escapes.has(character)) escapes.set(character, escapeUnprintable(character));
-    return escapes.get(character)!.repeat(row.length);
-  });
 }

@@ -1,12 +1,22 @@
-import type { RunReport } from "./types.ts";
+import type { RunReport, RunResult, RunState } from "./types.ts";
+
+/** For a run that is over. Targets that were skipped because of an unknown result do not make it a failure. */
+export function stateOf(ok: boolean, results: readonly RunResult[], isComplete = true): RunState {
+  if (ok) return "ok";
+  const isOpen = !isComplete || results.some(({ status }) => status === "unknown");
+  return isOpen && results.every(({ status }) => ["ok", "skipped", "unknown"].includes(status)) ? "unknown" : "failed";
+}
 
 /** Returns the report as `serf run -format=json` prints it. */
-export function runReportJson({ id, ok, problem, results }: RunReport) {
+export function runReportJson({ id, name, notes, ok, problem, results, state }: RunReport) {
   return {
     id,
     ok,
     problem,
-    results: results.map(({ node, status, exitCode, reason, output, outputCut, durationMs }) => ({
+    name,
+    state,
+    notes,
+    results: results.map(({ node, status, exitCode, reason, output, outputCut, durationMs, phase }) => ({
       node,
       status,
       exit_code: exitCode ?? null,
@@ -14,6 +24,7 @@ export function runReportJson({ id, ok, problem, results }: RunReport) {
       output,
       output_cut: outputCut,
       duration_ms: durationMs,
+      phase,
     })),
   };
 }

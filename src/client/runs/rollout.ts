@@ -1,6 +1,7 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
 import type { RunStatus } from "../../rpc/runs.ts";
+import type { HealthGate } from "./health-gate.ts";
 import type { RunOptions, RunResult } from "./types.ts";
 
 /** Each target takes an open file of the local agent. */
@@ -15,41 +16,64 @@ export interface RolloutSteps {
   whyStop(): string | undefined;
   /** Called once for each target. */
   settle(result: RunResult): void;
+  /** Signs for the targets that would run. They are then asked again. If it rejects, so does the rollout. */
+  readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
+  /** Takes the place of `pause`, and chooses the batches. */
+  readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause"> | undefined;
+  /** The number of targets that were ok, and have failed since. */
+  fallenCount?(): number;
+  /** The target that goes last, and alone. */
+  readonly last?: string | undefined;
 }
 
-/** Asks each node to run at most once. */
-export async function rollOut(
-  nodes: readonly string[],
-  { batch, maxFailures = batch === undefined ? Infinity : 0, dryRun }: RunOptions,
-  steps: RolloutSteps,
-): Promise<void> {
+/** Asks each node to run at most once. Resolves to a problem of the whole run, or to an empty string. */
+export async function rollOut(nodes: readonly string[], options: RunOptions, steps: RolloutSteps): Promise<string> {
+  const { batch, maxFailures = batch === undefined ? Infinity : 0, dryRun, pauseMs = 0 } = options;
+  const { gate, last } = steps;
   const open = new Set(nodes);
   let failures = 0;
+  let blocked: string | undefined;
   const settle = (result: RunResult): void => {
     open.delete(result.node);
     if (result.status !== "ok" && result.status !== "skipped") failures += 1;
     steps.settle(result);
   };
-  const whyStop = (): string | undefined =>
-    failures > maxFailures ? `stopped after ${failures} ${failures === 1 ? "failure" : "failures"}` : steps.whyStop();
-
-  // A run that would stop halfway at a missing handler does not begin.
-  if (dryRun || maxFailures < Infinity) {
-    await forEachTarget(nodes, async (node) => {
+  const whyFailed = (): string | undefined => {
+    const count = failures + (steps.fallenCount?.() ?? 0);
+    return count > maxFailures ? `stopped after ${count} ${count === 1 ? "failure" : "failures"}` : undefined;
+  };
+  const whyStop = (): string | undefined => whyFailed() ?? steps.whyStop() ?? blocked;
+  const isStopped = (): boolean => whyStop() !== undefined;
+  const askAll = (): Promise<void> =>
+    forEachTarget([...open], async (node) => {
       if (steps.whyStop() !== undefined) return;
       const result = await steps.ask(node, "dry-run");
       if (dryRun || result.status !== "skipped") settle(result);
     });
+
+  // A run that would stop halfway at a missing handler, or at a target that cannot obey its options, does not begin.
+  if (dryRun || maxFailures < Infinity || batch !== undefined || options.drainMs || options.waitRestart || steps.sign)
+    await askAll();
+  if (steps.sign !== undefined && !dryRun && open.size > 0 && !isStopped()) {
+    await steps.sign([...open]);
+    await askAll();
   }
-  const ready = dryRun ? [] : [...open];
   const size = batchSize(batch, nodes.length);
-  for (let at = 0; at < ready.length && whyStop() === undefined; at += size) {
-    if (at > 0) await steps.pause();
-    await forEachTarget(ready.slice(at, at + size), async (node) => {
-      if (whyStop() === undefined) settle(await steps.ask(node, "run"));
-    });
+  for (let isFirst = true; !dryRun && open.size > 0 && !isStopped(); isFirst = false) {
+    if (!isFirst) await (gate?.pause(pauseMs, isStopped) ?? steps.pause());
+    const pending = [...open].filter((node) => node !== last || open.size === 1);
+    const next = (await gate?.choose(pending, size, isStopped)) ?? pending.slice(0, size);
+    if (typeof next === "string") blocked = next;
+    else
+      await forEachTarget(next, async (node) => {
+        if (!isStopped()) settle(await steps.ask(node, "run"));
+      });
   }
+  const isOver = () =>
+    open.size > 0 || whyFailed() !== undefined || Boolean(options.stopSignal?.aborted || options.signal?.aborted);
+  const problem = await gate?.conclude(isOver);
   for (const node of open) settle(emptyResult(node, "skipped", whyStop() ?? ""));
+  return problem ?? "";
 }
 
 /** A share is rounded down, so that no more members are out of service than the operator allowed. */

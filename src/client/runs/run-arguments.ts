@@ -3,6 +3,7 @@
 import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../async/arguments.ts";
 import { SerfError } from "../../base/errors.ts";
 import { orList } from "../../base/or-list.ts";
+import { isServiceName } from "../../base/services.ts";
 import { runPayloadBytesMax, runPayloadTooLarge, runWaitMsMax } from "../../rpc/runs.ts";
 import type { RunOptions, RunTargets } from "./types.ts";
 
@@ -26,6 +27,13 @@ const checks: Checks = {
     for (const [tag, value] of Object.entries(tags)) expect(value !== undefined, emptyTag(tag));
     expectList(name, Object.values(tags).flat());
   },
+  service: (name, service) => {
+    expectText(name, service);
+    expect(
+      isServiceName(service),
+      `${JSON.stringify(service)} is not the name of a service. "serf services" lists them`,
+    );
+  },
   batch: (name, batch) => {
     const isShare = /^\d+(\.\d+)?%$/.test(String(batch));
     const size = Number.parseFloat(String(batch));
@@ -37,11 +45,20 @@ const checks: Checks = {
   maxFailures: (name, value) => expectNumber(name, value, 0),
   waitHealthy: flag,
   healthTimeoutMs: (name, value) => expectNumber(name, value, 1, runWaitMsMax),
+  minAvailable: (name, value) => expectNumber(name, value, 0),
+  drainMs: time,
+  waitRestart: flag,
+  restartTimeoutMs: (name, value) => expectNumber(name, value, 1, runWaitMsMax),
+  sign: (name, path) => {
+    expectText(name, path);
+    expect(path !== "", `${name} must be the path of an SSH key`);
+  },
   dryRun: flag,
   user: expectLabel,
   stopSignal: signal,
   signal,
   onProgress: expectFunction,
+  onNotice: expectFunction,
 };
 
 /** Also refuses unknown options: with a mistyped filter or batch, the script would run everywhere at once. */
@@ -53,11 +70,16 @@ export function checkRunOptions(options: RunOptions): void {
 }
 
 /** An empty selection is usually an unset variable, or a filter that found nothing. It must not select everyone. */
-export function checkSelection({ nodes, tags }: RunTargets): void {
+export function checkSelection(targets: RunTargets): void {
+  const { nodes, service, tags } = targets;
   const leaveOut = "To run on all members, leave the selection out";
+  expect(service !== undefined || !Object.hasOwn(targets, "service"), `the service is undefined. ${leaveOut}`);
   expect(nodes?.length !== 0, `the list of nodes is empty. ${leaveOut}`);
   const conditions = Object.entries(tags ?? {});
-  expect(tags === undefined || conditions.length > 0 || nodes !== undefined, `the tags are empty. ${leaveOut}`);
+  expect(
+    tags === undefined || conditions.length > 0 || (nodes ?? service) !== undefined,
+    `the tags are empty. ${leaveOut}`,
+  );
   for (const [tag, given] of conditions) {
     const expressions = [given].flat();
     expect(expressions.length > 0 && !expressions.some(hasEmptyChoice), emptyTag(tag));

@@ -2,33 +2,44 @@
 
 import { SerfError } from "../../base/errors.ts";
 import { whyNotJoined } from "../../base/join-state.ts";
+import { serviceNamesIn } from "../../base/services.ts";
 import { asWhole } from "../../base/whole-expression.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunTargets } from "./types.ts";
 
-export interface FoundTargets {
+export interface Selected {
   /** Sorted, with web-2 before web-10. Members that leave or have left are not targets. */
   readonly nodes: readonly string[];
   /** The targets that are marked as failed. */
   readonly failed: ReadonlySet<string>;
-  /** Why there is no target. Otherwise empty. */
+  /** Why there is no target, or which name is missing among them. Otherwise empty. */
   readonly problem: string;
+  /** The members that were named, and that tags or service leave out. */
+  readonly notes: readonly string[];
+}
+
+export interface FoundTargets extends Selected {
+  /** The name of the local agent. */
+  readonly self: string | undefined;
 }
 
 /** Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know the members yet. */
-export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: RunTargets): Promise<FoundTargets> {
-  await expectCluster(link, nodes);
+export async function findTargets(link: AgentLink, targets: RunTargets): Promise<FoundTargets> {
+  const [self, selected] = await Promise.all([expectCluster(link, targets.nodes ?? []), select(link, targets)]);
+  return { ...selected, self };
+}
+
+export async function select(link: AgentLink, { nodes = [], service, tags = {} }: RunTargets): Promise<Selected> {
   const match = async (Name: string, Tags = {}): Promise<MemberRecord[]> =>
     (await link.call("members-filtered", { Name, Status: "(alive|failed)", Tags })).Members;
   const all = await match("");
   const byName = new Map(all.map((member) => [member.Name, [member]]));
   // A repeated run can name thousands of members, and the agent would compare each name with each member.
-  const matchName = (name: string) =>
-    /^([\w-]|\\\.)+$/.test(name) ? (byName.get(name.replaceAll("\\", "")) ?? []) : match(asWhole(name));
+  const matchName = (name: string) => (isPlain(name) ? (byName.get(unescaped(name)) ?? []) : match(asWhole(name)));
   const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [all];
   // A mistyped name among several must not pass as a complete run.
-  const absent = nodes.filter((_, index) => named[index]?.length === 0).map((name) => JSON.stringify(name));
+  const absent = nodes.filter((_, index) => named[index]?.length === 0);
   let members = absent.length > 0 ? [] : named.flat();
   for (const [tag, expressions] of Object.entries(tags)) {
     for (const expression of [expressions].flat()) {
@@ -36,23 +47,50 @@ export async function findTargets(link: AgentLink, { nodes = [], tags = {} }: Ru
       members = members.filter(({ Name }) => tagged.has(Name));
     }
   }
-  const what = absent.length > 0 ? ` the name ${absent.join(" or ")}` : "";
+  if (service !== undefined) members = members.filter(({ Tags }) => serviceNamesIn(Tags).includes(service));
+  const chosen = namesOf(members);
+  const listed = [...new Set(nodes.flatMap(namesIn))];
+  // A dot in a name matches any character.
+  const isMember = (name: string) =>
+    byName.has(name) || (name.includes(".") && all.some(({ Name }) => fits(Name, name)));
+  const missing = absent.length > 0 ? absent : listed.filter((name) => !isMember(name));
+  const what = missing.length > 0 ? ` the name ${missing.map((name) => JSON.stringify(name)).join(" or ")}` : "";
+  const leftOut = chosen.size === 0 ? [] : listed.filter((name) => byName.has(name) && !chosen.has(name));
   return {
-    nodes: sortNaturally([...namesOf(members)]),
+    nodes: sortNaturally([...chosen]),
     failed: namesOf(members.filter(({ Status }) => Status === "failed")),
-    problem: members.length > 0 ? "" : `No members match${what}. "serf members" lists them.`,
+    problem: chosen.size > 0 && missing.length === 0 ? "" : `No members match${what}. "serf members" lists them.`,
+    notes: leftOut.map((name) => `${name} was named, but is left out: it lacks the tags or the service.`),
   };
 }
 
-/** An agent that has not met its cluster lists only itself, and a run on that list would look complete. */
-async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<void> {
+function isPlain(expression: string): boolean {
+  return /^([\w-]|\\\.)+$/.test(expression);
+}
+
+function unescaped(expression: string): string {
+  return expression.replaceAll("\\", "");
+}
+
+/** The names that an expression such as "web-1|web-2" spells out. */
+function namesIn(expression: string): string[] {
+  const choices = expression.replace(/^\(([^()]*)\)$/, "$1").split("|");
+  return choices.every((choice) => /^(\\?\.|[\w-])+$/.test(choice)) ? choices.map(unescaped) : [];
+}
+
+function fits(name: string, dotted: string): boolean {
+  return name.length === dotted.length && [...dotted].every((letter, at) => letter === "." || letter === name[at]);
+}
+
+/** An agent that has not met its cluster lists only itself, and a run on that list would look complete. Returns its name. */
+async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<string | undefined> {
   const stats = await link.call("stats", undefined);
   const name = stats["agent"]?.["name"];
   // A run on this node needs no cluster. But with two nodes of one name, it would not reach the one that the members use.
   const unlisted = whyNotJoined({ serf: stats["serf"] });
   if (unlisted !== undefined)
     throw new SerfError("AGENT_ERROR", `the agent ${unlisted}. Run "serf wait -joined" first`);
-  if (nodes.length === 1 && nodes[0] === name) return;
+  if (nodes.length === 1 && nodes[0] === name) return name;
   const alone = `or run on this node alone with -node=${name}`;
   const why = whyNotJoined(stats);
   if (why !== undefined)
@@ -63,6 +101,7 @@ async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise
       "AGENT_ERROR",
       `the agent is the only seed, and has met no member. Run "serf wait -members=2" first, ${alone}`,
     );
+  return name;
 }
 
 function namesOf(members: readonly MemberRecord[]): Set<string> {
@@ -70,7 +109,7 @@ function namesOf(members: readonly MemberRecord[]): Set<string> {
 }
 
 /** The order does not depend on the locale. */
-function sortNaturally(names: readonly string[]): string[] {
+export function sortNaturally(names: readonly string[]): string[] {
   const keyOf = (name: string) => `${name.replace(/\d+/g, (digits) => digits.padStart(20, "0"))}\0${name}`;
   const keyed = names.map((name) => ({ name, key: keyOf(name) }));
   return keyed.sort((a, b) => (a.key < b.key ? -1 : 1)).map(({ name }) => name);

@@ -1,7 +1,7 @@
-import type { RunStatus } from "../../rpc/runs.ts";
+import type { RunPhase, RunStatus } from "../../rpc/runs.ts";
 
 /**
- * Selects members by RE2 expressions that match the whole value. Leave both out to select all members. A run refuses an
+ * Selects members by RE2 expressions that match the whole value. Leave all out to select all members. A run refuses an
  * empty list or expression, and `tags: {}` without `nodes`.
  */
 export interface RunTargets {
@@ -9,6 +9,8 @@ export interface RunTargets {
   readonly nodes?: readonly string[];
   /** The tags must match all of these. "^$" selects members that lack a tag. */
   readonly tags?: Readonly<Record<string, string | readonly string[]>>;
+  /** The member must have this service, in any health. */
+  readonly service?: string;
 }
 
 /** The options of a run. Times are at most 24 hours. */
@@ -25,6 +27,16 @@ export interface RunOptions extends RunTargets {
   readonly waitHealthy?: boolean | undefined;
   /** The time limit of `waitHealthy` for each target. Default: one minute. */
   readonly healthTimeoutMs?: number | undefined;
+  /** With `batch`, and `waitHealthy` or `drainMs`: the available instances that each service keeps. Default: 1. */
+  readonly minAvailable?: number | undefined;
+  /** Takes a target out of its pools for this time before its script, and until its checks pass. */
+  readonly drainMs?: number | undefined;
+  /** A target is ok only when its agent has started anew. The client's own member goes last. */
+  readonly waitRestart?: boolean | undefined;
+  /** The longest wait for a target that restarts or is silent. Default: 10 minutes with `waitRestart`, otherwise one. */
+  readonly restartTimeoutMs?: number | undefined;
+  /** The path of an SSH key that signs the order. A public key stands for its private one in ssh-agent. */
+  readonly sign?: string | undefined;
   /** Runs nothing. Targets that would run are "skipped", and the report is ok if all would. */
   readonly dryRun?: boolean | undefined;
   /** The caller's name in the logs of the agents. Default: the user of this process. */
@@ -38,7 +50,18 @@ export interface RunOptions extends RunTargets {
    * it throws or rejects, the run ends as with `signal`.
    */
   readonly onProgress?: ((progress: RunProgress) => unknown) | undefined;
+  /** Receives the news that `onProgress` has no kind for. */
+  readonly onNotice?: ((notice: RunNotice) => void) | undefined;
 }
+
+/** "waiting": why the run does not go on. "revised": a result that replaces an earlier one, or one of a new target. */
+export type RunNotice =
+  | { readonly kind: "waiting"; readonly reason: string }
+  | { readonly kind: "phase"; readonly node: string; readonly phase: RunPhase }
+  | { readonly kind: "revised"; readonly result: RunResult };
+
+/** "unknown": nothing is known to have failed, but a result is missing. */
+export type RunState = "running" | "ok" | "failed" | "unknown";
 
 /** A step of a run. "targets" comes first, and each target has one "result". "checking": it waits for its checks. */
 export type RunProgress =
@@ -61,6 +84,8 @@ export interface RunResult {
   readonly outputCut: boolean;
   /** The time of the script and of the wait for checks. 0 if it is not known. */
   readonly durationMs: number;
+  /** Set if the status is "unknown" only because the run is under way. */
+  readonly phase?: RunPhase;
 }
 
 /** The results of a run. */
@@ -72,4 +97,28 @@ export interface RunReport {
   readonly problem: string;
   /** Sorted by name. */
   readonly results: readonly RunResult[];
+  readonly state?: RunState;
+  /** The handler, if it is known. */
+  readonly name?: string;
+  /** Members that were named, but not selected. */
+  readonly notes?: readonly string[];
+}
+
+/** A run as its targets remember it. Its results have no output. */
+export interface ListedRun extends Required<Omit<RunReport, "notes">> {
+  /** In milliseconds since 1970. */
+  readonly startedMs: number;
+  /** The verified name. Empty if the order was not signed. */
+  readonly signer: string;
+  /** The caller's user and member, as it claims. */
+  readonly user: string;
+  readonly from: string;
+}
+
+/** The runs that members remember. */
+export interface RunList {
+  /** Newest first. */
+  readonly runs: readonly ListedRun[];
+  /** The members that could not tell, with the reason. */
+  readonly unanswered: readonly Pick<RunResult, "node" | "reason">[];
 }

@@ -1,0 +1,52 @@
+/** Whether a run may use a handler on this node. Both functions are pure. */
+
+import { nearestWord } from "../../base/nearest-word.ts";
+import { describeCaller } from "../../rpc/runs.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
+import { type EventScript, hasCommand } from "../scripts/event-handler.ts";
+import type { Hold } from "./holds.ts";
+import type { StoredRun } from "./run-records.ts";
+
+/** Returns the handler, or the reason for a refusal. */
+export function chooseHandler(scripts: readonly EventScript[], name: string, self: SerfMember): EventScript | string {
+  const all = scripts.filter(({ filter }) => filter.event === "run");
+  const named = all.filter(({ filter }) => filter.name === name);
+  if (named.length === 0) {
+    const nearest = nearestWord(
+      name,
+      all.map(({ filter }) => filter.name),
+    );
+    const advice = nearest === undefined ? `Add -event-handler=run:${name}=SCRIPT` : `Did you mean "${nearest}"?`;
+    return `no handler run:${name}. ${advice}`;
+  }
+  const [handler, second] = named.filter(({ members }) => members?.matches(self) ?? true);
+  if (handler === undefined) return `the tags of the handler run:${name} do not match this node`;
+  if (second !== undefined) return `several handlers run:${name} apply. Keep one`;
+  return hasCommand(handler)
+    ? handler
+    : `the handler run:${name} has no script. Write -event-handler=run:${name}=SCRIPT`;
+}
+
+export interface Claim {
+  readonly id: string;
+  readonly name: string;
+  readonly concurrency: number;
+  /** Since when the run has held the handler, and the present, by this node's wall clock. */
+  readonly sinceMs: number;
+  readonly nowMs: number;
+}
+
+/** Returns the reason for a refusal if other runs have the handler. */
+export function whyTaken(claim: Claim, runs: readonly StoredRun[], holds: readonly Hold[]): string | undefined {
+  const isRival = ({ id, name }: Hold | StoredRun) => name === claim.name && id !== claim.id;
+  const busy = runs.filter((run) => isRival(run) && run.phase !== "done").map(({ id }) => id);
+  const held = holds.filter((hold) => isRival(hold) && !busy.includes(hold.id));
+  if (busy.length + held.length >= claim.concurrency) {
+    const [first] = held;
+    if (busy.length > 0 || first === undefined) return `busy with run ${busy.join(", ")}`;
+    return `held by the rolling run ${first.id} of ${describeCaller({ From: first.from, Signer: first.signer, User: first.user })}`;
+  }
+  // The hold had lapsed meanwhile. To go on would put an older version over a newer one.
+  const later = runs.find((run) => isRival(run) && run.scriptMs > claim.sinceMs && run.scriptMs <= claim.nowMs);
+  return later === undefined || claim.concurrency > 1 ? undefined : `overtaken by run ${later.id}`;
+}

@@ -1,0 +1,45 @@
+/** A lasting script that a former process of the agent has started. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { endSession, isRunning } from "../../host/processes.ts";
+import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
+import { describeExit, type ScriptRun, stopGraceMsDefault } from "../scripts/script-run.ts";
+
+const pollMs = 100;
+/** The keeper writes its file when the script's output has closed. */
+const keeperMs = 200;
+
+export type ScriptEnding = Pick<ScriptRun, "exitCode" | "problem" | "survives">;
+
+export interface FollowedScript {
+  /** Resolves to undefined if the script is gone without an exit code. */
+  readonly ended: Promise<ScriptEnding | undefined>;
+  resume(): void;
+  /** Returns false if it had already ended. */
+  stop(): boolean;
+  unref(): void;
+}
+
+/** After a boot, the id of its process means nothing. */
+export function adoptScript(files: LastingFiles | undefined, isSameBoot: boolean): FollowedScript {
+  const left = new AbortController();
+  const leader = isSameBoot && files !== undefined ? readNotes(files).leader : undefined;
+  const runs = (): boolean => leader !== undefined && isRunning(leader);
+  let stopped: Promise<boolean> | undefined;
+  const follow = async (): Promise<ScriptEnding | undefined> => {
+    while (runs() && stopped === undefined && !left.signal.aborted) await sleep(pollMs, undefined, { ref: false });
+    if (stopped !== undefined && !(await stopped)) return { exitCode: undefined, problem: undefined, survives: true };
+    await sleep(keeperMs);
+    const ending = files && readNotes(files).ending;
+    return ending && { exitCode: ending.code ?? undefined, problem: describeExit(ending.code, ending.signal) };
+  };
+  return {
+    ended: follow(),
+    resume: () => undefined,
+    stop: () => {
+      if (runs()) stopped ??= endSession(leader!.pid, stopGraceMsDefault, left.signal);
+      return stopped !== undefined;
+    },
+    unref: () => left.abort(),
+  };
+}

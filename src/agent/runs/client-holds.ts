@@ -1,0 +1,34 @@
+/** Frees the targets that an RPC client holds when its connection ends, so that the next run need not wait for a lapse. */
+
+import { type RunRecord, type RunRequest, runRequest } from "../../rpc/runs.ts";
+
+/** Further holds lapse by themselves. */
+const holdsMax = 65_536;
+const releasesAtOnce = 64;
+
+export class ClientHolds {
+  private readonly send: (request: RunRequest) => Promise<void>;
+  private readonly holds = new Map<string, { readonly client: object; readonly release: RunRequest }>();
+
+  constructor(send: (request: RunRequest) => Promise<void>) {
+    this.send = send;
+  }
+
+  /** Takes each request with its result. A release can come over another connection. */
+  note(client: object, { Action, ID, Name, Node }: RunRequest, { Nonce, Status }: RunRecord): void {
+    const key = JSON.stringify([ID, Node]);
+    if (Action === "release" && Status === "skipped") this.holds.delete(key);
+    else if (Nonce !== "" && this.holds.size < holdsMax)
+      this.holds.set(key, { client, release: runRequest("release", ID, { Name, Node, Nonce }) });
+  }
+
+  release(client: object): void {
+    const own = [...this.holds].filter(([, hold]) => hold.client === client);
+    for (const [key] of own) this.holds.delete(key);
+    const queue = own.values();
+    const work = async (): Promise<void> => {
+      for (const [, { release }] of queue) await this.send(release);
+    };
+    for (const _ of own.slice(0, releasesAtOnce)) void work();
+  }
+}

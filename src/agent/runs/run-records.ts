@@ -1,0 +1,204 @@
+/**
+ * A target's records of its runs. With a data directory, each has up to four files in its folder `runs`: the record,
+ * the end of the output, and those of a lasting script. The payload can be a secret, and is not kept.
+ */
+
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { rm, writeFile } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import * as v from "valibot";
+import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
+import { describeFileFailure } from "../../host/file-failure.ts";
+import { makePrivateDirectory, replaceFile } from "../../host/replace-file.ts";
+import { hashOf } from "../../rpc/run-orders.ts";
+import { runStatuses } from "../../rpc/runs.ts";
+import { emptyNotes, type LastingFiles } from "../scripts/lasting-script.ts";
+
+/** Runs under way are always kept. */
+export const recordsMax = 64;
+const extensions = ["record", "output", "notes", "rest", "new"] as const;
+const mode = 0o600;
+
+const text = v.string();
+const number = v.number();
+const schema = v.object({
+  version: v.literal(1),
+  id: text,
+  name: text,
+  /** `user` and `from` are claims of the caller. */
+  user: text,
+  from: text,
+  signer: text,
+  /** Only its caller knows it. Empty if the run held no handler. */
+  nonce: text,
+  targets: number,
+  payloadBytes: number,
+  /** Both in milliseconds since 1970. The second is 0 until the script starts. */
+  startedMs: number,
+  scriptMs: number,
+  /** A limit of 0 is not asked for. */
+  plan: v.object({ drainMs: number, timeoutMs: number, restartMs: number, healthMs: number }),
+  boot: text,
+  wasInMaintenance: v.boolean(),
+  /** An agent has ended in an orderly way since the script's start. */
+  wasHandedOver: v.boolean(),
+  /** The script is being stopped at its time limit. */
+  isLate: v.boolean(),
+  cancelledBy: text,
+  phase: v.picklist(["draining", "running", "restarting", "checking", "done"]),
+  status: v.picklist(runStatuses),
+  reason: text,
+  exitCode: number,
+  durationMs: number,
+  outputBytes: number,
+  /** The end of the output that no agent has sent live. */
+  lateBytes: number,
+  /** What the caller found wrong with the whole run. */
+  problem: text,
+});
+
+export type StoredRun = v.InferOutput<typeof schema>;
+type Order = Pick<StoredRun, "id" | "name" | "user" | "from" | "signer" | "nonce" | "targets">;
+
+export function newRecord({ id, name, user, from, signer, nonce, targets }: Order, startedMs: number): StoredRun {
+  return {
+    ...{ version: 1, id, name, user, from, signer, nonce, targets, startedMs, payloadBytes: 0, scriptMs: 0 },
+    plan: { drainMs: 0, timeoutMs: 0, restartMs: 0, healthMs: 0 },
+    ...{ boot: "", wasInMaintenance: false, wasHandedOver: false, isLate: false, cancelledBy: "", problem: "" },
+    ...{ phase: "done", status: "unknown", reason: "", exitCode: -1, durationMs: 0, outputBytes: 0, lateBytes: 0 },
+  };
+}
+
+export class RunRecords {
+  /** Undefined without a data directory. */
+  private readonly folder: string | undefined;
+  private readonly warn: (message: string) => void;
+  /** Oldest first. */
+  private readonly runs = new Map<string, StoredRun>();
+  private readonly outputs = new Map<string, Uint8Array>();
+  private writing: Promise<unknown> = Promise.resolve();
+
+  /** A record that cannot be read is left out with a warning. */
+  constructor(dataDir: string, warn: (message: string) => void) {
+    this.folder = dataDir === "" ? undefined : resolve(dataDir, "runs");
+    this.warn = warn;
+    for (const run of this.load().sort((a, b) => a.startedMs - b.startedMs)) this.runs.set(run.id, run);
+  }
+
+  get hasFolder(): boolean {
+    return this.folder !== undefined;
+  }
+
+  /** Oldest first. */
+  all(): StoredRun[] {
+    return [...this.runs.values()];
+  }
+
+  get(id: string): StoredRun | undefined {
+    return this.runs.get(id);
+  }
+
+  add(run: StoredRun): void {
+    this.runs.set(run.id, run);
+    const ended = this.all().filter(({ phase }) => phase === "done");
+    for (const { id } of ended.slice(0, Math.max(0, this.runs.size - recordsMax))) {
+      this.runs.delete(id);
+      this.outputs.delete(id);
+      void this.write(() => Promise.all(extensions.map((extension) => rm(this.path(id, extension), { force: true }))));
+    }
+  }
+
+  /** Resolves to whether the record is on the disk. */
+  save(run: StoredRun): Promise<boolean> {
+    return this.write(async () => {
+      const content = utf8Encode(JSON.stringify(run));
+      await replaceFile(this.path(run.id, "record"), { content, mode, temporaryFor: () => this.path(run.id, "new") });
+    });
+  }
+
+  /** Like `save`, and makes room for the notes of the script. */
+  async saveFirst(run: StoredRun): Promise<boolean> {
+    return (await this.write(() => writeFile(this.path(run.id, "notes"), emptyNotes, { mode }))) && this.save(run);
+  }
+
+  /** Undefined without a data directory, and where scripts cannot outlive the agent. */
+  lastingFiles(id: string): LastingFiles | undefined {
+    if (!this.hasFolder || process.platform !== "linux") return undefined;
+    return { notes: this.path(id, "notes"), rest: this.path(id, "rest") };
+  }
+
+  output(id: string): Uint8Array {
+    return this.outputs.get(id) ?? this.read(id, "output");
+  }
+
+  /** The output that the keeper of a lasting script has read. */
+  rest(id: string): Uint8Array {
+    return this.read(id, "rest");
+  }
+
+  saveOutput(id: string, output: Uint8Array): void {
+    this.outputs.set(id, output);
+    if (output.length > 0) void this.write(() => writeFile(this.path(id, "output"), output, { mode }));
+  }
+
+  /** Resolves when all changes are written, or have failed. */
+  async flush(): Promise<void> {
+    await this.writing;
+  }
+
+  /** One at a time, so that no older content wins. */
+  private write(change: () => Promise<unknown>): Promise<boolean> {
+    const { folder } = this;
+    if (folder === undefined) return Promise.resolve(false);
+    const written = this.writing.then(async () => {
+      try {
+        makePrivateDirectory(folder);
+        await change();
+        return true;
+      } catch (error) {
+        this.warn(`Cannot save the record of a run: ${describeFileFailure(error)}`);
+        return false;
+      }
+    });
+    this.writing = written;
+    return written;
+  }
+
+  private read(id: string, extension: "output" | "rest"): Uint8Array {
+    try {
+      return this.hasFolder ? readFileSync(this.path(id, extension)) : emptyBytes;
+    } catch {
+      return emptyBytes;
+    }
+  }
+
+  /** The caller chooses the ID, so it is not part of the name. */
+  private path(id: string, extension: (typeof extensions)[number]): string {
+    return join(this.folder!, `${hashOf(utf8Encode(id)).slice(0, 24)}.${extension}`);
+  }
+
+  private load(): StoredRun[] {
+    const { folder } = this;
+    try {
+      const names = folder === undefined ? [] : readdirSync(folder);
+      const stemOf = (name: string) => /^([\da-f]{24})\./.exec(name)?.[1];
+      // A full disk or a crash can leave files without a record.
+      for (const name of names.filter((one) => stemOf(one) && !names.includes(`${stemOf(one)}.record`)))
+        rmSync(join(folder!, name), { force: true });
+      return names.filter((name) => name.endsWith(".record")).flatMap((name) => this.loadOne(join(folder!, name)));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ENOENT")
+        this.warn(`Cannot read the records of runs: ${describeFileFailure(error)}`);
+      return [];
+    }
+  }
+
+  private loadOne(path: string): StoredRun[] {
+    try {
+      return [v.parse(schema, JSON.parse(readFileSync(path, "utf8")))];
+    } catch {
+      this.warn(`${path} is not a record of a run of version 1, and is ignored. You can delete it`);
+      return [];
+    }
+  }
+}

@@ -1,0 +1,50 @@
+/** The output of `serf run -list`. */
+
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { runReportJson } from "../../client/runs/report.ts";
+import type { ListedRun, RunList } from "../../client/runs/types.ts";
+import { describeCaller } from "../../rpc/runs.ts";
+import type { Terminal } from "../command.ts";
+import { padColumns, printableJson } from "../output.ts";
+
+const titles = ["ID", "HANDLER", "STARTED", "BY", "STATE", "RESULTS"];
+const namesMax = 5;
+
+/** Returns the exit code. */
+export function printRunList({ runs, unanswered }: RunList, format: string, terminal: Terminal): number {
+  if (format === "json") terminal.print(printableJson({ runs: runs.map(runJson), unanswered }));
+  else if (runs.length === 0) terminal.print("No member that answered remembers a run.");
+  else {
+    const rows = padColumns([titles, ...runs.map((run) => fieldsOf(run).map(escapeUnprintable))]);
+    terminal.print(rows.map((row) => row.join("  ")).join("\n"));
+  }
+  const lacking = unanswered.slice(0, namesMax).map(({ node, reason }) => `${node} (${reason})`);
+  const more = unanswered.length > namesMax ? `, and ${unanswered.length - namesMax} more` : "";
+  if (lacking.length > 0) terminal.printError(escapeUnprintable(`No list from ${lacking.join(", ")}${more}`));
+  return 0;
+}
+
+function fieldsOf({ from, id, name, problem, results, signer, startedMs, state, user }: ListedRun): string[] {
+  const counts = new Map<string, number>();
+  for (const { phase, status } of results) counts.set(phase ?? status, (counts.get(phase ?? status) ?? 0) + 1);
+  const summary = [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
+  const caller = describeCaller({ From: from, Signer: signer, User: user });
+  return [id, name, timeOf(startedMs), caller, state, problem === "" ? summary : `${summary}. ${problem}`];
+}
+
+function runJson(run: ListedRun) {
+  const { results, ...head } = runReportJson(run);
+  return {
+    ...head,
+    started: timeOf(run.startedMs),
+    signer: run.signer || null,
+    claimed_user: run.user,
+    claimed_from: run.from,
+    results: results.map(({ output: _, output_cut: __, ...result }) => result),
+  };
+}
+
+/** A member can send any number. */
+function timeOf(ms: number): string {
+  return (new Date(ms).toJSON() ?? "unknown").replace(/\.\d+Z$/, "Z");
+}

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { emptyResult } from "../../client/runs/rollout.ts";
+import { LiveView } from "./live-view.ts";
+
+function watch(environment = {}) {
+  let shown = "";
+  const write = (text: string) => {
+    if (!text.startsWith("\r")) shown += text;
+  };
+  const print = (line: string) => write(`${line}\n`);
+  const screen = { write, onKey: () => () => {} };
+  const view = new LiveView("job", {
+    environment,
+    print,
+    printError: print,
+    flushed: async () => {},
+    onInterrupt() {},
+    screen,
+  });
+  view.show({ kind: "targets", id: "1", nodes: ["a", "b"] });
+  view.end();
+  return { view, lines: () => shown.split("\n").slice(1, -1) };
+}
+
+test("a terminal shows a script's colours on its own lines, and no other control sequence", () => {
+  const { view, lines } = watch();
+  view.show({ kind: "output", node: "a", text: "\x1b[1;31m\x1b[Kred\n" });
+  view.show({ kind: "output", node: "b", text: "plain \x1b[2J\x1b]0;title\x07\n" });
+  view.show({ kind: "output", node: "a", text: "still\x1b[0m not\n" });
+  expect(lines()).toEqual([
+    "a | \x1b[1;31mred\x1b[0m",
+    "b | plain \\x1b[2J\\x1b]0;title\\a",
+    "a | \x1b[1;31mstill\x1b[0m not",
+  ]);
+});
+
+test("with NO_COLOR, colours stay escaped", () => {
+  const { view, lines } = watch({ NO_COLOR: "1" });
+  view.show({ kind: "output", node: "a", text: "\x1b[31mred\n" });
+  expect(lines()).toEqual(["a | \\x1b[31mred"]);
+});
+
+test("a terminal names a failure when it happens", () => {
+  const { view, lines } = watch();
+  view.show({ kind: "result", result: emptyResult("a", "failed", "exit status 3") });
+  view.notice({ kind: "revised", result: emptyResult("b", "failed", "down again") });
+  expect(lines()).toEqual(["a failed: exit status 3", "b failed: down again"]);
+});

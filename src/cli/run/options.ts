@@ -1,0 +1,165 @@
+/** The flags of `serf run`, and which go together. */
+
+import { boolean, durationMs, integer, text, texts } from "../../base/options.ts";
+import { runWaitMsMax } from "../../rpc/runs.ts";
+import type { Invocation } from "../command.ts";
+import { formatOption } from "../output.ts";
+import { rpcOptions } from "../rpc-options.ts";
+
+export const runOptions = {
+  nodes: {
+    type: texts(),
+    default: [],
+    doc: "Run on members whose name matches. Repeatable.",
+    flag: "node",
+    refusesEmpty: true,
+    valueName: "regexp",
+    suggests: "members",
+  },
+  tags: {
+    type: texts(),
+    default: [],
+    doc: "Run on members whose tag matches. Repeatable. All must match. key=^$ selects members that lack the tag.",
+    flag: "tag",
+    refusesEmpty: true,
+    valueName: "key=regexp",
+  },
+  service: {
+    type: text(),
+    default: "",
+    doc: "Run on members that have this service, in any health.",
+    flag: "service",
+    refusesEmpty: true,
+    valueName: "name",
+  },
+  dryRun: {
+    type: boolean(),
+    default: false,
+    doc: "Only list the targets, and whether each has the handler.",
+    flag: "dry-run",
+    refusesEmpty: true,
+  },
+  batch: {
+    type: text(),
+    default: "",
+    doc: "Run in batches of this size, such as 2 or 25%.",
+    flag: "batch",
+    refusesEmpty: true,
+    valueName: "size",
+  },
+  pauseMs: { type: durationMs(0, runWaitMsMax), default: 0, doc: "Time between two batches.", flag: "pause" },
+  timeoutMs: {
+    type: durationMs(0, runWaitMsMax),
+    default: 0,
+    doc: "Stop each script after this time. With 0, only the timeout of its handler applies.",
+    flag: "timeout",
+  },
+  maxFailures: {
+    type: integer(0, 2 ** 31 - 1),
+    default: 0,
+    doc: "Start no more when more targets than this are not ok. Without this flag and -batch, all targets run.",
+    valueName: "number",
+    flag: "max-failures",
+    refusesEmpty: true,
+  },
+  waitHealthy: {
+    type: boolean(),
+    default: false,
+    doc: "After each script, wait until the member's checks have passed again.",
+    flag: "wait-healthy",
+    refusesEmpty: true,
+  },
+  healthTimeoutMs: {
+    type: durationMs(1, runWaitMsMax),
+    default: 60_000,
+    doc: "With -wait-healthy: the longest wait for the checks of a member, and for enough available instances.",
+    flag: "health-timeout",
+  },
+  minAvailable: {
+    type: integer(0, 2 ** 31 - 1),
+    default: 1,
+    doc: "With -batch, and -wait-healthy or -drain: the available instances that each service keeps. Without this flag, a single instance can go.",
+    flag: "min-available",
+    valueName: "number",
+    refusesEmpty: true,
+  },
+  drainMs: {
+    type: durationMs(0, runWaitMsMax),
+    default: 0,
+    doc: "Take each member out of its pools for this time before the script, and until its checks pass.",
+    flag: "drain",
+    refusesEmpty: true,
+  },
+  waitRestart: {
+    type: boolean(),
+    default: false,
+    doc: "After each script, wait until the member's agent has started anew. This member goes last.",
+    flag: "wait-restart",
+    refusesEmpty: true,
+  },
+  restartTimeoutMs: {
+    type: durationMs(1, runWaitMsMax),
+    default: 600_000,
+    doc: "The longest wait for a member that restarts or falls silent. Without this flag and -wait-restart, one minute.",
+    flag: "restart-timeout",
+  },
+  sign: {
+    type: text(),
+    default: "",
+    doc: "Sign the order with this SSH key. A public key stands for its private one in ssh-agent.",
+    flag: "sign",
+    refusesEmpty: true,
+    valueName: "file",
+    suggests: "files",
+  },
+  list: {
+    type: boolean(),
+    default: false,
+    doc: "Run nothing, and list the runs that members remember.",
+    flag: "list",
+    refusesEmpty: true,
+  },
+  cancel: {
+    type: text(),
+    default: "",
+    doc: "Stop a run and its scripts.",
+    flag: "cancel",
+    refusesEmpty: true,
+    valueName: "id",
+  },
+  result: {
+    type: text(),
+    default: "",
+    doc: "Run nothing, and print the results of an earlier run.",
+    flag: "result",
+    refusesEmpty: true,
+    valueName: "id",
+  },
+  format: formatOption("Output format: text, printed live, or json, printed at the end."),
+  ...rpcOptions,
+} as const;
+
+export type RunInvocation = Invocation<typeof runOptions>;
+
+export function findMistake(invocation: RunInvocation): string | undefined {
+  const { options, args } = invocation;
+  if (options.format !== "text" && options.format !== "json")
+    return `Invalid format: ${options.format}. Use text or json.`;
+  const [mode, second] = (["result", "cancel", "list"] as const).filter((name) => options[name]);
+  if (second !== undefined) return `Use either -${mode} or -${second}.`;
+  if (mode === "list") return args.length > 0 ? "-list takes no name or payload." : undefined;
+  if (mode === "cancel" && options.dryRun) return "-cancel has no dry run.";
+  if (mode !== undefined)
+    return args.length > 0 ? `-${mode} takes the ID of a run, and no name or payload.` : undefined;
+  return findMistakeOfRun(invocation);
+}
+
+function findMistakeOfRun({ options, given, args }: RunInvocation): string | undefined {
+  if (args.length === 0) return "The name of a handler must be specified.";
+  if (args.length > 2) return "Too many arguments. Put a payload with spaces into quotes.";
+  if ("pauseMs" in given && !("batch" in given)) return "-pause needs -batch.";
+  if ("healthTimeoutMs" in given && !options.waitHealthy) return "-health-timeout needs -wait-healthy.";
+  if ("minAvailable" in given && !("batch" in given && (options.waitHealthy || options.drainMs > 0)))
+    return "-min-available needs -batch, and -wait-healthy or -drain.";
+  return undefined;
+}

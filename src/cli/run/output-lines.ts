@@ -1,0 +1,60 @@
+/** Prints the output of scripts. It escapes control characters also in a pipe, because that often ends at a terminal. */
+
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { type Terminal, takesColour } from "../command.ts";
+
+const esc = "\x1b";
+/** GCC and grep erase to the end of the line after each colour. */
+const styles = new RegExp(`(${esc}\\[[\\d;:]{0,40}m)(?:${esc}\\[K)?`);
+const reset = `${esc}[0m`;
+/** Of the styles that last into a member's next line. */
+const carriedLengthMax = 200;
+
+export class LabelledOutput {
+  private readonly terminal: Terminal;
+  private readonly width: number;
+  private readonly carried = new Map<string, string>();
+
+  constructor(nodes: readonly string[], terminal: Terminal) {
+    this.terminal = terminal;
+    this.width = nodes.reduce((width, node) => Math.max(width, escapeUnprintable(node).length), 0);
+  }
+
+  /** Puts the member's name before each line. */
+  print(node: string, text: string): void {
+    const label = `${escapeUnprintable(node).padEnd(this.width)} | `;
+    const whole = text.replace(/\r\n?/g, "\n").replace(/\n$/, "");
+    const { terminal } = this;
+    if (!takesColour(terminal)) terminal.print(label + escapeControls(whole).split("\n").join(`\n${label}`));
+    else
+      terminal.screen?.write(
+        whole
+          .split("\n")
+          .map((line) => `${label}${this.inColour(node, line)}\n`)
+          .join(""),
+      );
+  }
+
+  /** A style ends with its line, so that it cannot reach the names or the lines of others. */
+  private inColour(node: string, line: string): string {
+    const before = this.carried.get(node) ?? "";
+    let style = before;
+    const parts = line.split(styles).map((part, at) => {
+      if (at % 2 === 0) return escapeControls(part);
+      style = /^.\[0*m$/s.test(part) ? "" : style.length < carriedLengthMax ? style + part : part;
+      return part;
+    });
+    this.carried.set(node, style);
+    return before + parts.join("") + (style === "" ? "" : reset);
+  }
+}
+
+const escapes = new Map<string, string>();
+
+/** Keeps tabs and line feeds. Binary output has millions of control characters, often in a row. */
+function escapeControls(text: string): string {
+  return text.replace(/([^\P{Cc}\n\t])\1{0,255}/gu, (row, character: string) => {
+    if (!escapes.has(character)) escapes.set(character, escapeUnprintable(character));
+    return escapes.get(character)!.repeat(row.length);
+  });
+}

@@ -1,0 +1,258 @@
+/** One run as its caller sees it: connects the rollout with the targets, and writes the report. */
+
+import { setMaxListeners } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { onAbort } from "../../async/abort.ts";
+import { messageOf } from "../../base/errors.ts";
+import { readChecks } from "../../rpc/checks.ts";
+import { type RunRecord, type RunRequest, runHealthTimeoutMsDefault, runRequest, whyTooOld } from "../../rpc/runs.ts";
+import { decodeMember } from "../../rpc/views.ts";
+import type { RpcConnection } from "../connection.ts";
+import { agentLost, askMember, MemberOutput } from "./ask-member.ts";
+import { awaitResult } from "./await-result.ts";
+import { HealthGate } from "./health-gate.ts";
+import { stateOf } from "./report.ts";
+import { Reservations } from "./reservations.ts";
+import { emptyResult, rollOut } from "./rollout.ts";
+import type { SideLink } from "./side-link.ts";
+import { type FoundTargets, select, sortNaturally } from "./targets.ts";
+import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from "./types.ts";
+
+export interface RunOrder {
+  readonly name: string;
+  readonly payload: Uint8Array;
+  readonly options: RunOptions & { readonly user: string };
+  readonly targets: FoundTargets;
+}
+
+export class CalledRun {
+  private readonly connection: RpcConnection;
+  private readonly side: SideLink;
+  private readonly order: RunOrder;
+  private readonly reservations: Reservations;
+  private readonly results = new Map<string, RunResult>();
+  /** No more scripts start. */
+  private readonly stop = new AbortController();
+  /** The caller does not wait any more. */
+  private readonly left = new AbortController();
+  private request: RunRequest;
+  private problem: string;
+  private latecomers: readonly string[] = [];
+  private fallen = 0;
+  private hasBegun = false;
+  /** The promises of `onProgress` that have not settled. */
+  private unread = 0;
+
+  constructor(connection: RpcConnection, side: SideLink, order: RunOrder) {
+    this.connection = connection;
+    this.side = side;
+    this.order = order;
+    this.problem = order.targets.problem;
+    this.request = requestOf(order);
+    // Each target that restarts waits on it.
+    setMaxListeners(0, this.left.signal);
+    this.reservations = new Reservations(side, this.request, (reason) => this.stop.abort(reason));
+  }
+
+  /** Rejects only if it cannot sign. */
+  async perform(): Promise<RunReport> {
+    const { name, options, targets } = this.order;
+    const { dryRun, stopSignal } = options;
+    const interrupt = (): void => this.stop.abort("interrupted");
+    const leave = (): void => {
+      interrupt();
+      this.left.abort();
+    };
+    const stopListening = [onAbort(stopSignal, interrupt), onAbort(options.signal, leave)];
+    if (stopSignal?.aborted) interrupt();
+    this.connection.watch(({ error }) => (error ? this.stop.abort(agentLost) : leave()));
+    try {
+      await this.rollOut();
+      if (this.hasBegun && !this.left.signal.aborted) await this.addLatecomers();
+    } finally {
+      for (const stop of stopListening) stop();
+      await this.reservations.release((node) => this.verdictOf(node));
+    }
+    const { problem } = this;
+    const results = sortNaturally([...this.results.keys()]).map((node) => this.results.get(node)!);
+    const isGood = ({ status }: RunResult) =>
+      dryRun ? status === "skipped" && !this.stop.signal.aborted : status === "ok";
+    const ok = problem === "" && results.every(isGood);
+    const { notes } = targets;
+    return {
+      id: this.request.ID,
+      ok,
+      problem,
+      results,
+      name,
+      state: stateOf(ok, results),
+      ...(notes.length > 0 && { notes }),
+    };
+  }
+
+  private async rollOut(): Promise<void> {
+    const { options, targets } = this.order;
+    const { batch, drainMs, pauseMs = 0, sign, waitHealthy, waitRestart } = options;
+    const settle = (result: RunResult): void => {
+      this.results.set(result.node, result);
+      void this.report({ kind: "result", result });
+    };
+    void this.report({ kind: "targets", id: this.request.ID, nodes: targets.nodes });
+    // These miss the run, but do not count against `maxFailures`: one dead machine would block every deploy for a day.
+    for (const node of targets.failed)
+      settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
+    const alive = targets.nodes.filter((node) => !targets.failed.has(node));
+    const problem = await rollOut(alive, options, {
+      ask: (node, action) => (action === "run" ? this.run(node) : this.reserve(node)),
+      pause: async () => void (await wait(pauseMs, this.stop.signal)),
+      whyStop: () => this.stop.signal.reason,
+      settle,
+      sign: sign === undefined ? undefined : (nodes) => this.sign(nodes, sign),
+      gate: batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined,
+      fallenCount: () => this.fallen,
+      last: waitRestart ? targets.self : undefined,
+    });
+    this.problem ||= problem;
+  }
+
+  private async reserve(node: string): Promise<RunResult> {
+    const request = { ...this.request, ...this.reservations.proofFor(node) };
+    const answer = await askMember(this.connection, {
+      ...request,
+      Action: "dry-run",
+      Hold: !this.order.options.dryRun,
+    });
+    const tooOld = answer.Status === "skipped" ? whyTooOld(request, answer.Version) : undefined;
+    this.reservations.note(node, answer);
+    if (answer.Cancelled) this.stop.abort(answer.Reason);
+    return tooOld === undefined ? new MemberOutput(1).conclude(node, answer) : emptyResult(node, "refused", tooOld);
+  }
+
+  private async sign(nodes: readonly string[], key: string): Promise<void> {
+    const { signRun } = await import("./signing.ts");
+    const targets = nodes.map((node) => this.reservations.proofFor(node));
+    this.request = await signRun(this.request, this.order.payload, targets, key);
+  }
+
+  private async run(node: string): Promise<RunResult> {
+    const request = { ...this.request, ...this.reservations.proofFor(node) };
+    const output = new MemberOutput(request.Targets, (text) => void this.report({ kind: "output", node, text }));
+    let isSaved = false;
+    let answer: RunRecord = await askMember(this.connection, request, ({ Output, Run, Type: kind }) => {
+      this.hasBegun = true;
+      isSaved ||= Run?.Saved === true;
+      output.add(Output);
+      if (kind === "started" || kind === "checking") void this.report({ kind, node });
+      else if (kind === "draining" || kind === "restarting") this.notify({ kind: "phase", node, phase: kind });
+    });
+    if (isSaved && answer.Run === undefined && !this.left.signal.aborted) {
+      this.notify({ kind: "phase", node, phase: "restarting" });
+      const patience = { limitMs: silenceMsOf(this.order.options), seenBytes: output.totalBytes };
+      answer = await awaitResult(this.side, request, answer, {
+        ...patience,
+        sleep: (ms) => wait(ms, this.left.signal),
+      });
+    }
+    if (answer.Cancelled) this.stop.abort(/^cancelled by /.test(answer.Reason) ? answer.Reason : "cancelled");
+    return output.conclude(node, answer);
+  }
+
+  private createGate(): HealthGate {
+    const { healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
+    const { results, side } = this;
+    return new HealthGate({
+      ...{ limitMs, minAvailable, service, targets: this.order.targets.nodes },
+      nowMs: () => performance.now(),
+      sleep: async (ms) => void (await wait(ms, this.left.signal)),
+      members: () => side.use(async (link) => (await link.call("members", undefined)).Members.map(decodeMember)),
+      failedCheck: (Node) =>
+        side.use(async (link) => {
+          const failed = readChecks((await link.call("checks", { Node })).Checks)?.find(
+            ({ state }) => state === "down",
+          );
+          return failed && `${failed.name} is down: ${failed.result}`;
+        }),
+      deployed: () => [...results.values()].flatMap(({ node, status }) => (status === "ok" ? node : [])),
+      fall: (node, reason) => {
+        this.fallen += 1;
+        this.revise({ ...results.get(node)!, status: "failed", reason });
+      },
+      noteWait: (reason) => this.notify({ kind: "waiting", reason }),
+    });
+  }
+
+  /** They still have what the run was to replace. */
+  private async addLatecomers(): Promise<void> {
+    const now = await this.side.use((link) => select(link, this.order.options));
+    const late = now?.nodes.filter((node) => !this.results.has(node)) ?? [];
+    for (const node of late) this.revise(emptyResult(node, "skipped", "it came to match during the run"));
+    this.latecomers = late;
+  }
+
+  /** A run that never began, or whose caller has left, adds nothing to the records. */
+  private verdictOf(node: string): RunRequest["Verdict"] {
+    const result = this.results.get(node);
+    if (result === undefined || !this.hasBegun || (this.left.signal.aborted && result.status !== "failed"))
+      return undefined;
+    const missed = [...this.order.targets.failed, ...this.latecomers];
+    const Problem = this.problem || (missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "");
+    return { Problem, Reason: result.reason, Status: result.status };
+  }
+
+  private revise(result: RunResult): void {
+    this.results.set(result.node, result);
+    this.notify({ kind: "revised", result });
+  }
+
+  private notify(notice: RunNotice): void {
+    try {
+      this.order.options.onNotice?.(notice);
+    } catch (error) {
+      this.giveUp(`onNotice failed: ${messageOf(error)}`);
+    }
+  }
+
+  /** Calls `onProgress`, and pauses the connection until its promises have settled. */
+  private async report(progress: RunProgress): Promise<void> {
+    if (this.unread++ === 0) this.connection.pause();
+    try {
+      await this.order.options.onProgress?.(progress);
+    } catch (error) {
+      this.giveUp(`onProgress failed: ${messageOf(error)}`);
+    }
+    if (--this.unread === 0) this.connection.resume();
+  }
+
+  private giveUp(problem: string): void {
+    this.problem ||= problem;
+    this.connection.close();
+    this.left.abort();
+  }
+}
+
+function requestOf({ name, options, targets }: RunOrder): RunRequest {
+  const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
+  // Not a secret, and loading node:crypto would slow the start of every command.
+  const id = Math.floor(Math.random() * 2 ** 48)
+    .toString(16)
+    .padStart(12, "0");
+  return runRequest("run", id, {
+    DrainMs: Math.ceil(drainMs),
+    HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
+    Name: name,
+    RestartTimeoutMs: waitRestart ? Math.ceil(silenceMsOf(options)) : 0,
+    Signs: options.sign !== undefined,
+    Targets: targets.nodes.length,
+    TimeoutMs: Math.ceil(timeoutMs),
+    User: options.user,
+  });
+}
+
+function silenceMsOf({ restartTimeoutMs, waitRestart }: RunOptions): number {
+  return restartTimeoutMs ?? (waitRestart ? 600_000 : 60_000);
+}
+
+/** Resolves to false if the signal fires first. */
+function wait(ms: number, signal: AbortSignal): Promise<boolean> {
+  return sleep(ms, true, { signal }).catch(() => false);
+}

@@ -1,0 +1,100 @@
+/** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
+
+import { formatDuration } from "../../base/duration.ts";
+import type { ServiceProvider } from "../../base/services.ts";
+import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
+
+const pollMs = 100;
+const pausePollMs = 500;
+/** Gossip needs a moment after each batch. A shorter wait is no news. */
+const quietMs = 2_000;
+
+export interface GateDeps extends Pick<Situation, "minAvailable" | "service" | "targets"> {
+  readonly limitMs: number;
+  nowMs(): number;
+  /** Ends early if the run is interrupted. */
+  sleep(ms: number): Promise<void>;
+  /** Resolves to undefined if the local agent does not answer. */
+  members(): Promise<readonly ServiceProvider[] | undefined>;
+  /** Asks the member itself, because its tags here can be older than its result. */
+  failedCheck(node: string): Promise<string | undefined>;
+  /** The targets that are ok so far. */
+  deployed(): readonly string[];
+  fall(node: string, reason: string): void;
+  noteWait(reason: string): void;
+}
+
+export class HealthGate {
+  private readonly deps: GateDeps;
+
+  constructor(deps: GateDeps) {
+    this.deps = deps;
+  }
+
+  /** Resolves to the batch, or to the reason why the run stops. */
+  async choose(
+    pending: readonly string[],
+    size: number,
+    isStopped: () => boolean,
+  ): Promise<readonly string[] | string> {
+    let batch: readonly string[] = [];
+    const problem = await this.waitUntil(isStopped, (members) => {
+      const next = chooseBatch({ ...this.deps, members, pending, size });
+      if ("waitsFor" in next) return next.waitsFor;
+      batch = next.batch;
+      return undefined;
+    });
+    return problem ?? batch;
+  }
+
+  async pause(ms: number, isStopped: () => boolean): Promise<void> {
+    const { nowMs, sleep } = this.deps;
+    for (const endMs = nowMs() + ms; nowMs() < endMs && !isStopped(); ) {
+      await sleep(Math.min(pausePollMs, endMs - nowMs()));
+      await this.look(false);
+    }
+  }
+
+  /** The look at the end. Resolves to a problem if the health cannot be known. */
+  async conclude(isStopped: () => boolean): Promise<string | undefined> {
+    return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, () => undefined);
+  }
+
+  /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
+  private async waitUntil(
+    isStopped: () => boolean,
+    whyWait: (members: readonly ServiceProvider[]) => string | undefined,
+  ) {
+    const { limitMs, noteWait, nowMs, sleep } = this.deps;
+    const beganMs = nowMs();
+    for (let noted = ""; ; await sleep(pollMs)) {
+      const isLate = nowMs() - beganMs >= limitMs;
+      const { members, doubt } = await this.look(isLate);
+      const reason = members === undefined ? "the local agent does not answer" : (doubt ?? whyWait(members));
+      if (reason === undefined || isStopped()) return undefined;
+      if (isLate) return `stopped after waiting ${formatDuration(limitMs)}: ${reason}`;
+      if (reason === noted || nowMs() - beganMs < quietMs) continue;
+      noteWait(reason);
+      noted = reason;
+    }
+  }
+
+  private async look(isLate: boolean) {
+    const { deployed, failedCheck, fall } = this.deps;
+    const members = await this.deps.members();
+    const byName = new Map(members?.map((member) => [member.name, member]));
+    const doubts = await Promise.all(
+      (members === undefined ? [] : deployed()).map(async (node) => {
+        const member = byName.get(node);
+        const why = whyNotHealthy(member);
+        if (why === undefined) return undefined;
+        const failure =
+          (member?.status === "alive" ? await failedCheck(node) : undefined) ?? (isLate ? why : undefined);
+        if (failure === undefined) return `${node} has been deployed, but: ${why}`;
+        fall(node, `down again after its script: ${failure}`);
+        return undefined;
+      }),
+    );
+    return { members, doubt: doubts.find((doubt) => doubt !== undefined) };
+  }
+}

@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { chooseBatch, type Situation } from "./next-batch.ts";
+
+const tagsOf: Record<string, Record<string, string>> = {
+  u: { "svc.web": "80:up" },
+  d: { "svc.web": "80:down" },
+  s: { "svc.web": "80:starting" },
+  m: { "svc.web": "80:up", "serf.maint": "" },
+  f: { "svc.web": "80:up" },
+  // The only instance of db that is up, beside a web that is down.
+  x: { "svc.web": "80:down", "svc.db": "81:up" },
+  y: { "svc.web": "80:down", "svc.db": "81:down" },
+  "+": { check: "up" },
+  "-": { check: "down" },
+};
+
+/** Each letter is a member, named by its place. "f" has failed. */
+test.each<[string, Partial<Situation>, string]>([
+  ["uuu", {}, "0"],
+  ["uud", {}, "2"],
+  ["usd", { size: 2 }, "21"],
+  ["uuu", { size: 2, minAvailable: 2 }, "0"],
+  ["uum", { size: 2, pending: ["0", "1"] }, "0"],
+  ["u", {}, "0"],
+  ["u", { minAvailable: 1 }, "wait"],
+  ["uu", { size: 2 }, "01"],
+  ["ud", { pending: ["0"] }, "wait"],
+  ["uf", { pending: ["0"] }, "wait"],
+  ["uf", { pending: ["1"] }, "wait"],
+  ["uu", { pending: ["0"], targets: ["0"] }, "0"],
+  ["sd", { pending: ["0"] }, "wait"],
+  ["ddd", { minAvailable: 2 }, "0"],
+  ["xy", { pending: ["0"] }, "wait"],
+  ["xy", { pending: ["0"], service: "web" }, "0"],
+  ["+-", {}, "1"],
+  ["+-", { pending: ["0"] }, "wait"],
+])("the members %s with %o give '%s'", (letters, given, expected) => {
+  const members = [...letters].map((letter, at) => ({
+    name: String(at),
+    address: "",
+    status: letter === "f" ? "failed" : "alive",
+    tags: tagsOf[letter]!,
+  }));
+  const targets = members.map(({ name }) => name);
+  const next = chooseBatch({
+    members,
+    targets,
+    pending: targets,
+    size: 1,
+    minAvailable: undefined,
+    service: undefined,
+    ...given,
+  });
+  expect("batch" in next ? next.batch.join("") : "wait").toBe(expected);
+});

@@ -1,0 +1,97 @@
+/** Looks at runs from outside: their results, their list, and cancelling. The targets' records are the only source. */
+
+import { SerfError } from "../../base/errors.ts";
+import { type RunRecord, type RunRequest, runRequest, runVersion } from "../../rpc/runs.ts";
+import type { AgentLink } from "../connection.ts";
+import { askMember, MemberOutput } from "./ask-member.ts";
+import { stateOf } from "./report.ts";
+import { forEachTarget } from "./rollout.ts";
+import type { Selected } from "./targets.ts";
+import type { ListedRun, RunList, RunReport } from "./types.ts";
+
+type Answer = readonly [node: string, record: RunRecord];
+
+export async function recall(link: AgentLink, id: string, selected: Selected): Promise<RunReport> {
+  return reportOf(id, await askAll(link, runRequest("result", id), selected), selected.problem);
+}
+
+export async function cancel(link: AgentLink, request: RunRequest, selected: Selected): Promise<RunReport> {
+  await expectVersion(link, "cancel");
+  const answers = await askAll(link, request, selected);
+  const report = reportOf(request.ID, answers, selected.problem);
+  const known = answers.filter(([, { Targets }]) => Targets > 0);
+  const isStopped = known.every(([, { Cancelled, Status }]) => Cancelled && Status !== "unknown");
+  return { ...report, ok: isStopped && known.length >= (known[0]?.[1].Targets ?? 1) };
+}
+
+export async function list(link: AgentLink, { nodes }: Selected): Promise<RunList> {
+  await expectVersion(link, "list");
+  const entries = new Map<string, RunRecord[]>(nodes.map((node) => [node, []]));
+  const reasons = new Map<string, string>();
+  await forEachTarget(nodes, async (Node) => {
+    const { Reason, Status } = await askMember(link, runRequest("list", "all", { Node }), (one) =>
+      entries.get(Node)!.push(one),
+    );
+    if (Status !== "ok") reasons.set(Node, Reason);
+  });
+  const byId = new Map<string, Answer[]>();
+  for (const [node, records] of entries) {
+    for (const record of records) {
+      const id = record.Run?.ID ?? "";
+      if (!byId.has(id)) byId.set(id, []);
+      byId.get(id)!.push([node, record]);
+    }
+  }
+  byId.delete("");
+  return {
+    runs: [...byId].map(([id, answers]) => listed(id, answers)).sort((a, b) => b.startedMs - a.startedMs),
+    unanswered: nodes.flatMap((node) => (reasons.has(node) ? { node, reason: reasons.get(node)! } : [])),
+  };
+}
+
+function listed(id: string, answers: readonly Answer[]): ListedRun {
+  const facts = answers.flatMap(([, { Run }]) => Run ?? []);
+  const { From: from, Signer: signer, User: user } = facts.find(({ Signer }) => Signer !== "") ?? facts[0]!;
+  const startedMs = facts.reduce((first, { Started }) => Math.min(first, Started), Infinity);
+  return { ...reportOf(id, answers, ""), startedMs, signer, user, from };
+}
+
+async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected): Promise<Answer[]> {
+  const records = new Map<string, RunRecord>();
+  await forEachTarget(nodes, async (Node) => {
+    const record = await askMember(link, { ...request, Node });
+    records.set(Node, record);
+  });
+  return nodes.map((node) => [node, records.get(node)!]);
+}
+
+/** Only the caller knew the list of targets. Each target knows their number, which shows whether one is missing. */
+function reportOf(id: string, answers: readonly Answer[], noTarget: string): Required<Omit<RunReport, "notes">> {
+  const known = answers.filter(([, { Targets }]) => Targets > 0);
+  const count = known[0]?.[1].Targets;
+  const facts = known.flatMap(([, { Run }]) => Run ?? []);
+  const isComplete = count !== undefined && known.length >= count;
+  const lack =
+    count === undefined
+      ? noTarget || `No member that answered remembers the run ${id}.`
+      : `The run had ${count} targets. Only ${known.length} reported it.`;
+  const ofCaller = facts.find(({ Problem }) => Problem !== "")?.Problem ?? "";
+  // A member that cannot be asked now may still have run the script.
+  const results = (isComplete ? known : answers).map(([node, record]) =>
+    new MemberOutput(answers.length).conclude(node, record.Targets > 0 ? record : { ...record, Status: "unknown" }),
+  );
+  const isRunning = facts.some(({ Held }) => Held) || results.some(({ phase }) => phase !== undefined);
+  const problem = [ofCaller, isComplete ? "" : lack].filter(Boolean).join(" ");
+  const ok = !isRunning && problem === "" && results.every(({ status }) => status === "ok");
+  const state = isRunning ? "running" : ofCaller !== "" ? "failed" : stateOf(ok, results, isComplete);
+  return { id, ok, problem, results, name: facts[0]?.Name ?? "", state };
+}
+
+/** The local agent answers a question for no member itself. */
+async function expectVersion(link: AgentLink, what: string): Promise<void> {
+  if ((await askMember(link, runRequest("result", "version"))).Version >= runVersion) return;
+  throw new SerfError(
+    "NOT_SUPPORTED",
+    `the local agent is serf-ts 0.3.0, and cannot ${what} runs. Upgrade it, or connect to another`,
+  );
+}

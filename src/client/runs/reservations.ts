@@ -1,0 +1,69 @@
+/** Keeps the handler reserved on a run's targets, and frees it at the end. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { type RunRecord, type RunRequest, runHoldMs } from "../../rpc/runs.ts";
+import { forEachTarget } from "./rollout.ts";
+import type { SideLink } from "./side-link.ts";
+
+const renewMs = runHoldMs / 5;
+/** A silent target must not delay the end of the command. Its hold lapses by itself. */
+const silenceMs = 1_000;
+
+export class Reservations {
+  private readonly side: SideLink;
+  private readonly request: RunRequest;
+  private readonly stop: (reason: string) => void;
+  private readonly holds = new Map<string, { readonly nonce: string; readonly sinceMs: number }>();
+  private readonly renewing = new Map<string, Promise<unknown>>();
+  private timer: NodeJS.Timeout | undefined;
+  private isOver = false;
+
+  /** `stop` is called if a target says that the run is cancelled, or that another run has taken its handler. */
+  constructor(side: SideLink, request: RunRequest, stop: (reason: string) => void) {
+    this.side = side;
+    this.request = request;
+    this.stop = stop;
+  }
+
+  /** Takes the answer to a dry run. Targets of 0.3.0 hold nothing. */
+  note(node: string, { Nonce: nonce }: RunRecord): void {
+    if (nonce === "" || this.holds.has(node)) return;
+    this.holds.set(node, { nonce, sinceMs: performance.now() });
+    this.timer ??= setInterval(() => void this.renew(), renewMs).unref();
+  }
+
+  /** The fields that show a target that the request is from the caller of its hold. */
+  proofFor(Node: string): Pick<RunRequest, "HeldMs" | "Node" | "Nonce"> {
+    const { nonce = "", sinceMs = performance.now() } = this.holds.get(Node) ?? {};
+    return { HeldMs: Math.floor(performance.now() - sinceMs), Node, Nonce: nonce };
+  }
+
+  /** Resolves when all have answered, or none has for a second. */
+  async release(verdictOf: (node: string) => RunRequest["Verdict"]): Promise<void> {
+    this.isOver = true;
+    clearInterval(this.timer);
+    let answers = 0;
+    const all = forEachTarget([...this.holds.keys()], async (node) => {
+      const Verdict = verdictOf(node);
+      // A renewal that arrives later would make the hold anew.
+      await this.renewing.get(node);
+      await this.side.ask({ ...this.request, ...this.proofFor(node), Action: "release", ...(Verdict && { Verdict }) });
+      answers += 1;
+    }).then(() => true);
+    for (let before = -1; before < answers; ) {
+      before = answers;
+      if (await Promise.race([all, sleep(silenceMs, false, { ref: false })])) return;
+    }
+  }
+
+  private renew(): Promise<void> {
+    return forEachTarget([...this.holds.keys()], async (node) => {
+      if (this.isOver || this.renewing.has(node)) return;
+      const asked = this.side.ask({ ...this.request, ...this.proofFor(node), Action: "renew" });
+      this.renewing.set(node, asked);
+      const { Cancelled, Reason, Status } = await asked;
+      this.renewing.delete(node);
+      if (Cancelled) this.stop(Status === "refused" ? `stopped, because ${node} is ${Reason}` : Reason);
+    });
+  }
+}

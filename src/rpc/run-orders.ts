@@ -1,0 +1,50 @@
+/**
+ * What an operator signs. Caller and target each build the text from the request, so nobody parses it.
+ *
+ * Each target gives the caller a random nonce, and accepts it for one run. The order has a ticket for each target: the
+ * hash of its name and nonce. So it cannot be used again or elsewhere, and no clock is needed.
+ */
+
+import { createHash } from "node:crypto";
+import type { RunRequest } from "./runs.ts";
+
+/** Keeps these signatures apart from those for git or files. */
+export const signatureNamespace = "serf-run";
+/** Their tickets fill half of a request. */
+export const signedTargetsMax = 4_096;
+const ticketBytes = 16;
+
+export function hashOf(bytes: Uint8Array): string {
+  return createHash("sha256").update(bytes).digest("hex");
+}
+
+export function ticketOf(node: string, nonce: string): Uint8Array {
+  return createHash("sha256")
+    .update(JSON.stringify([node, nonce]))
+    .digest()
+    .subarray(0, ticketBytes);
+}
+
+export function hasTicket({ Nonce, Tickets }: RunRequest, node: string): boolean {
+  const own = Buffer.from(ticketOf(node, Nonce));
+  for (let at = 0; at < Tickets.length; at += ticketBytes)
+    if (own.equals(Tickets.subarray(at, at + ticketBytes))) return true;
+  return false;
+}
+
+/** Has every field that a target obeys. */
+export function orderText(request: RunRequest): string {
+  const { DrainMs, HealthTimeoutMs, ID, Name, PayloadHash, RestartTimeoutMs, Targets, TimeoutMs, User } = request;
+  if (request.Action === "cancel") return JSON.stringify({ Order: "cancel", ID });
+  const limits = { DrainMs, HealthTimeoutMs, RestartTimeoutMs, TimeoutMs };
+  return JSON.stringify({
+    Order: "run",
+    ID,
+    Name,
+    PayloadHash,
+    ...limits,
+    Targets,
+    User,
+    Tickets: hashOf(request.Tickets),
+  });
+}

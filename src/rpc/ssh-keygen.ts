@@ -1,0 +1,26 @@
+/** Runs OpenSSH's `ssh-keygen`, which signs and verifies orders. */
+
+import { execFile } from "node:child_process";
+
+export type KeygenResult = { readonly output: string } | { readonly problem: string };
+
+/** Never rejects. With `timeoutMs` 0, it waits for a passphrase or a touch as long as that takes. */
+export function sshKeygen(args: readonly string[], input: string, timeoutMs = 0): Promise<KeygenResult> {
+  return new Promise((resolve) => {
+    const child = execFile("ssh-keygen", ["-Y", ...args], { timeout: timeoutMs }, (error, output, said) => {
+      if (error === null) resolve({ output });
+      else if (error.code === "ENOENT") resolve({ problem: "ssh-keygen is missing. Install OpenSSH's client" });
+      else resolve({ problem: explain(said) || `ssh-keygen ${error.killed ? "took too long" : "failed"}` });
+    });
+    child.stdin?.on("error", () => undefined).end(input);
+  });
+}
+
+function explain(said: string): string {
+  if (said.includes("No user exists for uid")) return "ssh-keygen needs an entry for this user in /etc/passwd";
+  return said
+    .split(/[\r\n]+/)
+    .filter((line) => line !== "" && !line.startsWith("Signing "))
+    .slice(-3)
+    .join(". ");
+}

@@ -1,0 +1,150 @@
+/** Rolling runs: health decides each batch, drains, holds, and who is left out. */
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import type { RunNotice } from "../../src/client/index.ts";
+import { commandHere } from "../support/command-here.ts";
+import { gate, start, statuses } from "./run-cluster.ts";
+
+const soon = { timeout: 20_000 };
+const rolling = { batch: 1, waitHealthy: true };
+const note = "echo $SERF_SELF_NAME >>order";
+
+/** The service of web-N is down while the file down-web-N exists. */
+async function site(script: string, size: number, down: readonly number[] = []) {
+  const services = (n: number) => [
+    JSON.stringify({ name: "web", port: 80, check: { command: `test ! -e FOLDER/down-web-${n}`, interval: "200ms" } }),
+  ];
+  const cluster = await start(
+    script,
+    Array.from({ length: size }, (_, at) => ({ services: services(at + 1) })),
+  );
+  const { agents, path } = cluster;
+  for (const n of down) writeFileSync(path(`down-web-${n}`), "");
+  const tagsOf = (n: number) => agents[0]!.serf.member(`web-${n}`)!.tags;
+  for (let n = 1; n <= size; n++)
+    await expect.poll(() => tagsOf(n)["svc.web"], soon).toBe(down.includes(n) ? "80:down" : "80:up");
+  return { ...cluster, tagsOf, order: () => readFileSync(path("order"), "utf8").trim().split("\n") };
+}
+
+describe.skipIf(process.platform === "win32")("a rolling run", () => {
+  test("begins with the targets that are down", async () => {
+    const { client, order } = await site(`${note}; rm -f down-$SERF_SELF_NAME`, 3, [3]);
+    expect((await client.run("job", "", { ...rolling, service: "web" })).ok).toBe(true);
+    expect(order()).toEqual(["web-3", "web-1", "web-2"]);
+  });
+
+  test("waits and then stops rather than take the last instance, unless -min-available allows it", async () => {
+    const { serf, path } = await site(note, 2, [2]);
+    const flags = ["-node=web-1", "-batch=1", "-wait-healthy", "-health-timeout=2500ms"];
+    const { code, stderr, stdout } = await serf(...flags, "job");
+    const why = "without web-1, web would have 0 available, and -min-available is 1";
+    expect([code, stderr, existsSync(path("order"))]).toEqual([1, `Waiting: ${why}\n`, false]);
+    expect(stdout).toContain(`1 skipped: web-1 (stopped after waiting 2.5s: ${why})`);
+    expect((await serf(...flags, "-min-available=0", "job")).code).toBe(0);
+  });
+
+  test("goes on when another instance recovers during its wait", async () => {
+    const { client, path } = await site(note, 2, [2]);
+    const onNotice = () => rmSync(path("down-web-2"), { force: true });
+    expect((await client.run("job", "", { ...rolling, nodes: ["web-1"], onNotice })).ok).toBe(true);
+  });
+
+  test("fails a deployed member that goes down in the pause, and its record says so too", async () => {
+    const { client, order, path } = await site(note, 3);
+    const notices: RunNotice[] = [];
+    const report = await client.run("job", "", {
+      ...rolling,
+      pauseMs: 60_000,
+      onProgress: ({ kind }) => kind === "result" && writeFileSync(path("down-web-1"), ""),
+      onNotice: (notice) => notices.push(notice),
+    });
+    expect([statuses(report), order()]).toEqual(["failed skipped skipped", ["web-1"]]);
+    expect(report.results[0]?.reason).toBe("down again after its script: web is down: exit code 1");
+    expect(notices).toEqual([{ kind: "revised", result: report.results[0] }]);
+    expect(await client.runResult(report.id)).toMatchObject({ state: "failed", results: report.results });
+  });
+
+  test("does not succeed if a deployed member is down at the end", async () => {
+    const { client } = await site("[ $SERF_SELF_NAME = web-1 ] || { touch down-web-1; sleep 2; }", 2);
+    expect(statuses(await client.run("job", "", rolling))).toBe("failed ok");
+  });
+
+  test("with a drain, keeps a member in maintenance from before its script until its checks pass", async () => {
+    const { client, openGate, path, tagsOf, untilFile } = await site(`touch down-web-2 began; ${gate}`, 2);
+    const steps: string[] = [];
+    const running = client.run("job", "", {
+      nodes: ["web-2"],
+      drainMs: 1_000,
+      onProgress: ({ kind }) => steps.push(`${kind} ${tagsOf(2)["serf.maint"]}`),
+    });
+    await untilFile("began");
+    openGate();
+    await expect.poll(() => tagsOf(2), soon).toMatchObject({ "serf.maint": "serf run -drain", "svc.web": "80:down" });
+    rmSync(path("down-web-2"));
+    expect((await running).ok).toBe(true);
+    expect(steps).toContain("started serf run -drain");
+    await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
+  });
+
+  test("never ends an operator's maintenance, whether that began before the drain or during it", async () => {
+    const { agents, client, tagsOf } = await site("true", 3);
+    await agents[0]!.updateTags({ "serf.maint": "bad disk" });
+    const onNotice = (notice: RunNotice) =>
+      notice.kind === "phase" && notice.node === "web-2" && agents[1]!.updateTags({ "serf.maint": "fan" });
+    expect((await client.run("job", "", { ...rolling, nodes: ["web-[12]"], drainMs: 500, onNotice })).ok).toBe(true);
+    expect([tagsOf(1)["serf.maint"], tagsOf(2)["serf.maint"]]).toEqual(["bad disk", "fan"]);
+  });
+
+  test("holds its targets against a second run, also between batches, and frees them at its end", async () => {
+    const { client, serf, untilFile } = await start("touch $SERF_SELF_NAME");
+    const stop = new AbortController();
+    const first = client.run("job", "", { batch: 1, pauseMs: 60_000, user: "ann", stopSignal: stop.signal });
+    await untilFile("web-1");
+    const second = await serf("-node=web-3", "job");
+    expect((await client.listRuns()).runs).toMatchObject([{ state: "running", user: "ann" }]);
+    stop.abort();
+    expect(second.stdout).toContain(
+      `refused: web-3 (held by the rolling run ${(await first).id} of claimed:ann@web-1)`,
+    );
+    expect((await serf("job")).code).toBe(0);
+  });
+
+  test("names a member that came to match meanwhile, and its records do not say that it succeeded", async () => {
+    const web = { tags: { role: "web" } };
+    const { agents, client, openGate, untilFile } = await start(`touch began; ${gate}`, [web, {}]);
+    const running = client.run("job", "", { tags: web.tags, batch: 1 });
+    await untilFile("began");
+    await agents[1]!.updateTags(web.tags);
+    await expect.poll(() => agents[0]!.serf.member("web-2")?.tags, soon).toEqual(web.tags);
+    openGate();
+    const report = await running;
+    expect(report).toMatchObject({ ok: false, results: [{ status: "ok" }, { node: "web-2", status: "skipped" }] });
+    expect(await client.runResult(report.id)).toMatchObject({ ok: false, problem: "The run has missed web-2." });
+  });
+
+  test("says which of the named members it leaves out", async () => {
+    const { serf } = await start("true", [{ tags: { role: "web" } }, {}]);
+    expect(await serf("-node=web-1|web-9", "job")).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('"web-9"'),
+    });
+    expect((await serf("-node=web-1", "-node=web-2", "-tag=role=web", "job")).stdout).toContain(
+      "web-2 was named, but is left out",
+    );
+  });
+
+  test("selects by service in any health, and serf wait counts the available instances", async () => {
+    const { agents, serf } = await site("true", 2, [2]);
+    expect((await serf("-service=web", "-dry-run", "job")).stdout).toContain("2 would run");
+    expect((await serf("-service=api", "job")).code).toBe(1);
+    const wait = (members: number) =>
+      commandHere(["wait", "-service=web", `-members=${members}`, "-timeout=0"], {
+        SERF_RPC_ADDR: agents[0]!.rpcAddress,
+      });
+    expect([(await wait(1)).code, (await wait(2)).stdout]).toEqual([
+      0,
+      expect.stringContaining("1 of 2 members with an available"),
+    ]);
+  });
+});

@@ -1,0 +1,149 @@
+/** Signed runs, with the real ssh-keygen and ssh-agent. */
+
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { signRun } from "../../src/client/runs/signing.ts";
+import { type RunRecord, type RunRequest, runRequest } from "../../src/rpc/runs.ts";
+import { gate, start, statuses } from "./run-cluster.ts";
+
+const hasOpenSsh = process.platform !== "win32" && spawnSync("ssh-keygen", ["-Y", "sign"]).error === undefined;
+
+async function setUp(script = 'echo "$SERF_RUN_SIGNER/$SERF_RUN_CLAIMED_USER" | tee -a ran', size = 2) {
+  const cluster = await start(script, Array(size).fill({}), { signers: "FOLDER/signers" });
+  const { path } = cluster;
+  const keygen = (...args: string[]) => execFileSync("ssh-keygen", ["-q", ...args], { cwd: path(""), stdio: "pipe" });
+  for (const name of ["ann", "eve"]) keygen("-t", "ed25519", "-N", "", "-f", name);
+  const publicKey = (name: string) => readFileSync(path(`${name}.pub`), "utf8");
+  const allow = (text: string | Buffer) => writeFileSync(path("signers"), text);
+  allow(`ann@example.com ${publicKey("ann")}`);
+  const reasonWith = async (key: string) =>
+    (await cluster.client.run("job", "", { sign: path(key) })).results[0]?.reason;
+  return { ...cluster, allow, keygen, publicKey, reasonWith };
+}
+
+describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
+  test("runs a signed order, and log, record and script get the verified name", async () => {
+    const { client, log, path, serf } = await setUp();
+    const report = await client.run("job", "v2", { sign: path("ann"), user: "root", batch: 1 });
+    expect(report.results).toMatchObject(Array(2).fill({ status: "ok", output: "ann@example.com/root\n" }));
+    expect(log.join("\n")).toContain(`Run ${report.id} of 'job' by ann@example.com (signed): started`);
+    expect((await serf("-list")).stdout).toContain("ann@example.com (signed)");
+  });
+
+  test("refuses an order without a signature or by another key, and neither holds the handler", async () => {
+    const { client, path, reasonWith, serf } = await setUp();
+    for (const flags of [[], ["-batch=1"], ["-dry-run"]])
+      expect((await serf(...flags, "job")).stdout).toContain(
+        "2 refused: web-1, web-2 (the handler runs only signed orders",
+      );
+    expect(await reasonWith("eve")).toMatch(/^the key is not in .*signers/);
+    await expect(client.run("job", "", { sign: path("none") })).rejects.toThrow("cannot sign with");
+    expect(existsSync(path("ran"))).toBe(false);
+    expect(await reasonWith("ann")).toBe("");
+  });
+
+  test("refuses an order that was changed, is repeated, or is meant for another member", async () => {
+    const { agents, path, restart } = await setUp();
+    const payload = Buffer.from("v2\n");
+    const send = (request: RunRequest, bytes = payload) =>
+      new Promise<RunRecord>((resolve) => {
+        agents[0]!.runs.call({}, request, bytes, (record) => record.Type === "result" && resolve(record));
+      });
+    const plain = runRequest("run", "1", { Name: "job", Signs: true, Targets: 1, TimeoutMs: 60_000 });
+    const reserve = async (Node: string, ID = "1") => ({
+      Node,
+      Nonce: (await send({ ...plain, ID, Node, Action: "dry-run", Hold: true })).Nonce,
+    });
+    const [own, other] = [await reserve("web-2"), await reserve("web-1")];
+    // A target may hand in the nonce of another as its own.
+    const order = {
+      ...(await signRun(plain, payload, [own, { Node: "web-3", Nonce: other.Nonce }], path("ann"))),
+      ...own,
+    };
+    const changes = [
+      { TimeoutMs: 1 },
+      { DrainMs: 1 },
+      { Targets: 2 },
+      { User: "x" },
+      { PayloadHash: "0" },
+      { Tickets: payload },
+    ];
+    for (const change of [...changes, { ID: "2", ...(await reserve("web-2", "2")) }])
+      expect((await send({ ...order, ...change })).Reason).toMatch(/^the signature does not fit the order/);
+    expect((await send(order, Buffer.from("v3\n"))).Reason).toBe("the payload or the order is not the signed one");
+    expect((await send({ ...order, ...other })).Reason).toMatch(/is for another member/);
+    expect([(await send(order)).Status, (await send(order)).Status]).toEqual(["ok", "refused"]);
+    await restart(1);
+    await send({ ...order, Action: "renew" });
+    expect((await send(order)).Reason).toMatch(/or the agent has restarted since/);
+    expect(readFileSync(path("ran"), "utf8")).toBe("ann@example.com/\n");
+  });
+
+  test("takes a key from ssh-agent, and a certificate until it expires", async () => {
+    const { allow, keygen, path, publicKey, reasonWith, untilFile } = await setUp(undefined, 1);
+    const agent = spawn("ssh-agent", ["-D", "-a", path("socket")], { stdio: "ignore" });
+    onTestFinished(() => void (agent.kill() && vi.unstubAllEnvs()));
+    await untilFile("socket");
+    vi.stubEnv("SSH_AUTH_SOCK", path("socket"));
+    execFileSync("ssh-add", [path("ann")], { stdio: "ignore" });
+    allow(`*@example.com cert-authority ${publicKey("eve")}ann@example.com ${publicKey("ann")}`);
+    keygen("-t", "rsa", "-b", "2048", "-N", "", "-f", "bo");
+    const certify = (validity: string) =>
+      keygen("-s", "eve", "-I", "bo", "-n", "bo@example.com", "-V", validity, "bo.pub");
+    certify("-1m:+5m");
+    rmSync(path("ann"));
+    expect([await reasonWith("ann.pub"), await reasonWith("bo-cert.pub")]).toEqual(["", ""]);
+    expect(readFileSync(path("ran"), "utf8")).toMatch(/^ann@example.com\/.*\nbo@example.com\//);
+    certify("-5m:-1m");
+    expect(await reasonWith("bo-cert.pub")).toMatch(/not valid now/);
+  });
+
+  test("reads its file as editors save it, and explains a line without a name", async () => {
+    const { allow, publicKey, reasonWith } = await setUp(undefined, 1);
+    const text = `\ufeff# operators\r\n\r\nann ${publicKey("ann").split(" ").slice(0, 2).join(" ")}\r\n`;
+    for (const encoding of ["utf8", "utf16le"] as const) {
+      allow(Buffer.from(text, encoding));
+      expect(await reasonWith("ann")).toBe("");
+    }
+    allow(publicKey("ann"));
+    expect(await reasonWith("ann")).toMatch(/lacks the signer's name/);
+    allow(`ann namespaces="git" ${publicKey("ann")}`);
+    expect(await reasonWith("ann")).not.toBe("");
+  });
+
+  test("refuses every order if its file or ssh-keygen is missing", async () => {
+    const { agents, path, reasonWith } = await setUp(undefined, 1);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv("PATH", path(""));
+    const request = runRequest("run", "1", { Name: "job", Node: "web-1", Signature: "any" });
+    const answer = await new Promise((resolve) => agents[0]!.runs.call({}, request, Buffer.of(), resolve));
+    expect(answer).toMatchObject({ Status: "refused", Reason: expect.stringContaining("ssh-keygen is missing") });
+    vi.unstubAllEnvs();
+    rmSync(path("signers"));
+    expect(await reasonWith("ann")).toMatch(/^cannot check the signers: .*signers/);
+  });
+
+  test("is cancelled only by a signed order", async () => {
+    const { client, path, serf, untilFile } = await setUp(`touch began; ${gate}`);
+    const running = client.run("job", "", { sign: path("ann"), batch: 1 });
+    await untilFile("began");
+    const { id } = (await client.listRuns()).runs[0]!;
+    for (const flags of [[], [`-sign=${path("eve")}`]])
+      expect(await serf(`-cancel=${id}`, ...flags)).toMatchObject({
+        code: 1,
+        stdout: expect.stringContaining("2 refused"),
+      });
+    expect((await client.runResult(id)).state).toBe("running");
+    expect((await serf(`-cancel=${id}`, `-sign=${path("ann")}`)).stdout).toContain(
+      "cancelled by ann@example.com (signed)",
+    );
+    expect(statuses(await running)).toBe("failed skipped");
+  });
+
+  test("cannot also serve events, which nobody signs", async () => {
+    await expect(start("true", [{}], { events: "run:job,user:job", signers: "x" })).rejects.toThrow(
+      '"signers" works only with',
+    );
+  });
+});

@@ -1,6 +1,14 @@
 import { compileMemberFilter, type MemberCriteria } from "../base/member-filter.ts";
 import { emptyResult } from "../client/runs/rollout.ts";
-import type { RunOptions, RunProgress, RunReport, RunTargets } from "../client/runs/types.ts";
+import type {
+  RunList,
+  RunNotice,
+  RunOptions,
+  RunProgress,
+  RunReport,
+  RunResult,
+  RunTargets,
+} from "../client/runs/types.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ClusterEvent } from "./page/cluster-event.ts";
@@ -12,18 +20,23 @@ import { Problem } from "./problem.ts";
 export const runsAtOnceMax = 4;
 /** Older runs are read from the members. */
 const keptMax = 16;
+/** Each list asks all members, so viewers share it for this time. */
+const listMs = 2_000;
 /** Of one run. Each member has an equal share. */
 export const outputCharactersMax = 1_000_000;
 
+type RunCluster = Pick<Cluster, "listRuns" | "run" | "runResult">;
+
 /** The runs of this server. They go on when their client has gone, so that a closed tab does not leave half a deploy. */
 export class Runs {
-  private readonly cluster: Pick<Cluster, "run" | "runResult">;
+  private readonly cluster: RunCluster;
   private readonly watch: ClusterWatch;
   private readonly closed: AbortSignal;
   private readonly kept = new Map<string, RunTracker>();
   private busy = 0;
+  private listing: Promise<RunList> | undefined;
 
-  constructor(cluster: Pick<Cluster, "run" | "runResult">, watch: ClusterWatch, closed: AbortSignal) {
+  constructor(cluster: RunCluster, watch: ClusterWatch, closed: AbortSignal) {
     this.cluster = cluster;
     this.watch = watch;
     this.closed = closed;
@@ -36,7 +49,15 @@ export class Runs {
       tracker.take(progress);
       if (progress.kind === "targets" && progress.nodes.length > 0) begun(this.record(tracker));
     };
-    const control = { user: "dashboard", onProgress, signal: this.closed, stopSignal: tracker.stopping.signal };
+    const onNotice = (notice: RunNotice) =>
+      notice.kind === "revised" && tracker.take({ kind: "result", result: notice.result });
+    const control = {
+      user: "dashboard",
+      onProgress,
+      onNotice,
+      signal: this.closed,
+      stopSignal: tracker.stopping.signal,
+    };
     // A member that returns during the run has still missed it.
     const { unlisted } = this.watch;
     const report = await this.limit(() => this.cluster.run(name, payload, { ...options, ...control }));
@@ -46,7 +67,8 @@ export class Runs {
 
   async find(id: string): Promise<Run> {
     const known = this.kept.get(id);
-    if (known !== undefined) return known.view;
+    // A missing result may have come since.
+    if (known !== undefined && known.view.state !== "unknown") return known.view;
     const tracker = new RunTracker("", false);
     const report = await this.limit(() => this.cluster.runResult(id));
     // The members know nothing of the targets that the agent had forgotten.
@@ -55,8 +77,18 @@ export class Runs {
       .map(({ json }) => JSON.parse(json).event as ClusterEvent);
     const end = events.find((event) => event.kind === "run" && event.id === id);
     const missed = report.ok && end?.kind === "run" && end.summary.includes("unreachable");
-    tracker.end(missed ? { ...report, ok: false, problem: `The run ended with ${end.summary}` } : report);
-    return tracker.view;
+    tracker.end(
+      missed ? { ...report, ok: false, state: "failed", problem: `The run ended with ${end.summary}` } : report,
+    );
+    return known !== undefined && tracker.view.state === "unknown" ? known.view : tracker.view;
+  }
+
+  /** The runs that members remember, wherever they began. */
+  list(): Promise<RunList> {
+    this.listing ??= this.cluster.listRuns().finally(() => {
+      setTimeout(() => (this.listing = undefined), listMs).unref();
+    });
+    return this.listing;
   }
 
   /** Starts no more scripts. Throws a Problem. */
@@ -105,7 +137,13 @@ function withUnlisted(
   const missed = select({ tags })
     .filter((member) => !asked.has(member.name) && named.has(member))
     .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart"));
-  return { ...report, ok: report.ok && missed.length === 0, results: [...report.results, ...missed] };
+  return missed.length === 0
+    ? report
+    : { ...report, ok: false, state: "failed", results: [...report.results, ...missed] };
+}
+
+export function rowOf({ phase, ...result }: RunResult): RunRow {
+  return phase === undefined ? result : { ...result, status: phase, reason: "" };
 }
 
 /** The state of one run, from its progress. */
@@ -135,9 +173,9 @@ class RunTracker {
     }
   }
 
-  end({ id, ok, problem, results }: RunReport): void {
-    this.head = { ...this.head, id, problem, state: ok ? "ok" : "failed" };
-    for (const result of results) this.put(result, results.length);
+  end({ id, name = this.head.name, ok, problem, results, state = ok ? "ok" : "failed" }: RunReport): void {
+    this.head = { ...this.head, id, name, problem, state };
+    for (const result of results) this.put(rowOf(result), results.length);
   }
 
   private put(row: RunRow, targets = this.rows.size): void {

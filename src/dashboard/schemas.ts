@@ -87,7 +87,7 @@ export const failure = v.object({
   causeMs: timeMs,
 });
 
-export const runState = v.picklist(["running", "ok", "failed"]);
+export const runState = v.picklist(["running", "ok", "failed", "unknown"]);
 
 /** The history has two more kinds than the stream of events. */
 export const historyEvent = v.union([

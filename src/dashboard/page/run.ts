@@ -3,7 +3,7 @@ import type { MemberState } from "./member.ts";
 /** One member of a run. */
 export interface RunRow {
   readonly node: string;
-  /** "waiting", "running" or "checking", and then a status of `serf run`. */
+  /** "waiting", "draining", "running", "restarting" or "checking", and then a status of `serf run`. */
   readonly status: string;
   readonly exitCode?: number | undefined;
   readonly reason: string;
@@ -16,16 +16,24 @@ export interface RunRow {
 /** A run as the API sends it. */
 export interface Run {
   readonly id: string;
-  /** Empty for a run that this server does not know. Its results are those that the members still have. */
+  /** Empty if only members of 0.3.0 remember the run. */
   readonly name: string;
-  readonly state: "running" | "ok" | "failed";
+  readonly state: "running" | "ok" | "failed" | "unknown";
   readonly dryRun: boolean;
   readonly problem: string;
   readonly results: readonly RunRow[];
 }
 
+/** A run in the list of all runs. */
+export interface RunEntry extends Pick<Run, "id" | "name" | "state"> {
+  readonly startedMs: number;
+  /** A verified signer, or a name that begins with "claimed:". */
+  readonly by: string;
+  readonly summary: string;
+}
+
 /** "2 ok, 1 failed" */
-export function summarizeRun({ problem, results }: Run): string {
+export function summarizeRun({ problem, results }: Pick<Run, "problem" | "results">): string {
   const counts = new Map<string, number>();
   for (const { status } of results) counts.set(status, (counts.get(status) ?? 0) + 1);
   const statuses = [...counts].map(([status, size]) => `${size.toLocaleString("en")} ${status}`).join(", ");
@@ -37,6 +45,8 @@ export const runStates = {
   failed: "failed",
   unknown: "suspected",
   running: "leaving",
+  draining: "leaving",
+  restarting: "leaving",
   checking: "leaving",
   ok: "alive",
   waiting: "left",

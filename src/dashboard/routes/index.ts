@@ -18,7 +18,7 @@ import { streamLogs } from "./logs.ts";
 import { listCoordinates, listMembers, showMember } from "./members.ts";
 import { showMetrics } from "./metrics.ts";
 import { listPlugins } from "./plugins.ts";
-import { showRun, startRun, stopRun } from "./runs.ts";
+import { listRuns, showRun, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
 import { listChecks, listServices, showService } from "./services.ts";
 
@@ -33,6 +33,7 @@ const described: readonly Route[] = [
   streamEvents,
   sendEvent,
   sendQuery,
+  listRuns,
   startRun,
   showRun,
   stopRun,

@@ -1,14 +1,19 @@
 import * as v from "valibot";
+import { describeCaller } from "../../rpc/runs.ts";
 import { toJson } from "../json.ts";
-import { type Run, summarizeRun } from "../page/run.ts";
+import { type Run, type RunEntry, summarizeRun } from "../page/run.ts";
 import { duration, flag, pairLists, wholeNumber } from "../parameters.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
+import { rowOf } from "../runs.ts";
 import { runState } from "../schemas.ts";
 
 const row = v.object({
   node: v.string(),
-  status: v.pipe(v.string(), v.description("waiting, running or checking, and then a status of `serf run`.")),
+  status: v.pipe(
+    v.string(),
+    v.description("waiting, draining, running, restarting or checking, and then a status of `serf run`."),
+  ),
   exitCode: v.exactOptional(v.number()),
   reason: v.string(),
   output: v.string(),
@@ -69,9 +74,54 @@ export const startRun = defineRoute({
         .run(name, body, { ...rest, ...targets, pauseMs, timeoutMs }, wait ? () => undefined : resolve)
         .then(resolve, reject);
     });
-    if (run.state !== "failed") return json(run);
-    const problem = new Problem(502, `The run failed: ${summarizeRun(run)}`);
+    if (run.state === "ok" || run.state === "running") return json(run);
+    const problem = new Problem(
+      502,
+      `The run ${run.state === "failed" ? "failed" : "is not confirmed"}: ${summarizeRun(run)}`,
+    );
     return { status: problem.status, type: "application/problem+json", body: toJson({ ...problem.json, ...run }) };
+  },
+});
+
+const entry = {
+  id: "ID",
+  name: "deploy",
+  state: "ok",
+  startedMs: 1_700_000_000_000,
+  by: "ann (signed)",
+  summary: "2 ok",
+};
+
+export const listRuns = defineRoute({
+  method: "GET",
+  path: "/v1/runs",
+  summary: "List the runs that members remember, newest first",
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({
+        runs: v.array(
+          v.object({
+            id: v.string(),
+            name: v.string(),
+            state: runState,
+            startedMs: v.number(),
+            by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
+            summary: v.string(),
+          }),
+        ),
+        unanswered: v.pipe(v.array(v.string()), v.description("The members whose runs are missing.")),
+      }),
+      example: { runs: [entry], unanswered: [] },
+    },
+  ],
+  async handle(_, context) {
+    const { runs, unanswered } = await context.runs.list();
+    const entries = runs.map(({ from, id, name, problem, results, signer, startedMs, state, user }): RunEntry => {
+      const by = describeCaller({ From: from, Signer: signer, User: user });
+      return { id, name, state, startedMs, by, summary: summarizeRun({ problem, results: results.map(rowOf) }) };
+    });
+    return json({ runs: entries, unanswered: unanswered.map(({ node }) => node) });
   },
 });
 

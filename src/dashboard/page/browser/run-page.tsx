@@ -8,12 +8,13 @@ import { MemberLink } from "./member-link.tsx";
 import { useRows } from "./rows.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
-const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed" };
+const verbs = { running: "is running", ok: "succeeded", failed: "did not succeed", unknown: "is not confirmed" };
 
 /** Did the deploy work? The status and output of each member, failures first. */
 export function RunPage({ agent, id }: { readonly id: string; readonly agent: AgentInfo | undefined }): JSX.Element {
   const answer = useAnswer<Run>(`/v1/runs/${encodeURIComponent(id)}`, {
-    againMs: (run) => (run === undefined ? 15_000 : run.state === "running" ? 1_000 : undefined),
+    againMs: (run) =>
+      run === undefined || run.state === "unknown" ? 15_000 : run.state === "running" ? 1_000 : undefined,
   });
   return <Shown answer={answer}>{(run) => <RunResults run={run} mayStop={agent?.readOnly === false} />}</Shown>;
 }
@@ -25,12 +26,10 @@ function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boo
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  // Members may still be running a script that was started elsewhere.
-  const isOpen = state === "failed" && results.every((row) => stateOfRow(row) !== "failed") && name === "";
-  const text = `${dryRun ? "The dry run" : "The run"} ${name || id} ${isOpen ? "is not confirmed" : verbs[state]}`;
+  const text = `${dryRun ? "The dry run" : "The run"} ${name || id} ${verbs[state]}`;
   return (
     <div class="send">
-      <Headline state={runStates[isOpen ? "unknown" : state]} text={text} more={summarizeRun(run)} />
+      <Headline state={runStates[state]} text={text} more={summarizeRun(run)} />
       {state === "running" && mayStop && !dryRun && (
         <Action label="Start no more scripts" done="Waiting for the running scripts." act={() => stopRun(id)} />
       )}

@@ -1,13 +1,17 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { runCommand } from "../command-line.ts";
-import { Shown, useHistory } from "./answer.tsx";
+import { type RunEntry, runStates } from "../run.ts";
+import { Shown, useAnswer, useHistory } from "./answer.tsx";
 import { type AgentInfo, startRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { EventList } from "./event-list.tsx";
 import { Field, splitWords } from "./field.tsx";
+import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
+import { useRows } from "./rows.tsx";
 import { RunPage } from "./run-page.tsx";
+import { StateMark } from "./state-mark.tsx";
 
 const fields = [
   ["name", "Handler", "such as deploy, for run:deploy"],
@@ -21,6 +25,7 @@ const fields = [
 /** Starts runs, and lists those of the past. */
 export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Element {
   const history = useHistory("topic=runs&limit=30");
+  const listed = useAnswer<ListedRuns>("/v1/runs", { againMs: () => 5_000 });
   const [id, setId] = useState("");
   const open = (event: Event): void => {
     event.preventDefault();
@@ -35,7 +40,9 @@ export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): 
         <RunForm agent={agent} />
       )}
       <section aria-labelledby="past" class="send">
-        <h2 id="past">Runs of this dashboard</h2>
+        <h2 id="past">Runs that members remember</h2>
+        <Shown answer={listed}>{(list) => <RunEntries list={list} />}</Shown>
+        <h2>Runs of this dashboard</h2>
         <Shown answer={history}>
           {({ entries }) => (entries.length === 0 ? <p class="muted">None yet.</p> : <EventList entries={entries} />)}
         </Shown>
@@ -47,6 +54,34 @@ export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): 
         </form>
       </section>
     </div>
+  );
+}
+
+interface ListedRuns {
+  readonly runs: readonly RunEntry[];
+  readonly unanswered: readonly string[];
+}
+
+function RunEntries({ list: { runs, unanswered } }: { readonly list: ListedRuns }): JSX.Element {
+  const [rows, more] = useRows(runs, 20);
+  return (
+    <>
+      <ul class="rows">
+        {rows.map(({ by, id, name, startedMs, state, summary }) => (
+          <li key={id}>
+            <StateMark state={runStates[state]} label={state} />
+            <span class="text">
+              <a href={linkTo(["runs", id])}>{name}</a> by {by}: {summary}
+            </span>
+            <Moment timeMs={startedMs} isAge />
+          </li>
+        ))}
+      </ul>
+      <p class="muted">
+        {more} {runs.length === 0 && "None."}{" "}
+        {unanswered.length > 0 && `No list from ${unanswered.length} of the members.`}
+      </p>
+    </>
   );
 }
 

@@ -1,6 +1,7 @@
 import { notJoinedText, whyNotJoined } from "../base/join-state.ts";
+import { isAvailable, servicesOf } from "../base/services.ts";
 import type { SerfClient } from "../client/client.ts";
-import type { AgentStats } from "../rpc/views.ts";
+import type { AgentMember, AgentStats } from "../rpc/views.ts";
 import { findMembers } from "./commands/members.ts";
 import { separateTags } from "./tags.ts";
 
@@ -10,16 +11,20 @@ export interface WaitConditions {
   readonly members: number;
   readonly name: string;
   readonly tags: readonly string[];
+  readonly service?: string;
 }
 
 /** Asks the agent, and returns a line for each condition that does not hold. */
 export async function findMissing(client: SerfClient, conditions: WaitConditions): Promise<readonly string[]> {
-  const { joined, members, name, tags } = conditions;
-  const filters = name === "" ? tags : [`name ${name}`, ...tags];
+  const { joined, members, name, service = "", tags } = conditions;
+  const filters = [name && `name ${name}`, ...tags, service && `an available service ${service}`].filter(Boolean);
   const wanted = Math.max(members, Math.min(1, filters.length));
   const missing: string[] = [];
   if (wanted > 0) {
-    const { length } = await findMembers(client, { name, status: "alive" }, separateTags(tags));
+    const found = await findMembers(client, { name, status: "alive" }, separateTags(tags));
+    const serves = (member: AgentMember) =>
+      servicesOf(member).some((one) => one.service === service && isAvailable(one));
+    const { length } = service === "" ? found : found.filter(serves);
     const which = filters.length === 0 ? "" : ` with ${filters.join(" and ")}`;
     if (length < wanted) missing.push(`${length} of ${wanted} members${which} are alive`);
   }

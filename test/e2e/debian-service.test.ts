@@ -82,6 +82,40 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     run("rm /etc/serf/serf.json && systemctl stop serf");
   });
 
+  test("upgrades its own agent in a run, whose script goes on to its end", async () => {
+    const handler =
+      "run:upgrade=touch /var/lib/serf/wish; until [ -e /upgraded ]; do sleep 0.1; done; env -i sleep 1; echo finished";
+    run(
+      `echo '{"bind": "127.0.0.1", "event_handlers": ["${handler}"]}' >/etc/serf/serf.json && systemctl restart serf`,
+    );
+    const before = show("MainPID");
+    // The wish stands for sudo, which this system lacks.
+    const output =
+      run(`(until [ -e /var/lib/serf/wish ]; do sleep 0.1; done; dpkg -i /package.deb; touch /upgraded) >/dev/null &
+      serf run -wait-restart -restart-timeout=40s upgrade`);
+    expect(output).toMatch(/\| finished\n1 ok/);
+    expect(show("MainPID")).not.toBe(before);
+    run("rm /etc/serf/serf.json && systemctl stop serf");
+  });
+
+  test("ends the programs of plugins after a crash of the agent, and not the script of a run", async () => {
+    const config = { bind: "127.0.0.1", event_handlers: ["run:hold=env -i sleep 7777"] };
+    run(`echo '${JSON.stringify(config)}' >/etc/serf/serf.json && systemctl restart serf
+      serf plugin install process 'programs=[{"name":"p","command":["setsid","-w","sleep","8888"]}]'
+      timeout 2 serf run hold || true`);
+    const pidsOf = (seconds: number) => system.run(`pgrep -fx 'sleep ${seconds}'`).output;
+    const [script, program, before] = [pidsOf(7777), pidsOf(8888), show("MainPID")];
+    expect([script, program]).toEqual(Array(2).fill(expect.stringMatching(/^\d+\n$/)));
+    run(`kill -9 ${before}`);
+    await waitFor(() => show("ActiveState") === "active" && show("MainPID") !== before, { what: "another agent" });
+    await waitFor(() => pidsOf(8888) !== "", { what: "a program" });
+    expect(pidsOf(8888)).not.toContain(program);
+    expect(pidsOf(7777)).toBe(script);
+    run("serf run -cancel $(serf run -list | awk '/running/ { print $1 }'); serf plugin remove process");
+    expect(pidsOf(7777)).toBe("");
+    run("rm /etc/serf/serf.json && systemctl stop serf");
+  });
+
   test("runs with the hardening put on", async () => {
     run(`install -D /usr/share/doc/serf-ts/examples/hardened.conf /etc/systemd/system/serf-ts.service.d/hardened.conf
       systemctl daemon-reload && systemctl start serf`);

@@ -3,6 +3,7 @@ import type { Command } from "../command.ts";
 /** Every command by name, in the order of the overview. Each module is loaded on demand, for a fast start. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = {
   agent: async () => (await import("./agent-bundle.ts")).agentCommand,
+  cleanup: async () => (await import("./cleanup.ts")).cleanupCommand,
   completion: async () => (await import("./completion.ts")).completionCommand,
   dashboard: async () => (await import("./dashboard.ts")).dashboardCommand,
   dev: async () => (await import("./agent-bundle.ts")).devCommand,

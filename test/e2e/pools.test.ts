@@ -15,9 +15,11 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
 
   test("loses no request during a few operations", { timeout: 400_000, retry: 0 }, async () => {
     const builds = { current: root, former: isInHistory(last) ? buildRelease(last) : `${root}/.` };
-    const result = await runPoolTrial(sandbox, { seed: 3205, operations: 8, builds, downloadSeconds: 15 });
+    const result = await runPoolTrial(sandbox, { seed: 1194, operations: 8, builds, downloadSeconds: 15 });
     expect(result.problems, result.timeline.join("\n")).toEqual([]);
-    expect(result.operations).toEqual(expect.arrayContaining(["blocked gossip", "restart of all", "maintenance"]));
+    expect(result.operations).toEqual(
+      expect.arrayContaining(["blocked gossip", "restart of all", "maintenance", "good deploy"]),
+    );
     expect(result.downloads).toBeGreaterThan(20);
   });
 

@@ -1,16 +1,20 @@
-// A web server at port 8000. Arguments: its name, and the seconds of a download. SIGUSR2 makes its next check fail.
+// A web server at port 8000. Arguments: its name, the seconds of a download, and its folder. SIGUSR2 makes its next check
+// fail. SIGHUP restarts it with the file "version": the version "bad" fails its checks from seven seconds after its start.
 
+import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 
-const [name, seconds] = process.argv.slice(2);
+const [name, seconds, folder] = process.argv.slice(2);
 let failsOnce = false;
+let failsFromMs = Infinity;
+writeFileSync(`${folder}/pid`, String(process.pid));
 process.on("SIGUSR2", () => {
   failsOnce = true;
 });
 
-createServer((request, response) => {
+const server = createServer((request, response) => {
   if (request.url === "/health") {
-    response.writeHead(failsOnce ? 500 : 200).end();
+    response.writeHead(failsOnce || Date.now() >= failsFromMs ? 500 : 200).end();
     failsOnce = false;
     return;
   }
@@ -20,3 +24,9 @@ createServer((request, response) => {
   const timer = setInterval(() => (--left > 0 ? response.write(".") : response.end("complete")), 1_000);
   response.on("close", () => clearInterval(timer)).write(".");
 }).listen(8000, () => console.log("listening"));
+
+process.on("SIGHUP", () => {
+  server.close().closeAllConnections();
+  failsFromMs = readFileSync(`${folder}/version`, "utf8").startsWith("bad") ? Date.now() + 8_000 : Infinity;
+  setTimeout(() => server.listen(8000), 1_000);
+});

@@ -1,39 +1,13 @@
-/** What operators and accidents do to a site. Operations overlap unless they claim the same thing. */
+/** What operators and accidents do to a site. */
 
-import type { SeededRandom } from "../../../src/simulator/seeded-random.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
-import type { Clients } from "./clients.ts";
+import { rollouts } from "./rollouts.ts";
 import type { AgentService } from "./service.ts";
-import { type Backend, newKey, type Site } from "./site.ts";
-import type { Breakage } from "./verdict.ts";
-
-export interface Stage {
-  readonly site: Site;
-  readonly clients: Clients;
-  readonly random: SeededRandom;
-  readonly builds: { readonly current: string; readonly former: string };
-  readonly breakages: Breakage[];
-  /** The claims of the operations under way. */
-  readonly claimed: readonly string[];
-}
-
-export interface Plan {
-  readonly subject: string;
-  /**
-   * "agent NAME": it alone starts or stops that agent. "out NAME": the backend may be out of its pools. "absence": some
-   * agent may miss a change of keys.
-   */
-  readonly claims: readonly string[];
-  run(): Promise<unknown>;
-}
-
-/** Returns undefined if the operation cannot begin now. */
-type Operation = (stage: Stage) => Plan | undefined;
+import { type Backend, newKey } from "./site.ts";
+import { allAgree, backInPools, draw, type Operation, type Plan, patience, pause, plan, type Stage } from "./stage.ts";
 
 const backendsMax = 5;
 const backendsMin = 3;
-/** The wait can include a firewall and a full disk at the balancer, and a round of reconnects after them. */
-export const patience = { deadlineMs: 180_000, intervalMs: 250 };
 
 export const operations: Readonly<Record<string, Operation>> = {
   "power loss": (stage) =>
@@ -145,12 +119,8 @@ export const operations: Readonly<Record<string, Operation>> = {
       })
     );
   },
+  ...rollouts,
 };
-
-function plan({ claimed }: Stage, subject: string, claims: readonly string[], run: Plan["run"]): Plan | undefined {
-  const isTaken = (claim: string) => claimed.includes(claim === "absence" ? "keys" : claim);
-  return claims.some(isTaken) ? undefined : { subject, claims, run };
-}
 
 /** Another backend stays in the pools. It has today's version, because a restart takes the former one out. */
 function takeOut(
@@ -180,35 +150,4 @@ function restart(stage: Stage, wanted: readonly AgentService[]): Plan | undefine
   const claims = [...agents.map(({ name }) => `agent ${name}`), "absence"];
   const run = () => Promise.all(agents.map((agent) => agent.restart()));
   return agents.length === 0 ? undefined : plan(stage, agents.map(({ name }) => name).join(" "), claims, run);
-}
-
-async function backInPools({ clients }: Stage, { agent }: Backend): Promise<void> {
-  // The balancer may only now hear that it was out.
-  const sinceMs = Date.now() + 2_000;
-  await waitFor(() => clients.isServedBy(agent.name, sinceMs), {
-    what: `${agent.name} in all pools`,
-    witnesses: [agent],
-    ...patience,
-  });
-}
-
-/** Waits until each running agent lists all running ones as alive. */
-async function allAgree({ site }: Stage): Promise<void> {
-  const agree = async () => {
-    const running = site.agents.filter(({ hasEnded }) => !hasEnded);
-    for (const agent of running) {
-      const alive = await agent.serf("members", "-status=alive");
-      const missing = running.find(({ name }) => !alive.includes(`${name} `));
-      if (missing !== undefined) throw new Error(`${agent.name} does not list ${missing.name} as alive`);
-    }
-  };
-  await waitFor(agree, { what: "all agents to agree", ...patience, intervalMs: 1_000 });
-}
-
-function draw<T>({ random }: Stage, all: readonly T[]): T | undefined {
-  return all.length === 0 ? undefined : all[random.below(all.length)];
-}
-
-function pause({ random }: Stage, secondsMin: number, secondsMax: number): Promise<void> {
-  return sleep(1_000 * secondsMin + random.below(1_000 * (secondsMax - secondsMin)));
 }

@@ -67,6 +67,7 @@ export class Server {
       join(import.meta.dirname, "backend.mjs"),
       this.name,
       `${downloadSeconds}`,
+      this.disk,
     ]);
     await waitFor(() => backend.stdout !== "", { what: `the backend ${this.name}`, witnesses: [backend] });
     return backend;

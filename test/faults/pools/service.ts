@@ -38,6 +38,10 @@ export class AgentService {
     return this.server.run([process.execPath, join(this.build, "dist/serf.cjs"), ...args]);
   }
 
+  startCommand(...args: string[]): RunningProcess {
+    return this.server.start([process.execPath, join(this.build, "dist/serf.cjs"), ...args]);
+  }
+
   async start(): Promise<void> {
     const { disk } = this.server;
     const packaged = this.read("deploy/debian/10-package.json").replaceAll("/var/lib/serf", `${disk}/state`);

@@ -50,7 +50,13 @@ export class Site {
   async startBackend(build: string): Promise<Backend> {
     const server = await Server.add(this.sandbox, this.network, `web-${++this.added}`);
     const retry_join = [this.balancer.server.host.address];
-    const agent = new AgentService(server, build, { encrypt_key: this.key, retry_join, services: ["web:8000/health"] });
+    const { disk } = server;
+    const event_handlers = [
+      `run:deploy=cat >${disk}/version && kill -HUP $(cat ${disk}/pid)`,
+      `run:restart=touch ${disk}/restart`,
+    ];
+    const config = { encrypt_key: this.key, retry_join, services: ["web:8000/health"], event_handlers };
+    const agent = new AgentService(server, build, config);
     const program = await server.startBackend(this.downloadSeconds);
     await agent.start();
     return { agent, program };

@@ -4,8 +4,9 @@ import { SeededRandom } from "../../../src/simulator/seeded-random.ts";
 import type { Sandbox } from "../../support/sandbox.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
 import { Clients, type Request } from "./clients.ts";
-import { operations, type Plan, patience, type Stage } from "./operations.ts";
+import { operations } from "./operations.ts";
 import { Site } from "./site.ts";
+import { type Plan, patience, type Stage } from "./stage.ts";
 import { isExcused } from "./verdict.ts";
 
 export interface PoolTrialOptions {

@@ -1,23 +1,24 @@
-/** `npm run bench -- run [peers] [scale] [output]`: `serf run` beside other programs, on many agents, and with much output. */
+/** `npm run bench -- run [peers] [scale] [output] [events]`: `serf run` beside others, on many agents, with much output, and what a script costs its agent. */
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { loadConfig } from "../src/agent/config/config.ts";
+import { connectSerf } from "../src/client/index.ts";
 import { LocalCluster } from "../src/local-cluster/local-cluster.ts";
 import type { Agent } from "../test/support/agent.ts";
 import { RunningProcess } from "../test/support/processes.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
-import { residentMB } from "./process-figures.ts";
+import { cpuMs, residentMB } from "./process-figures.ts";
 import { type Contender, startConsul, startSsh } from "./run/peers.ts";
 import { withUnit } from "./table.ts";
 
 const serf = fileURLToPath(new URL("../dist/serf.cjs", import.meta.url));
 const key = Buffer.alloc(32, 1).toString("base64");
 const names = Array.from({ length: 20 }, (_, index) => `web-${index + 1}`);
-const parts: Readonly<Record<string, () => Promise<void>>> = { peers, scale, output };
+const parts: Readonly<Record<string, () => Promise<void>>> = { peers, scale, output, events };
 
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(parts);
 assert.ok(
@@ -95,6 +96,32 @@ function output(): Promise<void> {
         `| 100 MB read at 5 MB/s: memory of the ${name}, every 25 MB | ${samples.map((sample) => Math.round(sample[index]!)).join(", ")} MB |`,
       );
     console.log(`| suspicions meanwhile | ${agents.flatMap(({ log }) => log.match(/suspect/gi) ?? []).length} |`);
+  });
+}
+
+/** The CPU of the agent itself, without that of the shells. */
+function events(): Promise<void> {
+  return inSandbox(async (sandbox) => {
+    const count = 1_000;
+    const args = ["-event-handler=user:script=true", `-data-dir=${await sandbox.folder()}`];
+    const agent = await sandbox.startAgent({ kind: "ours", name: "web-1", args, profile: "lan" });
+    const client = await connectSerf({ address: agent.rpcAddress });
+    const costOf = async (name: string) => {
+      const beforeMs = cpuMs(agent.process.pid);
+      for (let sent = 0; sent < count; sent++)
+        await client.userEvent(name, "v1", { coalesce: false }).then(() => sleep(10));
+      return (cpuMs(agent.process.pid) - beforeMs) / count;
+    };
+    await costOf("script");
+    const [withScript, without] = [await costOf("script"), await costOf("none")];
+    client.close();
+    const bare = `let left = ${count}; const next = () => left-- > 0 ? require("child_process").spawn("/bin/sh", ["-c", "true"]).on("close", next)
+      : console.log((process.cpuUsage().user + process.cpuUsage().system) / 1000 / ${count}); next();`;
+    const bareMs = Number(execFileSync(process.execPath, ["-e", bare]));
+    console.log(
+      `| CPU of the agent for an event with a script, and without | ${withScript.toFixed(1)} ms, ${without.toFixed(1)} ms |`,
+    );
+    console.log(`| CPU of a bare \`spawn\` in Node | ${bareMs.toFixed(1)} ms |`);
   });
 }
 

@@ -63,7 +63,7 @@ async function checkDeploys(readLoad: () => Promise<Load>): Promise<void> {
       "ha",
       "sh",
       "-c",
-      `serf run -tag role=web -batch 1 -pause 1s -wait-healthy ${words}; echo "exit $?"`,
+      `serf run -service web -batch 1 -drain 2s -wait-healthy ${words}; echo "exit $?"`,
     );
   const served = () => lab.machines.curl("-si", "http://localhost/");
   assert.match(await deploy("deploy v2"), /2 ok: s1, s2\nexit 0/);

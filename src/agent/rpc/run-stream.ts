@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { type RunRequest, runPayloadBytesMax } from "../../rpc/runs.ts";
-import type { AgentRuns } from "../runs/agent-runs.ts";
+import type { AgentRuns } from "../runs/run-caller.ts";
 import type { ClientStream, RecordSink } from "./streams.ts";
 
 /** The payload for the runs of one client. It arrives in parts, and once for all targets. */

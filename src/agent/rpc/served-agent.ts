@@ -13,7 +13,7 @@ import type { SerfMember, Tags } from "../../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../../serf/queries/open-queries.ts";
 import type { QueryListener } from "../../serf/queries/open-query.ts";
 import type { LogBuffer } from "../log/log-buffer.ts";
-import type { AgentRuns } from "../runs/agent-runs.ts";
+import type { AgentRuns } from "../runs/run-caller.ts";
 
 /** The RPC client that asks for an action. */
 export interface PluginCaller {

@@ -4,34 +4,16 @@ import { escapeUnprintable } from "../../base/unprintable.ts";
 import { isLoopback } from "../../host/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
-import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-run.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { ClientHolds } from "./client-holds.ts";
-import { callRun, type RunCall } from "./run-caller.ts";
+import { type AgentRuns, callRun } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
 import { RunServer } from "./run-server.ts";
 import { RunTarget, type RunTargetDeps } from "./run-target.ts";
-
-/** An agent's part in `serf run`. */
-export interface AgentRuns {
-  /** Sends a request to one member, as `callRun` does. */
-  call(
-    client: object,
-    request: RunRequest,
-    payload: Uint8Array,
-    receive: (record: RunRecord) => void,
-  ): RunCall | undefined;
-  /** The connection of this client has ended. */
-  release(client: object): void;
-  /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */
-  noteReady(): void;
-  /** Allows the agent to exit. Running scripts continue. Resolves when their records are saved. */
-  stop(): Promise<void>;
-}
 
 interface Served {
   readonly serf: Serf;

@@ -10,6 +10,23 @@ import { decodeRunMessage, runMessageBytesMax, runService } from "./run-messages
 /** Controls the flow of records. After `abort`, the script continues. */
 export type RunCall = Pick<Channel, "pause" | "resume" | "abort">;
 
+/** An agent's part in `serf run`. */
+export interface AgentRuns {
+  /** Sends a request to one member, as `callRun` does. */
+  call(
+    client: object,
+    request: RunRequest,
+    payload: Uint8Array,
+    receive: (record: RunRecord) => void,
+  ): RunCall | undefined;
+  /** The connection of this client has ended. */
+  release(client: object): void;
+  /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */
+  noteReady(): void;
+  /** Allows the agent to exit. Running scripts continue. Resolves when their records are saved. */
+  stop(): Promise<void>;
+}
+
 /**
  * Sends the request to its member, once. `receive` gets the records, and exactly one result as the last. If the member
  * is not alive, the result comes at once and there is no call.

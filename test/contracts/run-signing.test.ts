@@ -80,6 +80,20 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(readFileSync(path("ran"), "utf8")).toBe("ann@example.com/\n");
   });
 
+  test("takes an order for 4,096 targets, and the caller refuses to sign for more", async () => {
+    const { agents, path } = await setUp(undefined, 1);
+    const payload = Buffer.of();
+    const send = (request: RunRequest) =>
+      new Promise<RunRecord>((resolve) => {
+        agents[0]!.runs.call({}, request, payload, (record) => record.Type === "result" && resolve(record));
+      });
+    const plain = runRequest("run", "1", { Name: "job", Node: "web-1", Signs: true });
+    const { Nonce } = await send({ ...plain, Action: "dry-run", Hold: true });
+    const targets = Array.from({ length: 4_096 }, (_, at) => ({ Node: `web-${4_096 - at}`, Nonce }));
+    expect((await send({ ...(await signRun(plain, payload, targets, path("ann"))), Nonce })).Status).toBe("ok");
+    await expect(signRun(plain, payload, [...targets, targets[0]!], path("ann"))).rejects.toThrow("at most 4096");
+  });
+
   test("takes a key from ssh-agent, and a certificate until it expires", async () => {
     const { allow, keygen, path, publicKey, reasonWith, untilFile } = await setUp(undefined, 1);
     const agent = spawn("ssh-agent", ["-D", "-a", path("socket")], { stdio: "ignore" });

@@ -70,6 +70,12 @@ export class Machine implements Witness {
     return command.stdout;
   }
 
+  /** Runs a command of the build in `folder`, which may fail. */
+  async attempt(folder: string, name: string, ...words: readonly string[]): Promise<string> {
+    const command = this.spawn([name, this.rpcFlag, ...words], join(folder, "dist/serf.cjs"));
+    return `exit ${await command.exited}\n${command.output}`;
+  }
+
   /** Like `run`, but with today's command in this process, which is much faster. */
   async ask(name: string, ...words: readonly string[]): Promise<string> {
     const { code, stdout, stderr } = await commandHere([name, this.rpcFlag, ...words]);
@@ -81,9 +87,9 @@ export class Machine implements Witness {
     return this.agents.at(-1)?.describe() ?? "";
   }
 
-  private spawn(words: readonly string[]): RunningProcess {
-    const title = `${this.program} ${words.join(" ")}`;
-    const started = new RunningProcess(process.execPath, [this.program, ...words], { title });
+  private spawn(words: readonly string[], program = this.program): RunningProcess {
+    const title = `${program} ${words.join(" ")}`;
+    const started = new RunningProcess(process.execPath, [program, ...words], { title });
     this.sandbox.onClose(() => started.kill());
     return started;
   }

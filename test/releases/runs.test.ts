@@ -1,0 +1,57 @@
+/** `serf run` with a release as the command, the local agent and a target. */
+
+import { beforeAll, describe, expect, test } from "vitest";
+import { useSandbox } from "../support/sandbox.ts";
+import { root as today } from "./builds.ts";
+import { Machine } from "./machine.ts";
+
+const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
+
+describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`runs beside ${version}`, async () => {
+  const sandbox = useSandbox();
+  const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
+  const runsOf = (machine: Machine) => machine.linesOf("ran").length;
+
+  beforeAll(async () => {
+    const flagsOf = (machine: Machine) => [
+      `-data-dir=${machine.pathOf("data")}`,
+      `-event-handler=run:job=cat >>${machine.pathOf("ran")}; echo done`,
+      '-service={"name":"web","port":80,"check":{"command":"true"}}',
+    ];
+    await former.start(release, flagsOf(former));
+    await current.start(today, [...flagsOf(current), `-join=${former.address}`]);
+    for (const machine of [former, current]) await machine.ask("wait", "-service=web", "-members=2");
+  });
+
+  test("a rolling run and its result work with each command and each local agent", async () => {
+    for (const command of [release, today]) {
+      for (const local of [former, current]) {
+        const output = await local.attempt(command, "run", "-batch=1", "-wait-healthy", "job", "v2");
+        expect(output).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+        const id = /Run (\w+)/.exec(output)![1];
+        expect(await local.attempt(command, "run", `-result=${id}`)).toMatch(/^exit 0\n.*former +\| done\n2 ok/s);
+      }
+    }
+    expect([runsOf(former), runsOf(current)]).toEqual([4, 4]);
+  });
+
+  test.each(["-drain=1s", "-wait-restart", "-sign=key"])(
+    "%s is refused where a release would ignore it",
+    async (flag) => {
+      const before = [runsOf(former), runsOf(current)];
+      const refusal = `(${flag.split("=")[0]} needs serf-ts 0.4.0`;
+      expect(await current.attempt(today, "run", "-node=former", flag, "job", "v3")).toContain(
+        `1 refused: former ${refusal}`,
+      );
+      expect(await former.attempt(today, "run", "-node=current", flag, "job", "v3")).toContain(
+        `1 refused: current ${refusal}`,
+      );
+      expect([runsOf(former), runsOf(current)]).toEqual(before);
+    },
+  );
+
+  test("the list names the release as a member without one, and as a local agent that cannot ask", async () => {
+    expect(await current.attempt(today, "run", "-list")).toContain("No list from former (not supported");
+    expect(await former.attempt(today, "run", "-list")).toMatch(/^exit 1\n.*the local agent is serf-ts 0.3.0/);
+  });
+});

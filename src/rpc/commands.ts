@@ -261,7 +261,7 @@ export const commands = {
   run: {
     request: body(
       v.object({
-        Action: v.picklist(["run", "dry-run", "result", "renew", "release", "cancel", "list"]),
+        Action: v.picklist(["run", "dry-run", "result", "renew", "release", "drain", "undrain", "cancel", "list"]),
         DrainMs: natural,
         HealthTimeoutMs: natural,
         HeldMs: number,

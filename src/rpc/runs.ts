@@ -45,7 +45,7 @@ export type RunPhase = "waiting" | "draining" | "running" | "restarting" | "chec
 export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running", "restarting", "checking"];
 
 /** "ready" asks the calling agent for the payload, and does not reach clients. "result" is the last record. */
-type RecordType = "ready" | "draining" | "started" | "output" | "restarting" | "checking" | "entry" | "result";
+type RecordType = "ready" | "started" | "output" | "restarting" | "checking" | "entry" | "result";
 
 export function runRequest(Action: RunRequest["Action"], ID: string, fields: Partial<RunRequest> = {}): RunRequest {
   const times = { DrainMs: 0, HealthTimeoutMs: 0, HeldMs: 0, RestartTimeoutMs: 0, TimeoutMs: 0 };

@@ -87,6 +87,39 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
   });
 
+  test("takes a drain back if a deployed member goes down meanwhile, and starts no script there", async () => {
+    const { client, order, path, tagsOf } = await site(note, 2);
+    const onNotice = (notice: RunNotice) =>
+      notice.kind === "phase" && notice.node === "web-2" && writeFileSync(path("down-web-1"), "");
+    const report = await client.run("job", "", { ...rolling, drainMs: 3_000, onNotice });
+    expect([statuses(report), order()]).toEqual(["failed skipped", ["web-1"]]);
+    await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
+  });
+
+  test("takes a drain back while another instance is down, and drains again when that has recovered", async () => {
+    const { client, path } = await site(note, 2);
+    const seen: string[] = [];
+    const onNotice = (notice: RunNotice) => {
+      if (seen.push(notice.kind === "phase" ? notice.phase : "too few") === 1) writeFileSync(path("down-web-2"), "");
+      if (notice.kind === "waiting") rmSync(path("down-web-2"), { force: true });
+    };
+    expect((await client.run("job", "", { ...rolling, nodes: ["web-1"], drainMs: 3_000, onNotice })).ok).toBe(true);
+    expect(seen.slice(0, 4)).toEqual(["draining", "waiting", "too few", "draining"]);
+  });
+
+  test.each(["stopSignal", "signal"])(
+    "starts no script if its %s fires during a drain, and ends the drain",
+    async (name) => {
+      const { client, path, tagsOf } = await site(note, 2);
+      const stop = new AbortController();
+      const running = client.run("job", "", { nodes: ["web-2"], drainMs: 600_000, [name]: stop.signal });
+      await expect.poll(() => tagsOf(2), soon).toHaveProperty(["serf.maint"]);
+      stop.abort();
+      expect([statuses(await running), existsSync(path("order"))]).toEqual(["skipped", false]);
+      await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
+    },
+  );
+
   test("never ends an operator's maintenance, whether that began before the drain or during it", async () => {
     const { agents, client, tagsOf } = await site("true", 3);
     await agents[0]!.updateTags({ "serf.maint": "bad disk" });

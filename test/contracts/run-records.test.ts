@@ -22,12 +22,10 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     ["exit 137", { status: "failed", exitCode: 137, reason: "exit status 137" }],
     ["kill -9 $$", { status: "failed", exitCode: undefined, reason: "signal: killed" }],
   ])("gives the caller the result of '%s', with and without a restart of the agent", async (end, result) => {
-    const { client, openGate, restart, untilFile } = await start(
-      `echo a; touch began; ${gate}; seq 99999; ${end}`,
-      saving,
-    );
-    const running = client.run("job", "", second);
-    await untilFile("began");
+    const { client, openGate, restart } = await start(`echo a; ${gate}; seq 99999; ${end}`, saving);
+    const kinds: string[] = [];
+    const running = client.run("job", "", { ...second, onProgress: ({ kind }) => kinds.push(kind) });
+    await expect.poll(() => kinds, soon).toContain("output");
     await restart(1);
     expect((await client.run("job", "", second)).results[0]?.reason).toMatch(/^busy with run/);
     openGate();
@@ -89,6 +87,21 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
       { status: "refused", reason: expect.stringContaining("cannot be written") },
       { status: "refused", reason: "-wait-restart needs an agent with -data-dir" },
     ]);
+  });
+
+  test("need not be writable for the next agent to keep a second script out, and the member drained", async () => {
+    const { agents, client, openGate, path, restart, untilFile } = await start(
+      `touch began; ${gate}; echo a; touch ended`,
+      saving,
+    );
+    writeFileSync(path("d2/runs"), "in the way");
+    const running = client.run("job", "", { ...second, drainMs: 1 });
+    await untilFile("began");
+    await restart(1);
+    expect((await client.run("job", "", second)).results[0]?.reason).toMatch(/^busy with run/);
+    expect(agents[1]!.serf.localMember.tags).toHaveProperty(["serf.maint"]);
+    openGate();
+    expect([statuses(await running), existsSync(path("ended"))]).toEqual(["unknown", true]);
   });
 
   test("is listed after a restart, without the payload, and only the last 64 are kept", async () => {

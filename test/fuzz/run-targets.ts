@@ -35,7 +35,7 @@ const surroundings = {
 export const runTargets: Readonly<Record<string, FuzzTarget>> = {
   "run-request": {
     inputBytesMax: 9_000,
-    seeds: ["run", "dry-run", "result", "renew", "release", "cancel", "list"].map((Action) =>
+    seeds: ["run", "dry-run", "result", "renew", "release", "drain", "cancel", "list"].map((Action) =>
       encodeFrame({ ...request, Action }),
     ),
     decode: serve,

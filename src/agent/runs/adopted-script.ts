@@ -1,7 +1,7 @@
 /** A lasting script that a former process of the agent has started. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { endSession, isRunning } from "../../host/processes.ts";
+import { endSession, isRunning, type ProcessFacts } from "../../host/processes.ts";
 import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
 import { describeExit, type ScriptRun, stopGraceMsDefault } from "../scripts/script-run.ts";
 
@@ -20,10 +20,9 @@ export interface FollowedScript {
   unref(): void;
 }
 
-/** After a boot, the id of its process means nothing. */
-export function adoptScript(files: LastingFiles | undefined, isSameBoot: boolean): FollowedScript {
+/** `leader`: the script's parent, if it may still run. */
+export function adoptScript(files: LastingFiles | undefined, leader: ProcessFacts | undefined): FollowedScript {
   const left = new AbortController();
-  const leader = isSameBoot && files !== undefined ? readNotes(files).leader : undefined;
   const runs = (): boolean => leader !== undefined && isRunning(leader);
   let stopped: Promise<boolean> | undefined;
   const follow = async (): Promise<ScriptEnding | undefined> => {

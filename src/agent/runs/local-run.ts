@@ -1,8 +1,8 @@
 /**
- * One run on this node, from its drain to its result. Its record has all that the next process of the agent needs to
+ * One run on this node, from the start of its script to its result. Its record has all that the next process of the agent needs to
  * carry on.
  *
- *     draining ──► running ──► restarting ──► checking ──► done
+ *     running ──► restarting ──► checking ──► done
  */
 
 import { utf8Encode } from "../../base/bytes.ts";
@@ -57,6 +57,7 @@ export class LocalRun {
   private script: FollowedScript | undefined;
   private outputTimer: Timer | undefined;
   private limitTimer: Timer | undefined;
+  /** The next process of the agent finds this run. */
   private isSaved = false;
   private isAbandoned = false;
 
@@ -80,18 +81,16 @@ export class LocalRun {
     const { record } = this;
     const { records } = this.deps;
     this.isSaved = true;
-    const files = records.lastingFiles(record.id);
-    const hasBegun = files !== undefined && readNotes(files).leader !== undefined;
-    if (record.phase === "draining" && !hasBegun)
-      return isReady.then(() => this.finish(["unreachable", "the agent restarted before the script began"]));
+    const files = records.lastingFiles(record);
+    const leader = files && (readNotes(files).leader ?? records.leaderOf(record.id));
     const hasBooted = record.boot !== bootIdentity();
     this.output.append(records.output(record.id));
     record.phase = "running";
-    record.scriptMs ||= record.startedMs + record.plan.drainMs;
-    const ending = await this.follow(adoptScript(files, !hasBooted));
+    const ending = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
     if (record.lateBytes === 0) this.addLateOutput(records.rest(record.id));
     // The end of the system or the container has ended the script, as its reboot does.
-    const isRebooted = record.plan.restartMs > 0 && hasBegun && hasBooted && record.wasHandedOver && isCutOff(ending);
+    const isRebooted =
+      record.plan.restartMs > 0 && leader !== undefined && hasBooted && record.wasHandedOver && isCutOff(ending);
     await isReady;
     await this.finish(
       await this.afterScript(this.judge(isRebooted ? { exitCode: undefined, problem: undefined } : ending)),
@@ -123,23 +122,15 @@ export class LocalRun {
 
   private async perform(script: string, payload: Uint8Array): Promise<Outcome> {
     const { record } = this;
-    const { records, tags } = this.deps;
-    const { drainMs, restartMs } = record.plan;
+    const { host, records } = this.deps;
+    const { restartMs } = record.plan;
     record.boot = records.hasFolder ? bootIdentity() : "";
-    this.enter(drainMs > 0 ? "draining" : "running");
+    record.scriptMs = host.clock.wallMs();
     // A full disk must not keep out the script that frees it.
-    this.isSaved = await records.saveFirst(record);
-    if (!this.isSaved && restartMs > 0)
+    const isOnDisk = await records.saveFirst(record);
+    if (!isOnDisk && restartMs > 0)
       return ["refused", "-wait-restart needs a record in data_dir, which cannot be written"];
-    if (drainMs > 0) {
-      tags.beginDrain(record.id);
-      this.tell("draining");
-      await tags.announce();
-      await this.wait(drainMs);
-      await this.unlessStopping();
-      this.enter("running");
-      await records.save(record);
-    }
+    this.isSaved = isOnDisk || records.lastingFiles(record) !== undefined;
     await this.unlessStopping();
     if (record.cancelledBy !== "") return ["skipped", `cancelled by ${record.cancelledBy}`];
     this.tell("started");
@@ -149,17 +140,12 @@ export class LocalRun {
     return this.afterScript(awaitsRestart ? await this.awaitRestart(outcome) : outcome);
   }
 
-  private enter(phase: "draining" | "running"): void {
-    this.record.phase = phase;
-    if (phase === "running") this.record.scriptMs = this.deps.host.clock.wallMs();
-  }
-
   private start(script: string, payload: Uint8Array): FollowedScript {
     const { id, name, from, signer, user } = this.record;
     const { host, records, serf } = this.deps;
     return this.deps.startScript(script, { kind: "run", name, id, from, signer, user, payload }, serf.localMember, {
       detached: true,
-      lasting: this.isSaved ? records.lastingFiles(id) : undefined,
+      lasting: records.lastingFiles(this.record),
       outputBytesMax: 0,
       onOutput: (chunk) => {
         this.addOutput(chunk);
@@ -276,7 +262,7 @@ export class LocalRun {
     });
   }
 
-  private tell(type: "draining" | "started" | "restarting" | "checking"): void {
+  private tell(type: "started" | "restarting" | "checking"): void {
     this.send(runRecord(type, { Run: { ...factsOf(this.record, false), Saved: this.isSaved } }));
   }
 

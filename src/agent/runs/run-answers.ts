@@ -29,7 +29,7 @@ export function answerOf(run: StoredRun, isHeld: boolean): RunRecord {
 }
 
 /** For a target whose turn has not come. */
-export function answerOfHold(hold: Hold): RunRecord {
-  const Run = { ...factsOf(newRecord(hold, hold.sinceMs), true), Phase: "waiting" };
-  return resultRecord("unknown", "waits for its turn", { Run, Targets: hold.targets });
+export function answerOfHold(hold: Hold, isDraining: boolean): RunRecord {
+  const Run = { ...factsOf(newRecord(hold, hold.sinceMs), true), Phase: isDraining ? "draining" : "waiting" };
+  return resultRecord("unknown", isDraining ? "draining" : "waits for its turn", { Run, Targets: hold.targets });
 }

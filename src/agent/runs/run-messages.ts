@@ -5,7 +5,7 @@
  *     request          ──►
  *                      ◄──        "ready", or already the "result"
  *     payload          ──►
- *                      ◄──        "draining", "started", "output" …, "restarting", "checking", "result"
+ *                      ◄──        "started", "output" …, "restarting", "checking", "result"
  *
  * The payload starts the script. So until the caller has sent it, the caller knows that nothing has run.
  */

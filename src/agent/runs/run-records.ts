@@ -3,16 +3,17 @@
  * the end of the output, and those of a lasting script. The payload can be a secret, and is not kept.
  */
 
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import * as v from "valibot";
 import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
 import { describeFileFailure } from "../../host/file-failure.ts";
+import type { ProcessFacts } from "../../host/processes.ts";
 import { makePrivateDirectory, replaceFile } from "../../host/replace-file.ts";
 import { hashOf } from "../../rpc/run-orders.ts";
 import { runStatuses } from "../../rpc/runs.ts";
-import { emptyNotes, type LastingFiles } from "../scripts/lasting-script.ts";
+import { emptyNotes, findLasting, type LastingFiles } from "../scripts/lasting-script.ts";
 
 /** Runs under way are always kept. */
 export const recordsMax = 64;
@@ -45,7 +46,7 @@ const schema = v.object({
   /** The script is being stopped at its time limit. */
   isLate: v.boolean(),
   cancelledBy: text,
-  phase: v.picklist(["draining", "running", "restarting", "checking", "done"]),
+  phase: v.picklist(["running", "restarting", "checking", "done"]),
   status: v.picklist(runStatuses),
   reason: text,
   exitCode: number,
@@ -76,6 +77,7 @@ export class RunRecords {
   /** Oldest first. */
   private readonly runs = new Map<string, StoredRun>();
   private readonly outputs = new Map<string, Uint8Array>();
+  private readonly leaders = new Map<string, ProcessFacts>();
   private writing: Promise<unknown> = Promise.resolve();
 
   /** A record that cannot be read is left out with a warning. */
@@ -83,6 +85,7 @@ export class RunRecords {
     this.folder = dataDir === "" ? undefined : resolve(dataDir, "runs");
     this.warn = warn;
     for (const run of this.load().sort((a, b) => a.startedMs - b.startedMs)) this.runs.set(run.id, run);
+    if (this.hasFolder) this.addUnsaved();
   }
 
   get hasFolder(): boolean {
@@ -122,9 +125,15 @@ export class RunRecords {
   }
 
   /** Undefined without a data directory, and where scripts cannot outlive the agent. */
-  lastingFiles(id: string): LastingFiles | undefined {
+  lastingFiles(run: StoredRun): LastingFiles | undefined {
     if (!this.hasFolder || process.platform !== "linux") return undefined;
-    return { notes: this.path(id, "notes"), rest: this.path(id, "rest") };
+    const label = JSON.stringify({ folder: this.identity(), run });
+    return { notes: this.path(run.id, "notes"), rest: this.path(run.id, "rest"), label };
+  }
+
+  /** The parent of a script that was running when this process started. */
+  leaderOf(id: string): ProcessFacts | undefined {
+    return this.leaders.get(id);
   }
 
   output(id: string): Uint8Array {
@@ -190,6 +199,28 @@ export class RunRecords {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT")
         this.warn(`Cannot read the records of runs: ${describeFileFailure(error)}`);
       return [];
+    }
+  }
+
+  /** A full disk or a damaged file can leave a running script without its record. No second one may start beside it. */
+  private addUnsaved(): void {
+    const labelled = v.pipe(v.string(), v.parseJson(), v.object({ folder: v.literal(this.identity()), run: schema }));
+    for (const { label, leader } of findLasting()) {
+      const read = v.safeParse(labelled, label);
+      if (!read.success) continue;
+      const { run } = read.output;
+      this.leaders.set(run.id, leader);
+      if (!this.runs.has(run.id)) this.runs.set(run.id, run);
+    }
+  }
+
+  /** Not the path, which an agent in a container on this machine may have too. */
+  private identity(): string {
+    try {
+      const { dev, ino } = statSync(dirname(this.folder!));
+      return `${dev} ${ino}`;
+    } catch {
+      return this.folder!;
     }
   }
 

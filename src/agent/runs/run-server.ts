@@ -76,6 +76,10 @@ export class RunServer implements ChannelService {
         return target.renew(order);
       case "release":
         return target.release(order);
+      case "drain":
+        return target.drain(order);
+      case "undrain":
+        return target.undrain(order);
       case "cancel":
         return target.cancel(order);
       case "result":

@@ -9,6 +9,7 @@ import { hashOf, hasTicket, orderText } from "../../rpc/run-orders.ts";
 import { describeCaller, type RunRecord, type RunRequest, resultRecord } from "../../rpc/runs.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, whyTaken } from "./admission.ts";
+import { HeldDrains } from "./held-drains.ts";
 import { type Hold, Holds } from "./holds.ts";
 import { LocalRun, type LocalRunDeps, type Send } from "./local-run.ts";
 import { answerOf, answerOfHold, factsOf } from "./run-answers.ts";
@@ -31,12 +32,14 @@ const noRecord = "no record: it did not start here, or the agent has forgotten i
 export class RunTarget {
   private readonly deps: RunTargetDeps;
   private readonly holds: Holds;
+  private readonly drains: HeldDrains;
   private readonly running = new Map<string, { readonly run: LocalRun; readonly ended: Promise<void> }>();
 
   /** Carries on with the runs of the former process. `isReady` resolves when the agent has all its checks. */
   constructor(deps: RunTargetDeps, isReady: Promise<void>) {
     this.deps = deps;
     this.holds = new Holds(() => deps.host.clock.monotonicMs());
+    this.drains = new HeldDrains(deps, (id) => this.holds.isLive(id));
     for (const record of deps.records.all().filter(({ phase }) => phase !== "done")) {
       const run = new LocalRun(record, deps);
       this.log("INFO", `${titleOf(record)}: taken over after the restart`);
@@ -46,6 +49,7 @@ export class RunTarget {
 
   /** Allows the agent to exit. Running scripts continue. */
   stop(): Promise<void> {
+    this.drains.stop();
     for (const [id, { run }] of this.running) {
       const then = run.abandon() ? "The next start takes it over" : "Its result will be unknown";
       this.log("WARN", `Run ${id} of '${run.record.name}' continues without the agent. ${then}`);
@@ -82,6 +86,21 @@ export class RunTarget {
     return resultRecord("skipped", "dry run: has the handler", { Nonce: hold.nonce });
   }
 
+  /** The answer says how long the drain has lasted. The caller looks at the cluster meanwhile, and can take it back. */
+  async drain(order: Order): Promise<RunRecord> {
+    const signer = await this.admit(order);
+    const held = typeof signer === "string" ? this.renew(order) : signer;
+    if (held.Reason !== "held") return held;
+    const problem = await this.drains.begin(order.ID).catch(messageOf);
+    if (problem !== undefined) return this.refuse(order, problem);
+    return resultRecord("skipped", "draining", { DurationMs: Math.floor(this.drains.lastedMs(order.ID)) });
+  }
+
+  undrain(order: Order): RunRecord {
+    if (this.isOfCaller(order)) this.drains.end(order.ID);
+    return resultRecord("skipped", "not drained");
+  }
+
   /** Call it after `admit`. Returns a refusal, or the run and its result. */
   start(order: Order, signer: string, payload: Uint8Array, send: Send) {
     // Another run or a reload can have come while the payload was on its way.
@@ -92,9 +111,11 @@ export class RunTarget {
       !(signer !== "" && this.takesOrder(order) && hashOf(payload) === order.PayloadHash)
     )
       return this.refuse(order, "the payload or the order is not the signed one");
+    if (this.drains.lastedMs(order.ID) < order.DrainMs) return this.refuse(order, "its drain was interrupted");
     const { host, records } = this.deps;
     const hold = this.holds.get(order.ID);
     if (hold !== undefined) hold.takesOrder = false;
+    if (order.DrainMs > 0) this.drains.handOver(order.ID);
     const timeouts = [order.TimeoutMs, handler.limits?.timeoutMs ?? 0].filter((ms) => ms > 0);
     const { DrainMs: drainMs, HealthTimeoutMs: healthMs, RestartTimeoutMs: restartMs } = order;
     const record: StoredRun = {
@@ -130,6 +151,7 @@ export class RunTarget {
     const hold = this.holds.get(order.ID);
     const record = this.deps.records.get(order.ID) ?? (Status && hold?.blocks ? this.skip(hold, Reason) : undefined);
     this.holds.release(order.ID);
+    this.drains.end(order.ID);
     if (record === undefined) return resultRecord("skipped", "released");
     const hasFallen = record.status === "ok" && Status === "failed";
     if (hasFallen) {
@@ -160,6 +182,7 @@ export class RunTarget {
     const active = this.running.get(order.ID);
     record.cancelledBy ||= by;
     this.holds.release(order.ID);
+    this.drains.end(order.ID);
     this.log("WARN", `${titleOf(record)}: cancelled by ${by}`);
     void records.save(record);
     active?.run.cancel();
@@ -170,7 +193,9 @@ export class RunTarget {
   result(id: string): RunRecord {
     const record = this.deps.records.get(id);
     if (record === undefined)
-      return this.holds.isLive(id) ? answerOfHold(this.holds.get(id)!) : resultRecord("unknown", noRecord);
+      return this.holds.isLive(id)
+        ? answerOfHold(this.holds.get(id)!, this.drains.has(id))
+        : resultRecord("unknown", noRecord);
     const Output = this.running.get(id)?.run.outputSoFar ?? this.deps.records.output(id);
     return { ...answerOf(record, this.holds.isLive(id)), Cut: record.outputBytes > Output.length, Output };
   }
@@ -178,7 +203,10 @@ export class RunTarget {
   list(): RunRecord[] {
     const { records } = this.deps;
     const waiting = this.holds.live().filter(({ id }) => records.get(id) === undefined);
-    return [...records.all().map((run) => answerOf(run, this.holds.isLive(run.id))), ...waiting.map(answerOfHold)];
+    return [
+      ...records.all().map((run) => answerOf(run, this.holds.isLive(run.id))),
+      ...waiting.map((hold) => answerOfHold(hold, this.drains.has(hold.id))),
+    ];
   }
 
   /** Returns the handler that the order can use now, or a refusal. */
@@ -255,7 +283,12 @@ export class RunTarget {
 
   private refuse(order: Order, reason: string): RunRecord {
     const { Action: action, ID, Name, Signature, User, from } = order;
-    if (action === "run" || action === "cancel" || (action === "dry-run" && (order.Hold || Signature !== ""))) {
+    if (
+      action === "run" ||
+      action === "drain" ||
+      action === "cancel" ||
+      (action === "dry-run" && (order.Hold || Signature !== ""))
+    ) {
       const what = action === "cancel" ? "Cancelling run" : "Run";
       this.log(
         "WARN",

@@ -4,26 +4,31 @@
  */
 
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { Socket } from "node:net";
 import { constants } from "node:os";
 import type { OpenableStdio } from "../../host/openable-stdio.ts";
-import { type ProcessFacts, parseProcess } from "../../host/processes.ts";
+import { listProcesses, type ProcessFacts, parseProcess, readOfProcess } from "../../host/processes.ts";
 
 export interface LastingFiles {
   /** Must hold `emptyNotes`. */
   readonly notes: string;
   /** Gets the end of the output that no agent has read. */
   readonly rest: string;
+  /** Stays in the environment of the script's parent, where `findLasting` reads it. That needs no disk. */
+  readonly label: string;
 }
 
 /** The shell writes over these spaces, which works on a full disk too. */
 export const emptyNotes = " ".repeat(1_024);
 export const lastingOutputBytesMax = 64 * 1024;
 
+export const labelVariable = "SERF_RUN_LABEL";
+
 const parentScript = [
   "trap : HUP INT QUIT TERM USR1 USR2",
-  'exec 2<>"$2"',
+  `unset ${labelVariable}`,
+  'exec 2>/dev/null; command exec 2<>"$2"',
   'read -r stat </proc/$$/stat; printf "%s\\n" "$stat" >&2',
   '(exec /bin/sh -c "$1" 2>&1); code=$?',
   'echo "exit $code" >&2; exit $code',
@@ -80,4 +85,15 @@ export function readNotes({ notes }: LastingFiles): ScriptNotes {
   } catch {
     return { leader: undefined, ending: undefined };
   }
+}
+
+/** The lasting scripts of this user that run now. */
+export function findLasting(): { readonly leader: ProcessFacts; readonly label: string }[] {
+  const isOwn = (pid: number) => statSync(`/proc/${pid}`, { throwIfNoEntry: false })?.uid === process.geteuid?.();
+  return listProcesses().flatMap((leader) => {
+    const { pid, session } = leader;
+    const variables = pid === session && isOwn(pid) ? readOfProcess(pid, "environ").split("\0") : [];
+    const found = variables.find((variable) => variable.startsWith(`${labelVariable}=`));
+    return found ? { leader, label: Buffer.from(found.slice(labelVariable.length + 1), "latin1").toString() } : [];
+  });
 }

@@ -5,7 +5,7 @@ import type { Readable } from "node:stream";
 import { openStdio } from "../../host/openable-stdio.ts";
 import { hasPipes } from "../../host/process-limits.ts";
 import { system } from "../../host/system.ts";
-import { type LastingFiles, lastingArguments, startKeeper } from "./lasting-script.ts";
+import { type LastingFiles, labelVariable, lastingArguments, startKeeper } from "./lasting-script.ts";
 
 export interface ShellOptions {
   readonly env: NodeJS.ProcessEnv;
@@ -29,7 +29,8 @@ export interface ShellProcess {
  * `spawn`.
  */
 export function startShell(command: string, input: Uint8Array | string, options: ShellOptions): ShellProcess {
-  const { env, detached, lasting, memoryFolder } = options;
+  const { detached, lasting, memoryFolder } = options;
+  const env = lasting === undefined ? options.env : { ...options.env, [labelVariable]: lasting.label };
   if (!system.isUnix) {
     const [file, ...args] = system.shell(command);
     return feed(spawn(file, args, { env, ...system.spawnOptions([file, ...args], detached) }), input);
@@ -40,7 +41,7 @@ export function startShell(command: string, input: Uint8Array | string, options:
   const args = lasting === undefined ? ["-c", line] : lastingArguments(command, lasting);
   if (stdio === undefined) return feed(spawn("/bin/sh", args, { env, detached }), input);
   try {
-    if (lasting !== undefined) startKeeper(stdio, lasting, env);
+    if (lasting !== undefined) startKeeper(stdio, lasting, options.env);
     const child = spawn("/bin/sh", args, { env, detached, stdio: [...stdio.descriptors] });
     return { child, outputs: [stdio.output] };
   } catch (error) {

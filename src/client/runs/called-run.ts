@@ -10,6 +10,7 @@ import { decodeMember } from "../../rpc/views.ts";
 import type { RpcConnection } from "../connection.ts";
 import { agentLost, askMember, MemberOutput } from "./ask-member.ts";
 import { awaitResult } from "./await-result.ts";
+import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
@@ -109,6 +110,7 @@ export class CalledRun {
       settle,
       sign: sign === undefined ? undefined : (nodes) => this.sign(nodes, sign),
       gate: batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined,
+      drain: drainMs ? this.drainSteps() : undefined,
       fallenCount: () => this.fallen,
       last: waitRestart ? targets.self : undefined,
     });
@@ -143,7 +145,7 @@ export class CalledRun {
       isSaved ||= Run?.Saved === true;
       output.add(Output);
       if (kind === "started" || kind === "checking") void this.report({ kind, node });
-      else if (kind === "draining" || kind === "restarting") this.notify({ kind: "phase", node, phase: kind });
+      else if (kind === "restarting") this.notify({ kind: "phase", node, phase: kind });
     });
     if (isSaved && answer.Run === undefined && !this.left.signal.aborted) {
       this.notify({ kind: "phase", node, phase: "restarting" });
@@ -155,6 +157,26 @@ export class CalledRun {
     }
     if (answer.Cancelled) this.stop.abort(/^cancelled by /.test(answer.Reason) ? answer.Reason : "cancelled");
     return output.conclude(node, answer);
+  }
+
+  private drainSteps(): DrainSteps {
+    const ask = (Action: "drain" | "undrain", node: string) =>
+      this.side.ask({ ...this.request, ...this.reservations.proofFor(node), Action });
+    return {
+      begin: async (node) => {
+        this.notify({ kind: "phase", node, phase: "draining" });
+        const { Cancelled, DurationMs, Reason, Status } = await ask("drain", node);
+        if (Cancelled) this.stop.abort(Reason);
+        if (Reason === "draining") return this.request.DrainMs - DurationMs;
+        return emptyResult(node, Status === "refused" || Status === "skipped" ? Status : "unreachable", Reason);
+      },
+      undo: (node) => {
+        this.notify({ kind: "phase", node, phase: "waiting" });
+        return ask("undrain", node);
+      },
+      nowMs: () => performance.now(),
+      sleep: (ms) => wait(ms, this.stop.signal),
+    };
   }
 
   private createGate(): HealthGate {

@@ -26,6 +26,8 @@ export interface GateDeps extends Pick<Situation, "minAvailable" | "service" | "
 
 export class HealthGate {
   private readonly deps: GateDeps;
+  /** The members of the last batch, as they were before their drain. */
+  private chosen: readonly ServiceProvider[] = [];
 
   constructor(deps: GateDeps) {
     this.deps = deps;
@@ -42,6 +44,7 @@ export class HealthGate {
       const next = chooseBatch({ ...this.deps, members, pending, size });
       if ("waitsFor" in next) return next.waitsFor;
       batch = next.batch;
+      this.chosen = members.filter(({ name }) => next.batch.includes(name));
       return undefined;
     });
     return problem ?? batch;
@@ -53,6 +56,20 @@ export class HealthGate {
       await sleep(Math.min(pausePollMs, endMs - nowMs()));
       await this.look(false);
     }
+  }
+
+  /** Resolves to the reason why the last batch would not be chosen any more, if there is one. */
+  async review(size: number): Promise<string | undefined> {
+    const { members: now, doubt } = await this.look(false);
+    if (now === undefined || doubt !== undefined) return doubt ?? "the local agent does not answer";
+    const before = new Map(this.chosen.map((member) => [member.name, member]));
+    const members = now.map((member) => before.get(member.name) ?? member);
+    const next = chooseBatch({ ...this.deps, members, pending: [...before.keys()], size });
+    return "waitsFor" in next
+      ? next.waitsFor
+      : next.batch.length < before.size
+        ? "too few instances are available"
+        : undefined;
   }
 
   /** The look at the end. Resolves to a problem if the health cannot be known. */

@@ -4,8 +4,8 @@ import { SerfError } from "../../base/errors.ts";
 import { type RunRecord, type RunRequest, runRequest, runVersion } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
 import { askMember, MemberOutput } from "./ask-member.ts";
+import { forEachTarget } from "./for-each-target.ts";
 import { stateOf } from "./report.ts";
-import { forEachTarget } from "./rollout.ts";
 import type { Selected } from "./targets.ts";
 import type { ListedRun, RunList, RunReport } from "./types.ts";
 

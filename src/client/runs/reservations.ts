@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type RunRecord, type RunRequest, runHoldMs } from "../../rpc/runs.ts";
-import { forEachTarget } from "./rollout.ts";
+import { forEachTarget } from "./for-each-target.ts";
 import type { SideLink } from "./side-link.ts";
 
 const renewMs = runHoldMs / 5;

@@ -1,11 +1,13 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
 import type { RunStatus } from "../../rpc/runs.ts";
+import { type DrainSteps, drainBatch } from "./drain.ts";
+import { forEachTarget } from "./for-each-target.ts";
 import type { HealthGate } from "./health-gate.ts";
 import type { RunOptions, RunResult } from "./types.ts";
 
-/** Each target takes an open file of the local agent. */
-const targetsAtOnceMax = 128;
+/** A run gives up if health makes it take back this many drains in a row. */
+const drainsMax = 3;
 
 export interface RolloutSteps {
   /** Never rejects. After a dry run, "skipped" means that the member would run. */
@@ -19,7 +21,8 @@ export interface RolloutSteps {
   /** Signs for the targets that would run. They are then asked again. If it rejects, so does the rollout. */
   readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
   /** Takes the place of `pause`, and chooses the batches. */
-  readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause"> | undefined;
+  readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
+  readonly drain?: DrainSteps | undefined;
   /** The number of targets that were ok, and have failed since. */
   fallenCount?(): number;
   /** The target that goes last, and alone. */
@@ -59,10 +62,25 @@ export async function rollOut(nodes: readonly string[], options: RunOptions, ste
     await askAll();
   }
   const size = batchSize(batch, nodes.length);
+  /** Resolves to the batch, or to the reason why the run stops. */
+  const prepare = async (): Promise<readonly string[] | string> => {
+    for (let drains = 1; ; drains++) {
+      const pending = [...open].filter((node) => node !== last || open.size === 1);
+      const chosen = (await gate?.choose(pending, size, isStopped)) ?? pending.slice(0, size);
+      if (typeof chosen === "string" || steps.drain === undefined || isStopped()) return chosen;
+      const drained = await drainBatch(
+        chosen,
+        steps.drain,
+        settle,
+        async () => (await gate?.review(size)) ?? whyStop(),
+      );
+      if (typeof drained !== "string") return drained;
+      if (isStopped() || open.size === 0 || drains === drainsMax) return `stopped after ${drains} drains: ${drained}`;
+    }
+  };
   for (let isFirst = true; !dryRun && open.size > 0 && !isStopped(); isFirst = false) {
     if (!isFirst) await (gate?.pause(pauseMs, isStopped) ?? steps.pause());
-    const pending = [...open].filter((node) => node !== last || open.size === 1);
-    const next = (await gate?.choose(pending, size, isStopped)) ?? pending.slice(0, size);
+    const next = await prepare();
     if (typeof next === "string") blocked = next;
     else
       await forEachTarget(next, async (node) => {
@@ -81,15 +99,6 @@ function batchSize(batch: RunOptions["batch"], count: number): number {
   return typeof batch === "string"
     ? Math.max(1, Math.floor((count * Number.parseFloat(batch)) / 100))
     : (batch ?? count);
-}
-
-/** Calls `work` for the nodes in order, for a limited number at a time. */
-export async function forEachTarget(nodes: readonly string[], work: (node: string) => Promise<void>): Promise<void> {
-  const queue = nodes.values();
-  const worker = async (): Promise<void> => {
-    for (const node of queue) await work(node);
-  };
-  await Promise.all(nodes.slice(0, targetsAtOnceMax).map(worker));
 }
 
 /** Returns the result of a target whose script did not start. */

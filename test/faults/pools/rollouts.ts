@@ -20,7 +20,7 @@ export const rollouts: Readonly<Record<string, Operation>> = {
     onTwo(stage, [], async ({ deploy, start }) => expectEnd(start(`${deploy} deploy good`), 0, /^2 ok/m)),
   "bad deploy": (stage) =>
     onTwo(stage, [], async ({ deploy, start }) => {
-      const bad = start(`${deploy} -pause=40s deploy bad`);
+      const bad = start(`${deploy} deploy bad`);
       const [, fallen] = await expectEnd(bad, 1, /^1 failed: (\S+) \(down again.*\n1 skipped/m);
       await expectEnd(start(`${deploy.replace(/-node=\S+/, `-node=${fallen}`)} deploy good`), 0, /^1 ok/m);
     }),
@@ -36,6 +36,9 @@ export const rollouts: Readonly<Record<string, Operation>> = {
     onTwo(stage, [], async ({ deploy, start, targets }) => {
       const lost = start(`${deploy} deploy good`);
       const id = await untilDraining(lost, targets);
+      const hasStarted = async () =>
+        (await targets[0].agent.serf("run", "-list")).match(`${id} .* 1 (running|checking|ok)`);
+      await waitFor(hasStarted, { what: "the first script", ...patience });
       await lost.kill();
       const isDone = () => expectEnd(start(`${deploy} -result=${id}`), 1, /^1 ok/m);
       await waitFor(isDone, { what: "the result without its caller", ...patience, intervalMs: 3_000 });

@@ -1,0 +1,11 @@
+/** Each target takes an open file of the local agent. */
+const targetsAtOnceMax = 128;
+
+/** Calls `work` for the nodes in order, for a limited number at a time. */
+export async function forEachTarget(nodes: readonly string[], work: (node: string) => Promise<void>): Promise<void> {
+  const queue = nodes.values();
+  const worker = async (): Promise<void> => {
+    for (const node of queue) await work(node);
+  };
+  await Promise.all(nodes.slice(0, targetsAtOnceMax).map(worker));
+}

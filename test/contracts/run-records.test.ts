@@ -122,22 +122,20 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
   });
 
   test.each([
-    ["in order", true, { status: "ok" }],
-    ["without warning", false, { status: "unknown" }],
-  ])(
-    "of format 1 decides -wait-restart when the machine went down %s during the script",
-    async (_, wasHandedOver, result) => {
-      const { client, path, restart } = await start("true", saving);
-      const stem = path("d2/runs/2d711642b726b04401627ca9");
-      await restart(1, () => {
-        mkdirSync(path("d2/runs"));
-        const record = JSON.parse(readFileSync(new URL("../fixtures/run-record-1.json", import.meta.url), "utf8"));
-        writeFileSync(`${stem}.record`, JSON.stringify({ ...record, wasHandedOver }));
-        writeFileSync(`${stem}.notes`, readFileSync("/proc/self/stat"));
-      });
-      await expect.poll(() => client.runResult("x"), soon).toMatchObject({ state: result.status, results: [result] });
-    },
-  );
+    ["in order during", { wasHandedOver: true }, { status: "ok" }],
+    ["without warning during", { wasHandedOver: false }, { status: "unknown" }],
+    ["without warning after", { wasHandedOver: false, exitCode: 0 }, { status: "ok" }],
+  ])("of format 1 decides -wait-restart when the machine went down %s the script", async (_, facts, result) => {
+    const { client, path, restart } = await start("true", saving);
+    const stem = path("d2/runs/2d711642b726b04401627ca9");
+    await restart(1, () => {
+      mkdirSync(path("d2/runs"));
+      const record = JSON.parse(readFileSync(new URL("../fixtures/run-record-1.json", import.meta.url), "utf8"));
+      writeFileSync(`${stem}.record`, JSON.stringify({ ...record, ...facts }));
+      writeFileSync(`${stem}.notes`, readFileSync("/proc/self/stat"));
+    });
+    await expect.poll(() => client.runResult("x"), soon).toMatchObject({ state: result.status, results: [result] });
+  });
 
   test("shows the dashboard a run that began elsewhere as running, and one without a result as unknown", async () => {
     const { agents, client, openGate, untilFile } = await start(`echo so far; touch began; ${gate}`, [{}, {}]);

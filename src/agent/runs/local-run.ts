@@ -86,7 +86,9 @@ export class LocalRun {
     const hasBooted = record.boot !== bootIdentity();
     this.output.append(records.output(record.id));
     record.phase = "running";
-    const ending = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
+    const noted = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
+    // Where scripts leave no notes, the former process may have seen the exit.
+    const ending = noted ?? (record.exitCode === 0 ? { exitCode: 0, problem: undefined } : undefined);
     if (record.lateBytes === 0) this.addLateOutput(records.rest(record.id));
     // The end of the system or the container has ended the script, as its reboot does.
     const isRebooted =

@@ -37,7 +37,7 @@ export const rollouts: Readonly<Record<string, Operation>> = {
       const lost = start(`${deploy} deploy good`);
       const id = await untilDraining(lost, targets);
       const hasStarted = async () =>
-        (await targets[0].agent.serf("run", "-list")).match(`${id} .* 1 (running|checking|ok)`);
+        (await targets[0].agent.serf("run", "-list")).match(`${id} .* 1 (running|checking|ok)`) !== null;
       await waitFor(hasStarted, { what: "the first script", ...patience });
       await lost.kill();
       const isDone = () => expectEnd(start(`${deploy} -result=${id}`), 1, /^1 ok/m);

@@ -41,6 +41,8 @@ export interface ServiceInstance {
 export const healthTag = "check";
 /** The tag of a node in maintenance. Its value is the reason, which can be empty. */
 export const maintenanceTag = "serf.maint";
+/** The reason while a run keeps the node out of its pools. It is empty if the tags have no room for this. */
+export const drainReason = "serf run -drain";
 /** The tag of a node that no member can connect to. */
 export const unreachableTag = "serf.unreachable";
 /** The tag of an agent that ends without leaving, because its supervisor restarts it. */

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { RunNotice } from "../../src/client/index.ts";
 import { commandHere } from "../support/command-here.ts";
+import { sleep } from "../support/wait-for.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
 const soon = { timeout: 20_000 };
@@ -119,6 +120,17 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
       await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
     },
   );
+
+  test("ends a drain soon after its caller's agent has stopped, and not while that runs", async () => {
+    const { agents, client } = await site("true", 2);
+    const own = () => agents[1]!.serf.localMember.tags;
+    const running = client.run("job", "", { nodes: ["web-2"], drainMs: 600_000 });
+    await sleep(4_500);
+    expect(own()).toHaveProperty(["serf.maint"]);
+    await agents[0]!.shutdown();
+    await running;
+    await expect.poll(own, { timeout: 15_000 }).toEqual({ "svc.web": "80:up" });
+  });
 
   test("never ends an operator's maintenance, whether that began before the drain or during it", async () => {
     const { agents, client, tagsOf } = await site("true", 3);

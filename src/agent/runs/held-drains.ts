@@ -1,9 +1,7 @@
-/** Keeps this node out of its pools before its turn in a run, but only as long as the run's hold lasts. */
+/** Keeps this node out of its pools before its turn in a run, but only while the run's caller keeps asking for it. */
 
 import type { Host, Timer } from "../../base/host.ts";
 import type { OwnTags } from "../services/own-tags.ts";
-
-const lookEveryMs = 1_000;
 
 interface DrainDeps {
   readonly host: Pick<Host, "clock" | "timers">;
@@ -19,13 +17,11 @@ interface Drain {
 export class HeldDrains {
   private readonly host: DrainDeps["host"];
   private readonly tags: DrainDeps["tags"];
-  private readonly isHeld: (id: string) => boolean;
   private readonly drains = new Map<string, Drain>();
 
-  constructor({ host, tags }: DrainDeps, isHeld: (id: string) => boolean) {
+  constructor({ host, tags }: DrainDeps) {
     this.host = host;
     this.tags = tags;
-    this.isHeld = isHeld;
   }
 
   has(id: string): boolean {
@@ -37,21 +33,24 @@ export class HeldDrains {
   }
 
   /** Does nothing if it has begun. Rejects if the tags have no room, or cannot be sent. */
-  async begin(id: string): Promise<void> {
+  async begin(id: string, leaseMs: number): Promise<void> {
     if (this.has(id)) return;
     this.tags.beginDrain(id);
     const drain: Drain = { sinceMs: Infinity };
-    const look = (): void => {
-      if (this.isHeld(id)) drain.timer = this.host.timers.after(lookEveryMs, look);
-      else this.end(id);
-    };
     this.drains.set(id, drain);
-    look();
+    this.extend(id, leaseMs);
     await this.tags.announce().catch((error: unknown) => {
       this.end(id);
       throw error;
     });
     drain.sinceMs = this.host.clock.monotonicMs();
+  }
+
+  /** Does nothing if it has ended. */
+  extend(id: string, leaseMs: number): void {
+    const drain = this.drains.get(id);
+    drain?.timer?.cancel();
+    if (drain !== undefined) drain.timer = this.host.timers.after(leaseMs, () => this.end(id));
   }
 
   end(id: string): void {

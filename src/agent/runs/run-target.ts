@@ -6,7 +6,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { hashOf, hasTicket, orderText } from "../../rpc/run-orders.ts";
-import { describeCaller, type RunRecord, type RunRequest, resultRecord } from "../../rpc/runs.ts";
+import { describeCaller, type RunRecord, type RunRequest, resultRecord, runDrainLeaseMs } from "../../rpc/runs.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, whyTaken } from "./admission.ts";
 import { HeldDrains } from "./held-drains.ts";
@@ -39,7 +39,7 @@ export class RunTarget {
   constructor(deps: RunTargetDeps, isReady: Promise<void>) {
     this.deps = deps;
     this.holds = new Holds(() => deps.host.clock.monotonicMs());
-    this.drains = new HeldDrains(deps, (id) => this.holds.isLive(id));
+    this.drains = new HeldDrains(deps);
     for (const record of deps.records.all().filter(({ phase }) => phase !== "done")) {
       const run = new LocalRun(record, deps);
       this.log("INFO", `${titleOf(record)}: taken over after the restart`);
@@ -91,7 +91,7 @@ export class RunTarget {
     const signer = await this.admit(order);
     const held = typeof signer === "string" ? this.renew(order) : signer;
     if (held.Reason !== "held") return held;
-    const problem = await this.drains.begin(order.ID).catch(messageOf);
+    const problem = await this.drains.begin(order.ID, runDrainLeaseMs(order.Targets)).catch(messageOf);
     if (problem !== undefined) return this.refuse(order, problem);
     return resultRecord("skipped", "draining", { DurationMs: Math.floor(this.drains.lastedMs(order.ID)) });
   }
@@ -141,6 +141,7 @@ export class RunTarget {
     hold.signer ||= record?.signer ?? "";
     hold.blocks = handler.signers === undefined || hold.signer !== "";
     this.holds.keep(hold);
+    this.drains.extend(order.ID, runDrainLeaseMs(order.Targets));
     return resultRecord("skipped", "held");
   }
 

@@ -2,7 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { completed } from "../../async/completed.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
-import { maintenanceOf, maintenanceTag, restartTag, type ServiceVerdict, serviceNamesIn } from "../../base/services.ts";
+import {
+  drainReason,
+  maintenanceOf,
+  maintenanceTag,
+  restartTag,
+  type ServiceVerdict,
+  serviceNamesIn,
+} from "../../base/services.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { explainResult } from "../../checks/status.ts";
 import type { Tags } from "../../serf/members/member.ts";
@@ -20,8 +27,6 @@ export interface OwnTagsDeps {
   serf(): Pick<Serf, "localMember" | "setTags" | "state">;
   log(level: LogLevel, message: string): void;
 }
-
-const drainReason = "serf run -drain";
 
 /** The only writer of an agent's tags: those that were set, its services with their verdicts, and maintenance. */
 export class OwnTags {

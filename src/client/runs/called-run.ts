@@ -142,11 +142,14 @@ export class CalledRun {
     let isSaved = false;
     let answer: RunRecord = await askMember(this.connection, request, ({ Output, Run, Type: kind }) => {
       this.hasBegun = true;
+      this.reservations.draining.delete(node);
       isSaved ||= Run?.Saved === true;
       output.add(Output);
       if (kind === "started" || kind === "checking") void this.report({ kind, node });
       else if (kind === "restarting") this.notify({ kind: "phase", node, phase: kind });
     });
+    // A target that has refused its script goes back into its pools.
+    this.reservations.draining.delete(node);
     if (isSaved && answer.Run === undefined && !this.left.signal.aborted) {
       this.notify({ kind: "phase", node, phase: "restarting" });
       const patience = { limitMs: silenceMsOf(this.order.options), seenBytes: output.totalBytes };
@@ -165,13 +168,16 @@ export class CalledRun {
     return {
       begin: async (node) => {
         this.notify({ kind: "phase", node, phase: "draining" });
+        this.reservations.draining.add(node);
         const { Cancelled, DurationMs, Reason, Status } = await ask("drain", node);
         if (Cancelled) this.stop.abort(Reason);
         if (Reason === "draining") return this.request.DrainMs - DurationMs;
+        this.reservations.draining.delete(node);
         return emptyResult(node, Status === "refused" || Status === "skipped" ? Status : "unreachable", Reason);
       },
       undo: (node) => {
         this.notify({ kind: "phase", node, phase: "waiting" });
+        this.reservations.draining.delete(node);
         return ask("undrain", node);
       },
       nowMs: () => performance.now(),

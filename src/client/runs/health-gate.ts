@@ -1,7 +1,7 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
 import { formatDuration } from "../../base/duration.ts";
-import type { ServiceProvider } from "../../base/services.ts";
+import { drainReason, maintenanceOf, maintenanceTag, type ServiceProvider } from "../../base/services.ts";
 import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
 
 const pollMs = 100;
@@ -28,6 +28,8 @@ export class HealthGate {
   private readonly deps: GateDeps;
   /** The members of the last batch, as they were before their drain. */
   private chosen: readonly ServiceProvider[] = [];
+  /** By deployed member: the tags that it had when its checks were last asked for. */
+  private readonly askedTags = new Map<string, string>();
 
   constructor(deps: GateDeps) {
     this.deps = deps;
@@ -41,7 +43,7 @@ export class HealthGate {
   ): Promise<readonly string[] | string> {
     let batch: readonly string[] = [];
     const problem = await this.waitUntil(isStopped, (members) => {
-      const next = chooseBatch({ ...this.deps, members, pending, size });
+      const next = chooseBatch({ ...this.deps, members: members.map((one) => this.withReason(one)), pending, size });
       if ("waitsFor" in next) return next.waitsFor;
       batch = next.batch;
       this.chosen = members.filter(({ name }) => next.batch.includes(name));
@@ -77,6 +79,13 @@ export class HealthGate {
     return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, () => undefined);
   }
 
+  /** A drain that this run has taken back can still show, and without its reason. */
+  private withReason(member: ServiceProvider): ServiceProvider {
+    const before = maintenanceOf(member) === "" ? this.chosen.find(({ name }) => name === member.name) : undefined;
+    const isOwn = before !== undefined && maintenanceOf(before) === undefined;
+    return isOwn ? { ...member, tags: { ...member.tags, [maintenanceTag]: drainReason } } : member;
+  }
+
   /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
   private async waitUntil(
     isStopped: () => boolean,
@@ -104,10 +113,15 @@ export class HealthGate {
       (members === undefined ? [] : deployed()).map(async (node) => {
         const member = byName.get(node);
         const why = whyNotHealthy(member);
-        if (why === undefined) return undefined;
+        // The plugin `check` can show a failure in any tag.
+        const tags = JSON.stringify(member?.tags);
+        const isKnown =
+          this.askedTags.get(node) === tags || (member !== undefined && maintenanceOf(member) !== undefined);
+        if (why === undefined && isKnown) return undefined;
+        this.askedTags.set(node, tags);
         const failure =
           (member?.status === "alive" ? await failedCheck(node) : undefined) ?? (isLate ? why : undefined);
-        if (failure === undefined) return `${node} has been deployed, but: ${why}`;
+        if (failure === undefined) return why && `${node} has been deployed, but: ${why}`;
         fall(node, `down again after its script: ${failure}`);
         return undefined;
       }),

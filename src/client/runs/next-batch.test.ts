@@ -10,6 +10,10 @@ const tagsOf: Record<string, Record<string, string>> = {
   // The only instance of db that is up, beside a web that is down.
   x: { "svc.web": "80:down", "svc.db": "81:up" },
   y: { "svc.web": "80:down", "svc.db": "81:down" },
+  r: { "svc.web": "80:up", "serf.maint": "serf run -drain" },
+  W: { role: "web" },
+  w: { role: "web", check: "down" },
+  D: { role: "db" },
   "+": { check: "up" },
   "-": { check: "down" },
 };
@@ -32,6 +36,11 @@ test.each<[string, Partial<Situation>, string]>([
   ["ddd", { minAvailable: 2 }, "0"],
   ["xy", { pending: ["0"] }, "wait"],
   ["xy", { pending: ["0"], service: "web" }, "0"],
+  ["rd", { pending: ["0"], service: "web" }, "wait"],
+  ["ru", { pending: ["0"] }, "0"],
+  ["Ww", { pending: ["0"], targets: ["0"] }, "wait"],
+  ["WwD", { pending: ["0"] }, "wait"],
+  ["WW", { pending: ["0"], targets: ["0"] }, "0"],
   ["+-", {}, "1"],
   ["+-", { pending: ["0"] }, "wait"],
 ])("the members %s with %o give '%s'", (letters, given, expected) => {

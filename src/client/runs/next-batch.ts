@@ -1,6 +1,14 @@
 /** Which targets of a rolling run can go next without taking a service down. Pure. */
 
-import { isAvailable, isServing, maintenanceOf, type ServiceProvider, servicesOf } from "../../base/services.ts";
+import {
+  drainReason,
+  isAvailable,
+  isServing,
+  maintenanceOf,
+  type ServiceInstance,
+  type ServiceProvider,
+  servicesOf,
+} from "../../base/services.ts";
 
 export interface Situation {
   /** All members, because instances that are no targets serve too. */
@@ -16,11 +24,8 @@ export interface Situation {
 
 export type NextBatch = { readonly batch: readonly string[] } | { readonly waitsFor: string };
 
-/** "maybe": it shows as not available, but balancers can still use it after its agent's restart. */
+/** "maybe": it shows as not available, but only for a drain or a restart of its agent. */
 type Serves = "yes" | "maybe" | "no";
-
-/** Targets without a service count as one pool, because their checks cover the whole node. */
-const poolOfTargets = "the targets";
 
 export function chooseBatch({ members, minAvailable, pending, service, size, targets }: Situation): NextBatch {
   const isTarget = new Set(targets);
@@ -74,11 +79,16 @@ export function whyNotHealthy(member: ServiceProvider | undefined): string | und
       : "it has the tag check=down";
 }
 
+/** Members without a service count by their role. Targets that lack that too are one pool. */
 function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string, Serves> {
+  // A drain can end at any moment, so its member is no free choice.
+  const isDrained = member.status === "alive" && maintenanceOf(member) === drainReason;
   const instances = servicesOf(member);
-  if (instances.length > 0 || !isTarget)
-    return new Map(
-      instances.map((one) => [one.service, isAvailable(one) ? "yes" : one.health === "starting" ? "maybe" : "no"]),
-    );
-  return new Map([[poolOfTargets, member.status === "alive" && isServing(member) ? "yes" : "no"]]);
+  const servesOf = (one: ServiceInstance): Serves =>
+    isAvailable(one) ? "yes" : isDrained || one.health === "starting" ? "maybe" : "no";
+  if (instances.length > 0) return new Map(instances.map((one) => [one.service, servesOf(one)]));
+  const { role = "" } = member.tags;
+  if (member.status === "left" || (role === "" && !isTarget)) return new Map();
+  const serves = member.status === "alive" && isServing(member) ? "yes" : isDrained ? "maybe" : "no";
+  return new Map([[role === "" ? "the targets" : `the role ${role}`, serves]]);
 }

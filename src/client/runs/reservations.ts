@@ -6,16 +6,19 @@ import { forEachTarget } from "./for-each-target.ts";
 import type { SideLink } from "./side-link.ts";
 
 const renewMs = runHoldMs / 5;
+const renewDrainsMs = 500;
 /** A silent target must not delay the end of the command. Its hold lapses by itself. */
 const silenceMs = 1_000;
 
 export class Reservations {
+  /** The targets whose drain must not lapse before their script starts. */
+  readonly draining = new Set<string>();
   private readonly side: SideLink;
   private readonly request: RunRequest;
   private readonly stop: (reason: string) => void;
   private readonly holds = new Map<string, { readonly nonce: string; readonly sinceMs: number }>();
   private readonly renewing = new Map<string, Promise<unknown>>();
-  private timer: NodeJS.Timeout | undefined;
+  private readonly timers: NodeJS.Timeout[] = [];
   private isOver = false;
 
   /** `stop` is called if a target says that the run is cancelled, or that another run has taken its handler. */
@@ -29,7 +32,9 @@ export class Reservations {
   note(node: string, { Nonce: nonce }: RunRecord): void {
     if (nonce === "" || this.holds.has(node)) return;
     this.holds.set(node, { nonce, sinceMs: performance.now() });
-    this.timer ??= setInterval(() => void this.renew(), renewMs).unref();
+    if (this.timers.length > 0) return;
+    this.timers.push(setInterval(() => void this.renew([...this.holds.keys()]), renewMs).unref());
+    this.timers.push(setInterval(() => void this.renew([...this.draining]), renewDrainsMs).unref());
   }
 
   /** The fields that show a target that the request is from the caller of its hold. */
@@ -41,7 +46,7 @@ export class Reservations {
   /** Resolves when all have answered, or none has for a second. */
   async release(verdictOf: (node: string) => RunRequest["Verdict"]): Promise<void> {
     this.isOver = true;
-    clearInterval(this.timer);
+    for (const timer of this.timers) clearInterval(timer);
     let answers = 0;
     const all = forEachTarget([...this.holds.keys()], async (node) => {
       const Verdict = verdictOf(node);
@@ -56,8 +61,8 @@ export class Reservations {
     }
   }
 
-  private renew(): Promise<void> {
-    return forEachTarget([...this.holds.keys()], async (node) => {
+  private renew(nodes: readonly string[]): Promise<void> {
+    return forEachTarget(nodes, async (node) => {
       if (this.isOver || this.renewing.has(node)) return;
       const asked = this.side.ask({ ...this.request, ...this.proofFor(node), Action: "renew" });
       this.renewing.set(node, asked);

@@ -12,8 +12,8 @@ export type RunFacts = NonNullable<RunRecord["Run"]>;
 export const runVersion = 2;
 /** A target keeps a handler for a rolling run this long after the caller's last word. */
 export const runHoldMs = 25_000;
-/** A drain that nobody watches can empty a pool, so it lapses sooner. A caller needs time for each of its targets. */
-export const runDrainLeaseMs = (targets: number): number => Math.min(runHoldMs, 3_000 + 5 * targets);
+/** A drain that nobody watches can empty a pool, so it lapses sooner. A caller with many targets renews less eagerly. */
+export const runDrainLeaseMs = (targets: number): number => Math.min(runHoldMs, 4_000 + 50 * targets);
 export const runHealthTimeoutMsDefault = 60_000;
 export const runPayloadBytesMax = 16 * 1024 * 1024;
 export const runPayloadTooLarge = "the payload is larger than 16 MiB. Send a URL that the script downloads";

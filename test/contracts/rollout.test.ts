@@ -125,7 +125,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     const { agents, client } = await site("true", 2);
     const own = () => agents[1]!.serf.localMember.tags;
     const running = client.run("job", "", { nodes: ["web-2"], drainMs: 600_000 });
-    await sleep(4_500);
+    await sleep(5_500);
     expect(own()).toHaveProperty(["serf.maint"]);
     await agents[0]!.shutdown();
     await running;

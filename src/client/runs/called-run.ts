@@ -168,10 +168,14 @@ export class CalledRun {
     return {
       begin: async (node) => {
         this.notify({ kind: "phase", node, phase: "draining" });
+        const isAgain = this.reservations.draining.has(node);
         this.reservations.draining.add(node);
         const { Cancelled, DurationMs, Reason, Status } = await ask("drain", node);
         if (Cancelled) this.stop.abort(Reason);
-        if (Reason === "draining") return this.request.DrainMs - DurationMs;
+        const leftMs = this.request.DrainMs - DurationMs;
+        if (Reason === "draining" && isAgain && leftMs > 0)
+          this.notify({ kind: "waiting", reason: `the drain of ${node} was interrupted, and has begun anew` });
+        if (Reason === "draining") return leftMs;
         this.reservations.draining.delete(node);
         return emptyResult(node, Status === "refused" || Status === "skipped" ? Status : "unreachable", Reason);
       },

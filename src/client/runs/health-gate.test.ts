@@ -44,3 +44,25 @@ test("a deployed member whose failed check has only removed its role has failed"
   await gate.pause(1_000, () => false);
   expect(fallen).toEqual(["a"]);
 });
+
+test.each<[string, Tags | undefined]>([
+  ["is forgotten", undefined],
+  ["loses its role", {}],
+])("the last member stays in its pool if the other %s during the run", async (_, after) => {
+  const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
+  const { gate } = setUp(tags);
+  await gate.choose(["a", "b"], 1, () => false);
+  if (after === undefined) delete tags["b"];
+  else tags["b"] = after;
+  expect(await gate.review(1)).toMatch(/^without a, the role web/);
+  expect(await gate.choose(["a", "b"], 1, () => false)).toEqual(after ? ["b"] : expect.stringMatching(/^stopped/));
+});
+
+test("a run that gives its members another role reaches the last one", async () => {
+  const tags: Record<string, Tags> = { a: { role: "blue" }, b: { role: "blue" } };
+  const deployed: string[] = [];
+  const { gate } = setUp(tags, deployed);
+  deployed.push(...(await gate.choose(["a", "b"], 1, () => false)));
+  tags["a"] = { role: "green" };
+  expect(await gate.choose(["b"], 1, () => false)).toEqual(["b"]);
+});

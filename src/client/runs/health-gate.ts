@@ -26,6 +26,7 @@ export interface GateDeps extends Pick<Situation, "minAvailable" | "service" | "
 
 export class HealthGate {
   private readonly deps: GateDeps;
+  private first: readonly ServiceProvider[] | undefined;
   /** The members of the last batch, as they were before their drain. */
   private chosen: readonly ServiceProvider[] = [];
   /** By deployed member: the tags that it had when its checks were last asked for. */
@@ -43,7 +44,13 @@ export class HealthGate {
   ): Promise<readonly string[] | string> {
     let batch: readonly string[] = [];
     const problem = await this.waitUntil(isStopped, (members) => {
-      const next = chooseBatch({ ...this.deps, members: members.map((one) => this.withReason(one)), pending, size });
+      const next = chooseBatch({
+        ...this.deps,
+        former: this.former(),
+        members: members.map((one) => this.withReason(one)),
+        pending,
+        size,
+      });
       if ("waitsFor" in next) return next.waitsFor;
       batch = next.batch;
       this.chosen = members.filter(({ name }) => next.batch.includes(name));
@@ -66,7 +73,7 @@ export class HealthGate {
     if (now === undefined || doubt !== undefined) return doubt ?? "the local agent does not answer";
     const before = new Map(this.chosen.map((member) => [member.name, member]));
     const members = now.map((member) => before.get(member.name) ?? member);
-    const next = chooseBatch({ ...this.deps, members, pending: [...before.keys()], size });
+    const next = chooseBatch({ ...this.deps, former: this.former(), members, pending: [...before.keys()], size });
     return "waitsFor" in next
       ? next.waitsFor
       : next.batch.length < before.size
@@ -77,6 +84,12 @@ export class HealthGate {
   /** The look at the end. Resolves to a problem if the health cannot be known. */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
     return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, () => undefined);
+  }
+
+  /** A deploy may move its members to another service or role. */
+  private former(): readonly ServiceProvider[] {
+    const deployed = new Set(this.deps.deployed());
+    return this.first?.filter(({ name }) => !deployed.has(name)) ?? [];
   }
 
   /** A drain that this run has taken back can still show, and without its reason. */
@@ -108,6 +121,7 @@ export class HealthGate {
   private async look(isLate: boolean) {
     const { deployed, failedCheck, fall } = this.deps;
     const members = await this.deps.members();
+    this.first ??= members;
     const byName = new Map(members?.map((member) => [member.name, member]));
     const doubts = await Promise.all(
       (members === undefined ? [] : deployed()).map(async (node) => {

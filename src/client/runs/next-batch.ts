@@ -13,6 +13,8 @@ import {
 export interface Situation {
   /** All members, because instances that are no targets serve too. */
   readonly members: readonly ServiceProvider[];
+  /** The members at the run's start, less those that it has deployed. One that has left a pool since is down there. */
+  readonly former?: readonly ServiceProvider[];
   readonly targets: readonly string[];
   /** The targets that have not begun, in their order. */
   readonly pending: readonly string[];
@@ -27,9 +29,12 @@ export type NextBatch = { readonly batch: readonly string[] } | { readonly waits
 /** "maybe": it shows as not available, but only for a drain or a restart of its agent. */
 type Serves = "yes" | "maybe" | "no";
 
-export function chooseBatch({ members, minAvailable, pending, service, size, targets }: Situation): NextBatch {
+const poolOfTargets = "the targets";
+
+export function chooseBatch(situation: Situation): NextBatch {
+  const { members, minAvailable, pending, service, size, targets } = situation;
   const isTarget = new Set(targets);
-  const seats = new Map(members.map((member) => [member.name, seatsOf(member, isTarget.has(member.name))]));
+  const seats = allSeats(situation, isTarget);
   const pools = new Map<string, { available: number; readonly names: string[] }>();
   for (const [name, own] of seats) {
     for (const [key, serves] of own) {
@@ -79,6 +84,17 @@ export function whyNotHealthy(member: ServiceProvider | undefined): string | und
       : "it has the tag check=down";
 }
 
+function allSeats({ former = [], members }: Situation, isTarget: ReadonlySet<string>) {
+  const seatsByName = (list: readonly ServiceProvider[]) =>
+    new Map(list.map((member) => [member.name, seatsOf(member, isTarget.has(member.name))]));
+  const seats = seatsByName(members);
+  for (const [name, before] of seatsByName(former)) {
+    const now = [...(seats.get(name) ?? [])].filter(([key]) => key !== poolOfTargets || before.has(key));
+    seats.set(name, new Map([...[...before.keys()].map((key) => [key, "no"] as const), ...now]));
+  }
+  return seats;
+}
+
 /** Members without a service count by their role. Targets that lack that too are one pool. */
 function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string, Serves> {
   // A drain can end at any moment, so its member is no free choice.
@@ -90,5 +106,5 @@ function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string
   const { role = "" } = member.tags;
   if (member.status === "left" || (role === "" && !isTarget)) return new Map();
   const serves = member.status === "alive" && isServing(member) ? "yes" : isDrained ? "maybe" : "no";
-  return new Map([[role === "" ? "the targets" : `the role ${role}`, serves]]);
+  return new Map([[role === "" ? poolOfTargets : `the role ${role}`, serves]]);
 }

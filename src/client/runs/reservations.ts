@@ -7,6 +7,10 @@ import type { SideLink } from "./side-link.ts";
 
 const renewMs = runHoldMs / 5;
 const renewDrainsMs = 500;
+/** For one target that drains. With packet loss, a new connection is often quicker than one that waits for a repeat. */
+const renewalsAtOnceMax = 8;
+/** A larger batch would need too many connections for that. */
+const smallBatchMax = 16;
 /** A silent target must not delay the end of the command. Its hold lapses by itself. */
 const silenceMs = 1_000;
 
@@ -17,7 +21,7 @@ export class Reservations {
   private readonly request: RunRequest;
   private readonly stop: (reason: string) => void;
   private readonly holds = new Map<string, { readonly nonce: string; readonly sinceMs: number }>();
-  private readonly renewing = new Map<string, Promise<unknown>>();
+  private readonly renewing = new Map<string, Set<Promise<unknown>>>();
   private readonly timers: NodeJS.Timeout[] = [];
   private isOver = false;
 
@@ -51,7 +55,7 @@ export class Reservations {
     const all = forEachTarget([...this.holds.keys()], async (node) => {
       const Verdict = verdictOf(node);
       // A renewal that arrives later would make the hold anew.
-      await this.renewing.get(node);
+      await Promise.all(this.renewing.get(node) ?? []);
       await this.side.ask({ ...this.request, ...this.proofFor(node), Action: "release", ...(Verdict && { Verdict }) });
       answers += 1;
     }).then(() => true);
@@ -63,11 +67,16 @@ export class Reservations {
 
   private renew(nodes: readonly string[]): Promise<void> {
     return forEachTarget(nodes, async (node) => {
-      if (this.isOver || this.renewing.has(node)) return;
+      const open = this.renewing.get(node) ?? new Set();
+      if (
+        this.isOver ||
+        open.size >= (this.draining.has(node) && nodes.length <= smallBatchMax ? renewalsAtOnceMax : 1)
+      )
+        return;
       const asked = this.side.ask({ ...this.request, ...this.proofFor(node), Action: "renew" });
-      this.renewing.set(node, asked);
+      this.renewing.set(node, open.add(asked));
       const { Cancelled, Reason, Status } = await asked;
-      this.renewing.delete(node);
+      open.delete(asked);
       if (Cancelled) this.stop(Status === "refused" ? `stopped, because ${node} is ${Reason}` : Reason);
     });
   }

@@ -38,11 +38,12 @@ const promised: Readonly<Record<string, string>> = {
   `,
   "./client": `
     type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type ClientEvent, type ClientEventOf,
-    type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type KeyOperation, type KeyReport, KeysError, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
+    type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type KeyOperation, type KeyReport, KeysError, type ListedRun, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,
     type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions,
-    type RunOptions, type RunProgress, type RunReport, type RunResult, type RunStatus, type RunTargets, type SerfClient, SerfError, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
+    type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProgress, type RunReport, type RunResult, type RunState,
+    type RunStatus, type RunTargets, type SerfClient, SerfError, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
   `,
   "./plugins": `
     type BenchMember, type Checked, type CheckedFile, type ErrorCode, type FileOutcome, type Option,

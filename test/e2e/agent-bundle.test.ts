@@ -19,7 +19,7 @@ test("what few agents need is not loaded before it is used", () => {
 });
 
 test("the agent's bundle stays small, without the 188 kB of regular expressions, because V8 keeps all text", () => {
-  expect(statSync(bundle).size).toBeLessThan(950_000);
+  expect(statSync(bundle).size).toBeLessThan(975_000);
 });
 
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));

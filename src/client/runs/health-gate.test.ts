@@ -66,3 +66,18 @@ test("a run that gives its members another role reaches the last one", async () 
   tags["a"] = { role: "green" };
   expect(await gate.choose(["b"], 1, () => false)).toEqual(["b"]);
 });
+
+test.each(["before", "after"])(
+  "a member that leaves its pool %s its script does not free the last one",
+  async (when) => {
+    const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
+    const deployed: string[] = [];
+    const { gate } = setUp(tags, deployed);
+    await gate.pause(1, () => false);
+    if (when === "before") tags["a"] = { role: "db" };
+    deployed.push(...(await gate.choose(["a"], 1, () => false)));
+    await gate.pause(1, () => false);
+    tags["a"] = { role: "db" };
+    expect([deployed, await gate.choose(["b"], 1, () => false)]).toEqual([["a"], expect.stringMatching(/^stopped/)]);
+  },
+);

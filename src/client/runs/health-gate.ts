@@ -2,6 +2,7 @@
 
 import { formatDuration } from "../../base/duration.ts";
 import { drainReason, maintenanceOf, maintenanceTag, type ServiceProvider } from "../../base/services.ts";
+import { FormerPools } from "./former-pools.ts";
 import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
 
 const pollMs = 100;
@@ -26,7 +27,7 @@ export interface GateDeps extends Pick<Situation, "minAvailable" | "service" | "
 
 export class HealthGate {
   private readonly deps: GateDeps;
-  private first: readonly ServiceProvider[] | undefined;
+  private readonly former = new FormerPools();
   /** The members of the last batch, as they were before their drain. */
   private chosen: readonly ServiceProvider[] = [];
   /** By deployed member: the tags that it had when its checks were last asked for. */
@@ -46,7 +47,7 @@ export class HealthGate {
     const problem = await this.waitUntil(isStopped, (members) => {
       const next = chooseBatch({
         ...this.deps,
-        former: this.former(),
+        former: this.former.all,
         members: members.map((one) => this.withReason(one)),
         pending,
         size,
@@ -54,6 +55,7 @@ export class HealthGate {
       if ("waitsFor" in next) return next.waitsFor;
       batch = next.batch;
       this.chosen = members.filter(({ name }) => next.batch.includes(name));
+      this.former.noteChosen(this.chosen);
       return undefined;
     });
     return problem ?? batch;
@@ -73,7 +75,7 @@ export class HealthGate {
     if (now === undefined || doubt !== undefined) return doubt ?? "the local agent does not answer";
     const before = new Map(this.chosen.map((member) => [member.name, member]));
     const members = now.map((member) => before.get(member.name) ?? member);
-    const next = chooseBatch({ ...this.deps, former: this.former(), members, pending: [...before.keys()], size });
+    const next = chooseBatch({ ...this.deps, former: this.former.all, members, pending: [...before.keys()], size });
     return "waitsFor" in next
       ? next.waitsFor
       : next.batch.length < before.size
@@ -84,12 +86,6 @@ export class HealthGate {
   /** The look at the end. Resolves to a problem if the health cannot be known. */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
     return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, () => undefined);
-  }
-
-  /** A deploy may move its members to another service or role. */
-  private former(): readonly ServiceProvider[] {
-    const deployed = new Set(this.deps.deployed());
-    return this.first?.filter(({ name }) => !deployed.has(name)) ?? [];
   }
 
   /** A drain that this run has taken back can still show, and without its reason. */
@@ -121,7 +117,7 @@ export class HealthGate {
   private async look(isLate: boolean) {
     const { deployed, failedCheck, fall } = this.deps;
     const members = await this.deps.members();
-    this.first ??= members;
+    if (members !== undefined) this.former.note(members, deployed());
     const byName = new Map(members?.map((member) => [member.name, member]));
     const doubts = await Promise.all(
       (members === undefined ? [] : deployed()).map(async (node) => {

@@ -13,7 +13,7 @@ import {
 export interface Situation {
   /** All members, because instances that are no targets serve too. */
   readonly members: readonly ServiceProvider[];
-  /** The members at the run's start, less those that it has deployed. One that has left a pool since is down there. */
+  /** The members as `FormerPools` remembers them. One that has left a pool since is down there. */
   readonly former?: readonly ServiceProvider[];
   readonly targets: readonly string[];
   /** The targets that have not begun, in their order. */

@@ -67,15 +67,18 @@ test("a run that gives its members another role reaches the last one", async () 
   expect(await gate.choose(["b"], 1, () => false)).toEqual(["b"]);
 });
 
-test.each(["before", "after"])(
-  "a member that leaves its pool %s its script does not free the last one",
+test.each(["before its turn", "in its drain", "after its script"])(
+  "a member that leaves its pool %s does not free the last one",
   async (when) => {
     const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
     const deployed: string[] = [];
     const { gate } = setUp(tags, deployed);
     await gate.pause(1, () => false);
-    if (when === "before") tags["a"] = { role: "db" };
-    deployed.push(...(await gate.choose(["a"], 1, () => false)));
+    if (when === "before its turn") tags["a"] = { role: "db" };
+    const batch = await gate.choose(["a"], 1, () => false);
+    if (when === "in its drain") tags["a"] = { role: "db" };
+    await gate.review(1);
+    deployed.push(...batch);
     await gate.pause(1, () => false);
     tags["a"] = { role: "db" };
     expect([deployed, await gate.choose(["b"], 1, () => false)]).toEqual([["a"], expect.stringMatching(/^stopped/)]);

@@ -74,6 +74,7 @@ export class HealthGate {
     const { members: now, doubt } = await this.look(false);
     if (now === undefined || doubt !== undefined) return doubt ?? "the local agent does not answer";
     const before = new Map(this.chosen.map((member) => [member.name, member]));
+    this.former.noteChosen(now.filter(({ name }) => before.has(name)));
     const members = now.map((member) => before.get(member.name) ?? member);
     const next = chooseBatch({ ...this.deps, former: this.former.all, members, pending: [...before.keys()], size });
     return "waitsFor" in next

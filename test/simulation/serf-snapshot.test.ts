@@ -168,6 +168,27 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => told(again).includes("user later"), "it is told what comes now");
   });
 
+  test.each([
+    ["has a member with a former one's name", "node-1", false],
+    ["follows a ping from a former member", "other", true],
+  ])("runs no old event when, after an hour alone, its join of another cluster %s", (_, name, isPinged) => {
+    const cluster = new SerfCluster(1);
+    const [a, b] = cluster.startJoined(2, { snapshotPath });
+    cluster.network.run(1_000);
+    for (const node of [a!, b!]) crash(cluster, node);
+    const again = restart(cluster, b!);
+    cluster.network.run(1_000);
+    if (isPinged) again.serf.joining.handlePing({ name: "node-1", address: a!.host.address, port: 7946 }, true);
+    const stranger = cluster.start(name, {}, "10.0.0.99");
+    cluster.network.run(60_000);
+    stranger.serf.userEvent("deploy", noPayload, false);
+    cluster.network.run(3_600_000);
+    cluster.settle((done) => again.serf.join([stranger.host.address], false, done));
+    stranger.serf.userEvent("later", noPayload, false);
+    cluster.network.run(120_000);
+    expect(told(again).filter((line) => line.startsWith("user"))).toEqual(["user later"]);
+  });
+
   test("still knows members that had failed, so that a split heals though all of one side restarted", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { snapshotPath });

@@ -6,7 +6,7 @@ import { mark } from "../../base/marks.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { OwnJoin } from "../events/horizon.ts";
-import type { Snapshot } from "../snapshots/snapshot.ts";
+import type { PreviousMember, Snapshot } from "../snapshots/snapshot.ts";
 import { describeFailures } from "./join-failures.ts";
 import { joinsKnocker } from "./knock-rule.ts";
 import { type FormerMembers, Rejoiner } from "./rejoiner.ts";
@@ -21,6 +21,8 @@ const holdJoinedMs = 1_000;
 const discoveryMs = 1_500;
 /** The members have knocked at a restarted seed within this time after its start: see `SeedKnocks`. */
 const knocksDueMs = 3_000;
+/** Later than this after its start, a node may meet a cluster that only has the same names as its former one. */
+const namesCountMs = 10_000;
 /** The shortest time between two joins of nodes that knock. */
 const knockerPauseMs = 500;
 
@@ -41,8 +43,8 @@ type JoinDone = (result: JoinResult) => void;
  * the members nor their Lamport clocks, so its messages wait here.
  */
 export class Joining {
-  /** @internal Members have probed this node before it met one. So they know a former process. */
-  wasPingedByName = false;
+  /** The last member that has probed this node before it met one. So that member knows a former process. */
+  private prober: PreviousMember | undefined;
   private readonly deps: JoiningDeps;
   private readonly host: Host;
   private readonly loop: RetryLoop;
@@ -88,9 +90,20 @@ export class Joining {
     return this.rejoiner?.unmet ?? [];
   }
 
-  /** @internal Whether a former process of this node was in the cluster that has these members. */
+  /** @internal Members have probed this node before it met one. */
+  get wasPingedByName(): boolean {
+    return this.prober !== undefined;
+  }
+
+  /** @internal Whether a former process of this node was in the cluster that has these members, which it has merged. */
   wasAmong(members: Pick<ReadonlySet<string>, "has">): boolean {
-    return this.wasPingedByName || [...(this.rejoiner?.formerNames ?? [])].some((name) => members.has(name));
+    const isYoung = this.host.clock.monotonicMs() - this.startedMs < namesCountMs;
+    const isAt = ({ name, address }: PreviousMember): boolean => {
+      const member = this.deps.membership.member(name);
+      return member !== undefined && formatEndpoint(member) === address;
+    };
+    const former = [...(this.rejoiner?.former ?? []), ...(this.prober ? [this.prober] : [])];
+    return (isYoung && this.wasPingedByName) || former.some((one) => members.has(one.name) && (isYoung || isAt(one)));
   }
 
   /** True once the node has met a member. */
@@ -195,7 +208,8 @@ export class Joining {
   /** Joins the sender of a ping, if that may be a member from before this node's start. */
   handlePing(sender: Endpoint & { readonly name: string }, isByName: boolean): void {
     const nowMs = this.host.clock.monotonicMs();
-    this.wasPingedByName ||= isByName && this.running.size === 0 && this.deps.membership.size === 1;
+    if (isByName && this.running.size === 0 && this.deps.membership.size === 1)
+      this.prober = { name: sender.name, address: formatEndpoint(sender) };
     if (this.isStopped || nowMs < this.nextKnockerMs) return;
     const memberlist = this.deps.memberlist();
     const known = this.deps.membership.member(sender.name);

@@ -37,7 +37,8 @@ export interface RejoinerDeps extends SerfDeps {
 export class Rejoiner {
   private readonly deps: RejoinerDeps;
   private readonly host: Host;
-  readonly formerNames: ReadonlySet<string>;
+  readonly former: readonly PreviousMember[];
+  private readonly formerNames: ReadonlySet<string>;
   private readonly expected: Set<PreviousMember>;
   /** A retry can overlap a slow attempt, so that a member answers twice. */
   private readonly answered = new Set<PreviousMember>();
@@ -52,6 +53,7 @@ export class Rejoiner {
     const alive = deps.former.formerAlive.filter(isOther);
     this.expected = new Set(alive);
     this.missing = [...this.shuffled(alive), ...this.shuffled(deps.former.formerFailed.filter(isOther))];
+    this.former = this.missing;
     this.formerNames = new Set(this.missing.map(({ name }) => name));
   }
 

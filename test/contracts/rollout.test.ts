@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import type { RunNotice } from "../../src/client/index.ts";
+import type { RunNotice, RunProgress } from "../../src/client/index.ts";
 import { commandHere } from "../support/command-here.ts";
 import { sleep } from "../support/wait-for.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
@@ -86,6 +86,24 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect((await running).ok).toBe(true);
     expect(steps).toContain("started serf run -drain");
     await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
+  });
+
+  test("with a drain and no batch, takes one member at a time, and not the last instance", async () => {
+    const { client, order, path, tagsOf } = await site(note, 2);
+    const steps = new Set<string>();
+    const onNotice = (notice: RunNotice) => notice.kind === "phase" && steps.add(`${notice.node} drains`);
+    const onProgress = (step: RunProgress) => step.kind === "result" && steps.add(`${step.result.node} is done`);
+    expect((await client.run("job", "", { drainMs: 300, onNotice, onProgress })).ok).toBe(true);
+    expect([...steps]).toEqual(["web-1 drains", "web-1 is done", "web-2 drains", "web-2 is done"]);
+    writeFileSync(path("down-web-2"), "");
+    await expect.poll(() => tagsOf(2)["svc.web"], soon).toBe("80:down");
+    const report = await client.run("job", "", { nodes: ["web-1"], drainMs: 300, healthTimeoutMs: 500 });
+    expect([statuses(report), order()]).toEqual(["skipped", ["web-1", "web-2"]]);
+  });
+
+  test("refuses minAvailable where no rule of health would read it", async () => {
+    const { client } = await site(note, 1);
+    await expect(client.run("job", "", { batch: 1, minAvailable: 2 })).rejects.toThrow("minAvailable needs drainMs");
   });
 
   test("takes a drain back if a deployed member goes down meanwhile, and starts no script there", async () => {

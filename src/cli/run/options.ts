@@ -78,7 +78,7 @@ export const runOptions = {
   minAvailable: {
     type: integer(0, 2 ** 31 - 1),
     default: 1,
-    doc: "With -batch, and -wait-healthy or -drain: the available instances that each service keeps. Without this flag, a single instance can go.",
+    doc: "With -drain, or -batch and -wait-healthy: the available instances that each service keeps. Without this flag, a single instance can go.",
     flag: "min-available",
     valueName: "number",
     refusesEmpty: true,
@@ -86,7 +86,7 @@ export const runOptions = {
   drainMs: {
     type: durationMs(0, runWaitMsMax),
     default: 0,
-    doc: "Take each member out of its pools for this time before the script, and until its checks pass.",
+    doc: "Take each member out of its pools for this time before the script, and until its checks pass. The batch is then 1 by default.",
     flag: "drain",
     refusesEmpty: true,
   },
@@ -157,9 +157,10 @@ export function findMistake(invocation: RunInvocation): string | undefined {
 function findMistakeOfRun({ options, given, args }: RunInvocation): string | undefined {
   if (args.length === 0) return "The name of a handler must be specified.";
   if (args.length > 2) return "Too many arguments. Put a payload with spaces into quotes.";
-  if ("pauseMs" in given && !("batch" in given)) return "-pause needs -batch.";
+  const hasBatches = "batch" in given || options.drainMs > 0;
+  if ("pauseMs" in given && !hasBatches) return "-pause needs -batch.";
   if ("healthTimeoutMs" in given && !options.waitHealthy) return "-health-timeout needs -wait-healthy.";
-  if ("minAvailable" in given && !("batch" in given && (options.waitHealthy || options.drainMs > 0)))
-    return "-min-available needs -batch, and -wait-healthy or -drain.";
+  if ("minAvailable" in given && !(hasBatches && (options.waitHealthy || options.drainMs > 0)))
+    return "-min-available needs -drain, or -batch and -wait-healthy.";
   return undefined;
 }

@@ -55,8 +55,7 @@ export async function rollOut(nodes: readonly string[], options: RunOptions, ste
     });
 
   // A run that would stop halfway at a missing handler, or at a target that cannot obey its options, does not begin.
-  if (dryRun || maxFailures < Infinity || batch !== undefined || options.drainMs || options.waitRestart || steps.sign)
-    await askAll();
+  if (dryRun || maxFailures < Infinity || batch !== undefined || options.waitRestart || steps.sign) await askAll();
   if (steps.sign !== undefined && !dryRun && open.size > 0 && !isStopped()) {
     await steps.sign([...open]);
     await askAll();

@@ -69,6 +69,14 @@ export function checkRunOptions(options: RunOptions): void {
   }
 }
 
+/** A drain of all targets at once would be an outage. A floor that no rule of health reads would be a false promise. */
+export function withBatch(options: RunOptions): RunOptions {
+  const { drainMs, batch = drainMs ? 1 : undefined, minAvailable, waitHealthy } = options;
+  const isGuarded = batch !== undefined && Boolean(waitHealthy || drainMs);
+  expect(minAvailable === undefined || isGuarded, "minAvailable needs drainMs, or batch and waitHealthy");
+  return { ...options, batch };
+}
+
 /** An empty selection is usually an unset variable, or a filter that found nothing. It must not select everyone. */
 export function checkSelection(targets: RunTargets): void {
   const { nodes, service, tags } = targets;

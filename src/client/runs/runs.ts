@@ -11,7 +11,7 @@ import { runRequest } from "../../rpc/runs.ts";
 import { connectionClosed, type RpcConnection } from "../connection.ts";
 import { CalledRun } from "./called-run.ts";
 import { cancel, list, recall } from "./recall.ts";
-import { checkRunOptions, checkSelection, expectLabel, runPayload } from "./run-arguments.ts";
+import { checkRunOptions, checkSelection, expectLabel, runPayload, withBatch } from "./run-arguments.ts";
 import { type Connect, SideLink } from "./side-link.ts";
 import { findTargets } from "./targets.ts";
 import type { RunList, RunOptions, RunReport, RunTargets } from "./types.ts";
@@ -28,10 +28,11 @@ export class Runs {
     this.connect = connect;
   }
 
-  async run(name: string, payload: Uint8Array | string | undefined, options: RunOptions): Promise<RunReport> {
+  async run(name: string, payload: Uint8Array | string | undefined, given: RunOptions): Promise<RunReport> {
     expectLabel("name", name);
-    checkRunOptions(options);
-    checkSelection(options);
+    checkRunOptions(given);
+    checkSelection(given);
+    const options = withBatch(given);
     const bytes = runPayload(payload);
     return this.withConnection(options.signal, async (connection) => {
       for (let at = 0; at < bytes.length; at += partBytes)

@@ -15,7 +15,7 @@ export interface RunTargets {
 
 /** The options of a run. Times are at most 24 hours. */
 export interface RunOptions extends RunTargets {
-  /** The size of a batch: a number, or a share of the live targets. By default, all targets are one batch. */
+  /** The size of a batch: a number, or a share of the live targets. Default: 1 with `drainMs`, otherwise all. */
   readonly batch?: number | `${number}%` | undefined;
   /** The time between two batches. */
   readonly pauseMs?: number | undefined;
@@ -27,7 +27,7 @@ export interface RunOptions extends RunTargets {
   readonly waitHealthy?: boolean | undefined;
   /** The time limit of `waitHealthy` for each target. Default: one minute. */
   readonly healthTimeoutMs?: number | undefined;
-  /** With `batch`, and `waitHealthy` or `drainMs`: the available instances that each service keeps. Default: 1. */
+  /** With `drainMs`, or `batch` and `waitHealthy`: the available instances that each service keeps. Default: 1. */
   readonly minAvailable?: number | undefined;
   /** Takes a target out of its pools for this time before its script, and until its checks pass. */
   readonly drainMs?: number | undefined;

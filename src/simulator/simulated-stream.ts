@@ -7,6 +7,8 @@ import type { SimulatedProcess } from "./simulated-process.ts";
 
 /** The time after which a sender retries data that a cut has blocked. */
 const retransmitMs = 200;
+/** Keep-alive has found out by then that the other end of an idle stream is gone: see `SocketStream`. */
+const keepAliveMs = 70_000;
 /** The size of the kernel's buffer for a process that does not read. When it is full, the sender waits. */
 const unreadBytesMax = 65_536;
 
@@ -40,6 +42,7 @@ export class SimulatedStream implements Stream {
   private endReceived = false;
   private closed = false;
   private isSilent = false;
+  private hasKeepAlive = false;
 
   constructor(
     network: Network<unknown>,
@@ -93,8 +96,9 @@ export class SimulatedStream implements Stream {
     this.planDeparture();
   }
 
-  /** Has no effect, because simulated streams never time out. */
-  stayIdle(): void {}
+  stayIdle(): void {
+    this.hasKeepAlive = true;
+  }
 
   /** Closes the stream like a kernel closes a socket. The peer sees an end, or a reset if it continues to send. */
   destroy(): void {
@@ -238,12 +242,15 @@ export class SimulatedStream implements Stream {
     return chunk;
   }
 
-  /** Sends a control message to the peer. It is not repeated if it is lost. */
+  /** Tells the peer that this end is closed. The message is not repeated if it is lost. */
   private notifyPeer(notify: (peer: SimulatedStream) => void): void {
-    const { links } = this.network;
+    const { links, schedule } = this.network;
     const { peer } = this;
-    if (peer === undefined || this.isSilent || links.isCut(this.local.address, this.remote.address)) return;
-    this.afterInOrder(links.latencyMs(this.local.address, this.remote.address), () => notify(peer));
+    if (peer === undefined || this.isSilent) return;
+    if (!links.isCut(this.local.address, this.remote.address))
+      this.afterInOrder(links.latencyMs(this.local.address, this.remote.address), () => notify(peer));
+    else if (peer.hasKeepAlive)
+      schedule.after(keepAliveMs, () => peer.fail({ kind: "reset", detail: "connection reset by peer" }));
   }
 
   private closeWhenBothEnded(): void {

@@ -14,6 +14,8 @@ const statusSchema = () =>
     since: v.nullable(v.string()),
     result: v.string(),
     output: v.exactOptional(v.string()),
+    /** The role that the node has only while the check passes. */
+    role: v.exactOptional(v.string()),
     /** When the last check began. Null if it has failed. */
     passed_at: v.nullable(v.string()),
     /** How long a service that flapped stays down although its checks pass. 0 if it does not wait. */

@@ -13,6 +13,8 @@ export interface CheckView {
   readonly result: string;
   /** The last 4 KiB of the output or HTTP body of a check that has not passed, if they say more than `result`. */
   readonly output?: string;
+  /** The value of the tag `role` while the check passes, if the check sets that tag. */
+  readonly role?: string;
   /** The last change of state, in milliseconds since 1970. 0 while it is starting. */
   readonly sinceMs: number;
 }
@@ -25,6 +27,7 @@ export function readChecks(json: string): readonly CheckView[] | undefined {
     state: v.picklist(["starting", "up", "warning", "down"]),
     result: v.string(),
     output: v.exactOptional(v.string()),
+    role: v.exactOptional(v.string()),
     sinceMs: v.pipe(v.number(), v.minValue(0), v.maxValue(8.64e15)),
   });
   const read = v.safeParse(v.pipe(v.string(), v.parseJson(), v.array(check)), json, { abortEarly: true });

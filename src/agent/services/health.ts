@@ -129,19 +129,21 @@ async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
 }
 
 function toCheck(status: CheckStatus): Check {
-  const { name, state, since, result, output, passed_at: passed, returns_in_seconds: waits } = status;
-  const times = {
+  const { name, state, since, result, output, role, passed_at: passed, returns_in_seconds: waits } = status;
+  const common = {
+    ...(role !== undefined && { role }),
     sinceMs: since === null ? 0 : Date.parse(since),
     passedMs: passed === null ? undefined : Date.parse(passed),
   };
-  if (waits > 0) return { name, service: "", state: "down", result: `it flapped, and is back in ${waits} s`, ...times };
+  if (waits > 0)
+    return { name, service: "", state: "down", result: `it flapped, and is back in ${waits} s`, ...common };
   return {
     name,
     service: "",
     state: state === "unknown" ? "starting" : state,
     result,
     ...(output !== undefined && { output }),
-    ...times,
+    ...common,
   };
 }
 

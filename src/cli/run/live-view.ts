@@ -43,9 +43,10 @@ export class LiveView {
 
   notice(notice: RunNotice): void {
     if (notice.kind === "waiting") this.note(escapeUnprintable(`Waiting: ${notice.reason}`));
+    else if (notice.kind === "warning") this.note(escapeUnprintable(`Warning: ${notice.reason}`));
     else if (notice.kind === "phase" && notice.phase === "waiting") this.active.delete(notice.node);
     else if (notice.kind === "phase") this.active.set(notice.node, ` (${notice.phase})`);
-    else if (notice.result.status === "failed") this.noteFailure(notice.result);
+    else if (notice.kind === "revised" && notice.result.status === "failed") this.noteFailure(notice.result);
     this.drawProgress();
   }
 

@@ -72,7 +72,7 @@ export const runOptions = {
   healthTimeoutMs: {
     type: durationMs(1, runWaitMsMax),
     default: 60_000,
-    doc: "With -wait-healthy: the longest wait for the checks of a member, and for enough available instances.",
+    doc: "With -wait-healthy or -drain: the longest wait for the checks of a member, and for enough available instances.",
     flag: "health-timeout",
   },
   minAvailable: {
@@ -159,7 +159,8 @@ function findMistakeOfRun({ options, given, args }: RunInvocation): string | und
   if (args.length > 2) return "Too many arguments. Put a payload with spaces into quotes.";
   const hasBatches = "batch" in given || options.drainMs > 0;
   if ("pauseMs" in given && !hasBatches) return "-pause needs -batch.";
-  if ("healthTimeoutMs" in given && !options.waitHealthy) return "-health-timeout needs -wait-healthy.";
+  if ("healthTimeoutMs" in given && !options.waitHealthy && options.drainMs === 0)
+    return "-health-timeout needs -wait-healthy or -drain.";
   if ("minAvailable" in given && !(hasBatches && (options.waitHealthy || options.drainMs > 0)))
     return "-min-available needs -drain, or -batch and -wait-healthy.";
   return undefined;

@@ -190,26 +190,27 @@ export class CalledRun {
   }
 
   private createGate(): HealthGate {
-    const { healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
+    const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
     const { results, side } = this;
+    const checksOf = (Node: string) =>
+      side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks));
     return new HealthGate({
-      ...{ limitMs, minAvailable, service, targets: this.order.targets.nodes },
+      ...{ drains: Boolean(drainMs), limitMs, minAvailable, service, targets: this.order.targets.nodes },
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use(async (link) => (await link.call("members", undefined)).Members.map(decodeMember)),
-      failedCheck: (Node) =>
-        side.use(async (link) => {
-          const failed = readChecks((await link.call("checks", { Node })).Checks)?.find(
-            ({ state }) => state === "down",
-          );
-          return failed && `${failed.name} is down: ${failed.result}`;
-        }),
+      failedCheck: async (node) => {
+        const failed = (await checksOf(node))?.find(({ state }) => state === "down");
+        return failed && `${failed.name} is down: ${failed.result}`;
+      },
+      lostRole: async (node) => (await checksOf(node))?.find(({ role }) => role !== undefined)?.role,
       deployed: () => [...results.values()].flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         this.fallen += 1;
         this.revise({ ...results.get(node)!, status: "failed", reason });
       },
       noteWait: (reason) => this.notify({ kind: "waiting", reason }),
+      warn: (reason) => this.notify({ kind: "warning", reason }),
     });
   }
 

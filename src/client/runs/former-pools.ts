@@ -19,6 +19,12 @@ export class FormerPools {
     }
   }
 
+  /** A failed check had removed this role before the run began. */
+  noteLostRole(member: ServiceProvider, role: string): void {
+    const first = this.members?.get(member.name) ?? member;
+    this.members?.set(member.name, { ...first, tags: { ...first.tags, role } });
+  }
+
   /** A script may give its member another service or role. The first look after it counts as the new start. */
   note(members: readonly ServiceProvider[], deployed: readonly string[]): void {
     this.members ??= new Map(members.map((member) => [member.name, member]));
@@ -33,5 +39,5 @@ export class FormerPools {
 
 function poolsOf({ tags }: ServiceProvider): string {
   const services = serviceNamesIn(tags).sort();
-  return JSON.stringify(services.length > 0 ? services : (tags["role"] ?? ""));
+  return JSON.stringify([services, tags["role"] ?? ""]);
 }

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { HealthGate } from "./health-gate.ts";
+import { type GateDeps, HealthGate } from "./health-gate.ts";
 
 type Tags = Record<string, string>;
 
-function setUp(tags: Record<string, Tags>, deployed: string[] = []) {
+function setUp(tags: Record<string, Tags>, deployed: string[] = [], more: Partial<GateDeps> = {}) {
   const failing = new Set<string>();
   const fallen: string[] = [];
   let nowMs = 0;
@@ -17,7 +17,10 @@ function setUp(tags: Record<string, Tags>, deployed: string[] = []) {
     failedCheck: async (node) => (failing.has(node) ? "down" : undefined),
     deployed: () => deployed.filter((node) => !fallen.includes(node)),
     fall: (node) => fallen.push(node),
+    lostRole: async () => undefined,
     noteWait: () => {},
+    warn: () => {},
+    ...more,
   });
   return { gate, failing, fallen };
 }
@@ -65,6 +68,39 @@ test("a run that gives its members another role reaches the last one", async () 
   deployed.push(...(await gate.choose(["a", "b"], 1, () => false)));
   tags["a"] = { role: "green" };
   expect(await gate.choose(["b"], 1, () => false)).toEqual(["b"]);
+});
+
+test("with a drain, a script that removes the role does not free the last member", async () => {
+  const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
+  const deployed: string[] = [];
+  const { gate } = setUp(tags, deployed, { drains: true });
+  deployed.push(...(await gate.choose(["a", "b"], 1, () => false)));
+  tags["a"] = {};
+  expect(await gate.choose(["b"], 1, () => false)).toMatch(/without b, the role web would have 0/);
+});
+
+test("a member whose script has removed the selected service has failed", async () => {
+  const { fallen, gate } = setUp({ a: { "svc.wbe": "80" }, b: { "svc.web": "80" } }, ["a"], { service: "web" });
+  await gate.conclude(() => false);
+  expect(fallen).toEqual(["a"]);
+});
+
+test.each([
+  ["web", /without a, the role web would have 0/, []],
+  ["db", /^a$/, ["this batch leaves no available instance of the role web"]],
+])("a member whose check removed the role %s before the run counts in that pool", async (role, chosen, expected) => {
+  const warnings: string[] = [];
+  const more = {
+    drains: true,
+    targets: ["a"],
+    lostRole: async () => role,
+    warn: (text: string) => warnings.push(text),
+  };
+  const { gate } = setUp({ a: { role: "web" }, b: {} }, [], more);
+  expect([String(await gate.choose(["a"], 1, () => false)), warnings]).toEqual([
+    expect.stringMatching(chosen),
+    expected,
+  ]);
 });
 
 test.each(["before its turn", "in its drain", "after its script"])(

@@ -2,15 +2,16 @@
 
 import { formatDuration } from "../../base/duration.ts";
 import { drainReason, maintenanceOf, maintenanceTag, type ServiceProvider } from "../../base/services.ts";
+import { forEachTarget } from "./for-each-target.ts";
 import { FormerPools } from "./former-pools.ts";
-import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
+import { chooseBatch, rolePrefix, type Situation, whyNotHealthy } from "./next-batch.ts";
 
 const pollMs = 100;
 const pausePollMs = 500;
 /** Gossip needs a moment after each batch. A shorter wait is no news. */
 const quietMs = 2_000;
 
-export interface GateDeps extends Pick<Situation, "minAvailable" | "service" | "targets"> {
+export interface GateDeps extends Pick<Situation, "drains" | "minAvailable" | "service" | "targets"> {
   readonly limitMs: number;
   nowMs(): number;
   /** Ends early if the run is interrupted. */
@@ -19,10 +20,13 @@ export interface GateDeps extends Pick<Situation, "minAvailable" | "service" | "
   members(): Promise<readonly ServiceProvider[] | undefined>;
   /** Asks the member itself, because its tags here can be older than its result. */
   failedCheck(node: string): Promise<string | undefined>;
+  /** Asks the member for a role that its failed check has removed. */
+  lostRole(node: string): Promise<string | undefined>;
   /** The targets that are ok so far. */
   deployed(): readonly string[];
   fall(node: string, reason: string): void;
   noteWait(reason: string): void;
+  warn(text: string): void;
 }
 
 export class HealthGate {
@@ -32,6 +36,7 @@ export class HealthGate {
   private chosen: readonly ServiceProvider[] = [];
   /** By deployed member: the tags that it had when its checks were last asked for. */
   private readonly askedTags = new Map<string, string>();
+  private hasAskedForRoles = false;
 
   constructor(deps: GateDeps) {
     this.deps = deps;
@@ -44,18 +49,17 @@ export class HealthGate {
     isStopped: () => boolean,
   ): Promise<readonly string[] | string> {
     let batch: readonly string[] = [];
-    const problem = await this.waitUntil(isStopped, (members) => {
-      const next = chooseBatch({
-        ...this.deps,
-        former: this.former.all,
-        members: members.map((one) => this.withReason(one)),
-        pending,
-        size,
-      });
+    const problem = await this.waitUntil(isStopped, async (shown) => {
+      const members = shown.map((one) => this.withReason(one));
+      const next = chooseBatch({ ...this.deps, former: this.former.all, members, pending, size });
       if ("waitsFor" in next) return next.waitsFor;
+      if (next.emptied.some((pool) => pool.startsWith(rolePrefix)) && (await this.findLostRoles(shown)))
+        return "a check has removed the role of another member";
       batch = next.batch;
-      this.chosen = members.filter(({ name }) => next.batch.includes(name));
-      this.former.noteChosen(this.chosen);
+      this.chosen = shown.filter(({ name }) => next.batch.includes(name));
+      this.noteChosen(this.chosen);
+      if (this.deps.drains && next.emptied.length > 0)
+        this.deps.warn(`this batch leaves no available instance of ${next.emptied.join(", ")}`);
       return undefined;
     });
     return problem ?? batch;
@@ -74,7 +78,7 @@ export class HealthGate {
     const { members: now, doubt } = await this.look(false);
     if (now === undefined || doubt !== undefined) return doubt ?? "the local agent does not answer";
     const before = new Map(this.chosen.map((member) => [member.name, member]));
-    this.former.noteChosen(now.filter(({ name }) => before.has(name)));
+    this.noteChosen(now.filter(({ name }) => before.has(name)));
     const members = now.map((member) => before.get(member.name) ?? member);
     const next = chooseBatch({ ...this.deps, former: this.former.all, members, pending: [...before.keys()], size });
     return "waitsFor" in next
@@ -86,7 +90,28 @@ export class HealthGate {
 
   /** The look at the end. Resolves to a problem if the health cannot be known. */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
-    return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, () => undefined);
+    return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, async () => undefined);
+  }
+
+  /** With a drain, not even its own script takes a member out of the count. */
+  private noteChosen(chosen: readonly ServiceProvider[]): void {
+    if (!this.deps.drains) this.former.noteChosen(chosen);
+  }
+
+  /** Tags do not show that a pool has further members if their checks have removed the role. Asks once in a run. */
+  private async findLostRoles(members: readonly ServiceProvider[]): Promise<boolean> {
+    if (this.hasAskedForRoles) return false;
+    this.hasAskedForRoles = true;
+    const lacking = new Map(
+      members.flatMap((one) => (one.status === "alive" && !one.tags["role"] ? [[one.name, one]] : [])),
+    );
+    let hasFound = false;
+    await forEachTarget([...lacking.keys()], async (node) => {
+      const role = await this.deps.lostRole(node);
+      if (role !== undefined) this.former.noteLostRole(lacking.get(node)!, role);
+      hasFound ||= role !== undefined;
+    });
+    return hasFound;
   }
 
   /** A drain that this run has taken back can still show, and without its reason. */
@@ -99,14 +124,14 @@ export class HealthGate {
   /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
   private async waitUntil(
     isStopped: () => boolean,
-    whyWait: (members: readonly ServiceProvider[]) => string | undefined,
+    whyWait: (members: readonly ServiceProvider[]) => Promise<string | undefined>,
   ) {
     const { limitMs, noteWait, nowMs, sleep } = this.deps;
     const beganMs = nowMs();
     for (let noted = ""; ; await sleep(pollMs)) {
       const isLate = nowMs() - beganMs >= limitMs;
       const { members, doubt } = await this.look(isLate);
-      const reason = members === undefined ? "the local agent does not answer" : (doubt ?? whyWait(members));
+      const reason = members === undefined ? "the local agent does not answer" : (doubt ?? (await whyWait(members)));
       if (reason === undefined || isStopped()) return undefined;
       if (isLate) return `stopped after waiting ${formatDuration(limitMs)}: ${reason}`;
       if (reason === noted || nowMs() - beganMs < quietMs) continue;
@@ -116,14 +141,14 @@ export class HealthGate {
   }
 
   private async look(isLate: boolean) {
-    const { deployed, failedCheck, fall } = this.deps;
+    const { deployed, failedCheck, fall, service } = this.deps;
     const members = await this.deps.members();
     if (members !== undefined) this.former.note(members, deployed());
     const byName = new Map(members?.map((member) => [member.name, member]));
     const doubts = await Promise.all(
       (members === undefined ? [] : deployed()).map(async (node) => {
         const member = byName.get(node);
-        const why = whyNotHealthy(member);
+        const why = whyNotHealthy(member, service);
         // The plugin `check` can show a failure in any tag.
         const tags = JSON.stringify(member?.tags);
         const isKnown =

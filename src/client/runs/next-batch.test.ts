@@ -11,6 +11,12 @@ const tagsOf: Record<string, Record<string, string>> = {
   x: { "svc.web": "80:down", "svc.db": "81:up" },
   y: { "svc.web": "80:down", "svc.db": "81:down" },
   r: { "svc.web": "80:up", "serf.maint": "serf run -drain" },
+  z: { "svc.web": "80:up", weight: "0" },
+  l: { "svc.web": "80:up" },
+  // A pool by role, whose members also have a service of their own.
+  A: { role: "web", "svc.a": "81" },
+  B: { role: "web", "svc.b": "81", "serf.maint": "" },
+  C: { role: "canary", "svc.web": "80:up" },
   W: { role: "web" },
   w: { role: "web", check: "down" },
   D: { role: "db" },
@@ -18,7 +24,7 @@ const tagsOf: Record<string, Record<string, string>> = {
   "-": { check: "down" },
 };
 
-/** Each letter is a member, named by its place. "f" has failed. */
+/** Each letter is a member, named by its place. "f" has failed, and "l" has left. */
 test.each<[string, Partial<Situation>, string]>([
   ["uuu", {}, "0"],
   ["uud", {}, "2"],
@@ -41,13 +47,18 @@ test.each<[string, Partial<Situation>, string]>([
   ["Ww", { pending: ["0"], targets: ["0"] }, "wait"],
   ["WwD", { pending: ["0"] }, "wait"],
   ["WW", { pending: ["0"], targets: ["0"] }, "0"],
+  ["uz", { pending: ["0"] }, "wait"],
+  ["ul", { pending: ["0"], targets: ["0"] }, "0"],
+  ["ul", { pending: ["0"], targets: ["0"], drains: true }, "wait"],
+  ["AB", { pending: ["0"] }, "wait"],
+  ["Cuu", { minAvailable: 2 }, "0"],
   ["+-", {}, "1"],
   ["+-", { pending: ["0"] }, "wait"],
 ])("the members %s with %o give '%s'", (letters, given, expected) => {
   const members = [...letters].map((letter, at) => ({
     name: String(at),
     address: "",
-    status: letter === "f" ? "failed" : "alive",
+    status: { f: "failed", l: "left" }[letter] ?? "alive",
     tags: tagsOf[letter]!,
   }));
   const targets = members.map(({ name }) => name);

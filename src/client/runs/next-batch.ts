@@ -7,6 +7,7 @@ import {
   maintenanceOf,
   type ServiceInstance,
   type ServiceProvider,
+  serviceOf,
   servicesOf,
 } from "../../base/services.ts";
 
@@ -22,40 +23,43 @@ export interface Situation {
   readonly minAvailable: number | undefined;
   /** The service that the operator has selected. */
   readonly service: string | undefined;
+  /** A drain asks for no outage. A member that has left the cluster then counts as down, and not as gone. */
+  readonly drains?: boolean;
 }
 
-export type NextBatch = { readonly batch: readonly string[] } | { readonly waitsFor: string };
+/** `emptied`: the pools from which the batch takes the last available instance. */
+export type NextBatch =
+  | { readonly batch: readonly string[]; readonly emptied: readonly string[] }
+  | { readonly waitsFor: string };
 
 /** "maybe": it shows as not available, but only for a drain or a restart of its agent. */
 type Serves = "yes" | "maybe" | "no";
 
 const poolOfTargets = "the targets";
+export const rolePrefix = "the role ";
 
 export function chooseBatch(situation: Situation): NextBatch {
   const { members, minAvailable, pending, service, size, targets } = situation;
   const isTarget = new Set(targets);
   const seats = allSeats(situation, isTarget);
-  const pools = new Map<string, { available: number; readonly names: string[] }>();
-  for (const [name, own] of seats) {
-    for (const [key, serves] of own) {
-      const pool = pools.get(key) ?? { available: 0, names: [] };
-      pools.set(key, pool);
-      pool.names.push(name);
-      if (serves === "yes") pool.available += 1;
-    }
-  }
-  const floorOf = (key: string): number => {
-    const { names } = pools.get(key)!;
-    const isCovered = names.length === 1 || (size >= targets.length && names.every((name) => isTarget.has(name)));
-    return minAvailable ?? (isCovered ? 0 : 1);
-  };
-  const floors = new Map([...pools.keys()].map((key) => [key, floorOf(key)]));
+  const pools = countPools(seats);
+  const floors = new Map(
+    [...pools].map(([key, { names }]) => {
+      const isCovered = names.length === 1 || (size >= targets.length && names.every((name) => isTarget.has(name)));
+      // Roles such as "canary" are small. The operator's floor is meant for the services of their members.
+      const isSecondary = key.startsWith(rolePrefix) && (service !== undefined || names.length === 1);
+      const hasServices = names.some((name) => seats.get(name)!.size > 1);
+      const usual = isCovered ? 0 : 1;
+      return [key, isSecondary && hasServices ? Math.min(usual, minAvailable ?? usual) : (minAvailable ?? usual)];
+    }),
+  );
   // The fix for the selected service must get through, whatever else its members have.
   const isFix = service !== undefined && members.every(({ name }) => (seats.get(name)!.get(service) ?? "no") === "no");
   const alive = new Set(members.flatMap(({ name, status }) => (status === "alive" ? name : [])));
   const rankOf = (name: string): number =>
     ["no", "maybe", "yes"].findIndex((it) => [...seats.get(name)!.values()].includes(it as Serves));
   const batch: string[] = [];
+  const emptied: string[] = [];
   let waitsFor = `${pending[0]} is not alive`;
   for (const name of pending.filter((one) => alive.has(one)).sort((a, b) => rankOf(a) - rankOf(b))) {
     const taken = [...seats.get(name)!].filter(([, serves]) => serves !== "no");
@@ -66,15 +70,19 @@ export function chooseBatch(situation: Situation): NextBatch {
       waitsFor = `without ${name}, ${key} would have ${leftOf(...short)} available, and -min-available is ${floors.get(key)}`;
       continue;
     }
-    for (const [key, serves] of taken) pools.get(key)!.available = leftOf(key, serves);
+    for (const [key, serves] of taken) {
+      pools.get(key)!.available = leftOf(key, serves);
+      if (serves === "yes" && pools.get(key)!.available === 0) emptied.push(key);
+    }
     if (batch.push(name) === size) break;
   }
-  return batch.length > 0 ? { batch } : { waitsFor };
+  return batch.length > 0 ? { batch, emptied } : { waitsFor };
 }
 
 /** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
-export function whyNotHealthy(member: ServiceProvider | undefined): string | undefined {
+export function whyNotHealthy(member: ServiceProvider | undefined, selected: string | undefined): string | undefined {
   if (member?.status !== "alive") return member === undefined ? "not a member" : `marked as ${member.status}`;
+  if (selected !== undefined && serviceOf(member, selected) === undefined) return `it has no service ${selected}`;
   if (maintenanceOf(member) !== undefined) return undefined;
   const lacking = servicesOf(member).find((instance) => !isAvailable(instance));
   return lacking
@@ -84,9 +92,23 @@ export function whyNotHealthy(member: ServiceProvider | undefined): string | und
       : "it has the tag check=down";
 }
 
-function allSeats({ former = [], members }: Situation, isTarget: ReadonlySet<string>) {
+function countPools(seats: ReadonlyMap<string, ReadonlyMap<string, Serves>>) {
+  const pools = new Map<string, { available: number; readonly names: string[] }>();
+  for (const [name, own] of seats) {
+    for (const [key, serves] of own) {
+      const pool = pools.get(key) ?? { available: 0, names: [] };
+      pools.set(key, pool);
+      pool.names.push(name);
+      if (serves === "yes") pool.available += 1;
+    }
+  }
+  return pools;
+}
+
+function allSeats({ drains, former = [], members }: Situation, isTarget: ReadonlySet<string>) {
+  const counted = (one: ServiceProvider) => (drains && one.status === "left" ? { ...one, status: "failed" } : one);
   const seatsByName = (list: readonly ServiceProvider[]) =>
-    new Map(list.map((member) => [member.name, seatsOf(member, isTarget.has(member.name))]));
+    new Map(list.map((member) => [member.name, seatsOf(counted(member), isTarget.has(member.name))]));
   const seats = seatsByName(members);
   for (const [name, before] of seatsByName(former)) {
     const now = [...(seats.get(name) ?? [])].filter(([key]) => key !== poolOfTargets || before.has(key));
@@ -95,16 +117,19 @@ function allSeats({ former = [], members }: Situation, isTarget: ReadonlySet<str
   return seats;
 }
 
-/** Members without a service count by their role. Targets that lack that too are one pool. */
+/** A balancer can select by service or by role, so a member counts in both. Targets that have neither are one pool. */
 function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string, Serves> {
+  if (member.status === "left") return new Map();
+  const { role = "", weight } = member.tags;
   // A drain can end at any moment, so its member is no free choice.
   const isDrained = member.status === "alive" && maintenanceOf(member) === drainReason;
+  const judge = (isUp: boolean, isStarting: boolean): Serves =>
+    weight === "0" ? "no" : isUp ? "yes" : isDrained || isStarting ? "maybe" : "no";
   const instances = servicesOf(member);
-  const servesOf = (one: ServiceInstance): Serves =>
-    isAvailable(one) ? "yes" : isDrained || one.health === "starting" ? "maybe" : "no";
-  if (instances.length > 0) return new Map(instances.map((one) => [one.service, servesOf(one)]));
-  const { role = "" } = member.tags;
-  if (member.status === "left" || (role === "" && !isTarget)) return new Map();
-  const serves = member.status === "alive" && isServing(member) ? "yes" : isDrained ? "maybe" : "no";
-  return new Map([[role === "" ? poolOfTargets : `the role ${role}`, serves]]);
+  const isStarting = ({ health }: ServiceInstance) => health === "starting";
+  const seats = new Map(instances.map((one) => [one.service, judge(isAvailable(one), isStarting(one))]));
+  const isUp = seats.size > 0 ? instances.some(isAvailable) : member.status === "alive" && isServing(member);
+  if (role !== "" || (isTarget && seats.size === 0))
+    seats.set(role === "" ? poolOfTargets : rolePrefix + role, judge(isUp, instances.some(isStarting)));
+  return seats;
 }

@@ -56,7 +56,7 @@ export interface RunOptions extends RunTargets {
 
 /** "waiting": why the run does not go on. "revised": a result that replaces an earlier one, or one of a new target. */
 export type RunNotice =
-  | { readonly kind: "waiting"; readonly reason: string }
+  | { readonly kind: "waiting" | "warning"; readonly reason: string }
   | { readonly kind: "phase"; readonly node: string; readonly phase: RunPhase }
   | { readonly kind: "revised"; readonly result: RunResult };
 

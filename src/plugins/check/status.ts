@@ -35,7 +35,8 @@ function describe(check: HealthCheck<TaggedCheckOptions>, tags: readonly Service
   const tag = tags.find(({ text }) => text === check.options.tag);
   const value = tag?.isUp ? tag.values.up : tag?.isUp === false ? tag.values.down : undefined;
   const waitMs = tag?.isUp === false && tag.areAllUp ? tag.waitMs(nowMs) : 0;
-  return { ...statusOf(check, waitMs), tag: value === undefined ? null : `${tag?.values.key}=${value}` };
+  const owned = tag?.values.key === "role" && tag.values.down === undefined && { role: tag.values.up };
+  return { ...statusOf(check, waitMs), ...owned, tag: value === undefined ? null : `${tag?.values.key}=${value}` };
 }
 
 function table(rows: readonly (readonly string[])[]): string {

@@ -23,11 +23,13 @@ import {
   type PushPullMessage,
   readPushPull,
 } from "./push-pull-message.ts";
-import { type ExchangedState, localState, mergeRemoteState } from "./push-pull-state.ts";
+import { type ExchangedState, localState, mergeRemoteState, withLeaveOf } from "./push-pull-state.ts";
 import type { QueryResponse } from "./queries/query-messages.ts";
 
 /** Push/pulls bring the events beyond this number. */
 const earlyEventsMax = 512;
+/** A node that has met no member sends less than this, so the states of large clusters are not decoded twice. */
+const loneStateBytesMax = 4_096;
 
 export interface GossipDelegateDeps extends SerfDeps, ExchangedState {
   readonly lone: LoneEvents;
@@ -98,7 +100,9 @@ export class GossipDelegate implements UserDataDelegate {
   localState(join: boolean, received?: Uint8Array): Uint8Array {
     const asked = received && received.length > 0 ? openPushPull(received) : undefined;
     const askedDigest = asked === undefined || isRejected(asked) ? undefined : asked.eventSums;
-    const state = { ...localState(this.deps, join, askedDigest), lateReturn: this.lateReturn.notice };
+    const own = { ...localState(this.deps, join, askedDigest), lateReturn: this.lateReturn.notice };
+    const asker = join && received && received.length <= loneStateBytesMax ? decodePushPull(received) : undefined;
+    const state = asker === undefined || isRejected(asker) ? own : withLeaveOf(asker, own, this.deps.membership);
     return encodePushPull(this.mayResendEvents(received) ? { ...state, events: [] } : state);
   }
 

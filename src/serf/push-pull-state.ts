@@ -36,6 +36,18 @@ export function localState(
 }
 
 /**
+ * Adds the leave of a lone node to the answer to its join. A restarted seed does not list members that have left, but has
+ * heard of them. The node then knows that this is its former cluster, and refutes its leave at once.
+ */
+export function withLeaveOf(asker: PushPullMessage, state: PushPullMessage, members: SerfMembership): PushPullMessage {
+  const [name = "", other] = asker.statusTimes.keys();
+  const leaveTime = other === undefined ? members.heardLeaveTime(name) : undefined;
+  if (leaveTime === undefined) return state;
+  const statusTimes = new Map(state.statusTimes).set(name, Math.max(0, leaveTime - 1));
+  return { ...state, statusTimes, leftMembers: [...state.leftMembers, name] };
+}
+
+/**
  * Merges a slice at a time. The state is not passed on, because other members get it by their own push/pulls. The
  * exception is a leave of a member that is alive here: `passOn` gossips it, so that the member can refute it. In
  * HashiCorp Serf such a member stays "leaving".

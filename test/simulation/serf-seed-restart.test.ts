@@ -45,6 +45,21 @@ test.each(cases)("after %s it is back among %i members within 3 s each time, and
   }
 });
 
+test("a member that left with it and started earlier loses no event, and is soon alive everywhere", () => {
+  const { cluster, nodes } = startCluster(1, 3);
+  for (const node of [nodes[2]!, nodes[0]!]) ends["a leave"](cluster, node);
+  cluster.network.run(60_000);
+  const member = cluster.start("node-3", {}, "10.0.0.3");
+  cluster.network.run(2_000);
+  nodes[1]!.serf.userEvent("deploy", new Uint8Array(0), false);
+  cluster.network.run(10_000);
+  const seed = cluster.start("node-1", {}, "10.0.0.1");
+  cluster.expectSoon(() => statusOf(seed, "node-2") === "alive", "the seed is back", 3_000);
+  keep(member, ["10.0.0.1"]);
+  cluster.expectSoon(() => [seed, nodes[1]!].every((node) => countOf(node, "alive") === 3), "all are alive", 2_000);
+  expect(told(member)).toContain("user deploy");
+});
+
 test("it is back without seeds of its own and under a new name", () => {
   const { cluster, nodes } = startCluster(1, 3);
   ends["a leave"](cluster, nodes[0]!);

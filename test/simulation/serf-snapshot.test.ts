@@ -189,6 +189,28 @@ describe("a node with a snapshot", () => {
     expect(told(again).filter((line) => line.startsWith("user"))).toEqual(["user later"]);
   });
 
+  test.each([
+    ["lists a failed member with its name", "node-2", 13_000],
+    ["has a former member's name, soon after the start", "node-1", 4_000],
+  ])("runs no old event when it is told to join another cluster that %s", (_, name, aloneMs) => {
+    const cluster = new SerfCluster(1);
+    const [a, b] = cluster.startJoined(2, { snapshotPath });
+    const [stranger, namesake] = [cluster.start("other", {}, "10.0.0.98"), cluster.start(name, {}, "10.0.0.99")];
+    cluster.settle((done) => namesake.serf.join([stranger.host.address], false, done));
+    cluster.network.run(1_000);
+    for (const node of [a!, b!, namesake]) crash(cluster, node);
+    cluster.network.run(120_000);
+    const again = restart(cluster, b!);
+    cluster.network.run(2_000);
+    stranger.serf.userEvent("deploy", noPayload, false);
+    cluster.network.run(aloneMs - 2_000);
+    cluster.settle((done) => again.serf.join([stranger.host.address], false, done));
+    cluster.network.run(1_000);
+    stranger.serf.userEvent("later", noPayload, false);
+    cluster.network.run(120_000);
+    expect(told(again).filter((line) => line.startsWith("user"))).toEqual(["user later"]);
+  });
+
   test("still knows members that had failed, so that a split heals though all of one side restarted", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { snapshotPath });

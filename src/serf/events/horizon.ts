@@ -89,6 +89,8 @@ export interface OwnJoin {
   readonly beganMs: number;
   /** The node had met no member when the join began. */
   readonly isNewcomer: boolean;
+  /** An operator or the program has asked for it, and not as a part of the start. So it may lead to any cluster. */
+  readonly isCommand?: boolean;
 }
 
 /** The circumstances of a push/pull. */
@@ -115,8 +117,14 @@ export interface Meeting {
  * Whether the push/pull answers a join of members that did not know this node. All its events are old. Their ages alone
  * do not show that, because they lack the time that the answer took.
  */
-export function isIntroduction({ isFirst, listing, own, replay, wasMember }: Meeting): boolean {
-  return own !== undefined && !replay && listing === "none" && ((isFirst && !wasMember) || !own.isNewcomer);
+export function isIntroduction(meeting: Meeting): boolean {
+  const { isFirst, listing, own, replay } = meeting;
+  return own !== undefined && !replay && listing === "none" && (isFirst ? entersAnew(meeting) : !own.isNewcomer);
+}
+
+/** Whether the node's time in this cluster begins with its join, and not with its start. */
+function entersAnew({ listing, own, wasMember }: Meeting): boolean {
+  return own?.isCommand ? listing !== "living" : listing === "none" && !wasMember;
 }
 
 export function allHaveAges(events: PushPullMessage["events"]): boolean {
@@ -166,7 +174,7 @@ function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, ev
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };
   return {
     restoredTime,
-    sinceMs: own !== undefined && listing === "none" && !wasMember ? own.beganMs : startedMs,
+    sinceMs: own !== undefined && entersAnew(meeting) ? own.beganMs : startedMs,
     sinceTime: Math.max(sinceTime, eventTime),
     blindUntilMs: (wasKnown ? nowMs : startedMs) + repeatMs,
     ...(wasKnown && !isBacklog(earlyTimes, eventTime) && { reserve }),

@@ -37,6 +37,8 @@ export interface JoiningDeps extends SerfDeps {
 }
 
 type JoinDone = (result: JoinResult) => void;
+type Cause = "command" | "plan" | "retry";
+type Wish = Pick<OwnJoin, "isCommand" | "replay">;
 
 /**
  * Brings a node into its cluster, and knows whether it is there yet. Before its first push/pull, a node knows neither
@@ -77,7 +79,9 @@ export class Joining {
     this.startedMs = host.clock.monotonicMs();
     this.gate = new SendGate(host, () => this.review());
     const state = { rejoiner: () => this.rejoiner, hasJoined: () => this.hasJoined };
-    this.loop = new RetryLoop({ ...deps, ...state, join: (...given) => this.attempt(...given) }, host);
+    const join = (addresses: readonly string[], replay: boolean, isRetry: boolean, done: JoinDone) =>
+      this.attempt(addresses, replay, isRetry ? "retry" : "plan", done);
+    this.loop = new RetryLoop({ ...deps, ...state, join }, host);
   }
 
   get status(): JoinStatus {
@@ -188,7 +192,7 @@ export class Joining {
   /** As `Serf.join`. */
   join(addresses: readonly string[], replay: boolean, done: JoinDone): void {
     if (this.isStopped) throw new SerfError("NOT_RUNNING", "Serf can't Join after Leave or Shutdown");
-    this.attempt(addresses, replay, false, (result) => {
+    this.attempt(addresses, replay, "command", (result) => {
       if (result.reachedSelf && !this.hasJoined && !this.isStopped) this.loop.adopt(addresses, replay);
       done(result);
     });
@@ -259,7 +263,7 @@ export class Joining {
         done(result);
         this.review();
       };
-      this.exchange(addresses, this.deps.options.replayOnRejoin, finish, search);
+      this.exchange(addresses, { replay: this.deps.options.replayOnRejoin }, finish, search);
     };
     const rejoiner = new Rejoiner({ ...this.deps, former, join }, this.host);
     this.rejoiner = rejoiner;
@@ -284,11 +288,12 @@ export class Joining {
     this.waits.push(this.host.timers.after(leftMs, end));
   }
 
-  private attempt(addresses: readonly string[], replay: boolean, isRetry: boolean, done: JoinDone): void {
-    const isFirst = !isRetry && !this.hasJoined;
+  private attempt(addresses: readonly string[], replay: boolean, cause: Cause, done: JoinDone): void {
+    const isFirst = cause !== "retry" && !this.hasJoined;
+    const isCommand = cause === "command" && this.host.clock.monotonicMs() - this.startedMs > knocksDueMs;
     this.hasTriedAddresses = true;
     if (isFirst) this.beginFirst();
-    this.exchange(addresses, replay, (result) => {
+    this.exchange(addresses, { replay, isCommand }, (result) => {
       // If a leave has begun meanwhile, a newer join intent would cancel it at the other members.
       if (result.joined > 0 && !this.isStopped) this.deps.announce();
       if (result.reachedSelf && !this.hasJoined) this.noteOwnAnswer(addresses, result);
@@ -301,8 +306,8 @@ export class Joining {
     });
   }
 
-  private exchange(addresses: readonly string[], replay: boolean, done: JoinDone, search?: Search): void {
-    const join = { replay, beganMs: this.host.clock.monotonicMs(), isNewcomer: this.current !== "joined" };
+  private exchange(addresses: readonly string[], wish: Wish, done: JoinDone, search?: Search): void {
+    const join = { ...wish, beganMs: this.host.clock.monotonicMs(), isNewcomer: this.current !== "joined" };
     const finish = (result: JoinResult): void => {
       this.running.delete(join);
       if (result.joined > 0) this.noteExchange();

@@ -107,7 +107,13 @@ export class SerfMembership implements MemberDelegate {
 
   /** Returns true if the name is not a member, and a recent intent says that it left. */
   hasHeardOfLeave(name: string): boolean {
-    return !this.records.has(name) && this.recentIntents.find(name)?.kind === "leave";
+    return this.heardLeaveTime(name) !== undefined;
+  }
+
+  /** @internal The Lamport time of that intent. */
+  heardLeaveTime(name: string): number | undefined {
+    const intent = this.records.has(name) ? undefined : this.recentIntents.find(name);
+    return intent?.kind === "leave" ? intent.lamportTime : undefined;
   }
 
   withStatus(status: MemberStatus): SerfMember[] {

@@ -1,10 +1,16 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
 import { formatDuration } from "../../base/duration.ts";
-import { drainReason, maintenanceOf, maintenanceTag, type ServiceProvider } from "../../base/services.ts";
+import {
+  drainReason,
+  isServiceName,
+  maintenanceOf,
+  maintenanceTag,
+  type ServiceProvider,
+} from "../../base/services.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { FormerPools } from "./former-pools.ts";
-import { chooseBatch, rolePrefix, type Situation, whyNotHealthy } from "./next-batch.ts";
+import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
 
 const pollMs = 100;
 const pausePollMs = 500;
@@ -53,7 +59,7 @@ export class HealthGate {
       const members = shown.map((one) => this.withReason(one));
       const next = chooseBatch({ ...this.deps, former: this.former.all, members, pending, size });
       if ("waitsFor" in next) return next.waitsFor;
-      if (next.emptied.some((pool) => pool.startsWith(rolePrefix)) && (await this.findLostRoles(shown)))
+      if (!next.emptied.every(isServiceName) && (await this.findLostRoles(shown)))
         return "a check has removed the role of another member";
       batch = next.batch;
       this.chosen = shown.filter(({ name }) => next.batch.includes(name));

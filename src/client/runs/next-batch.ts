@@ -36,7 +36,7 @@ export type NextBatch =
 type Serves = "yes" | "maybe" | "no";
 
 const poolOfTargets = "the targets";
-export const rolePrefix = "the role ";
+const rolePrefix = "the role ";
 
 export function chooseBatch(situation: Situation): NextBatch {
   const { members, minAvailable, pending, service, size, targets } = situation;

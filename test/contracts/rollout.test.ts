@@ -39,9 +39,10 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     const { serf, path } = await site(note, 2, [2]);
     const flags = ["-node=web-1", "-batch=1", "-wait-healthy", "-health-timeout=2500ms"];
     const { code, stderr, stdout } = await serf(...flags, "job");
-    const why = "without web-1, web would have 0 available, and -min-available is 1";
+    const why = "without web-1, web would have 0 available, and -min-available is 1 (web-2: down)";
     expect([code, stderr, existsSync(path("order"))]).toEqual([1, `Waiting: ${why}\n`, false]);
     expect(stdout).toContain(`1 skipped: web-1 (stopped after waiting 2.5s: ${why})`);
+    expect(stdout).toContain("To accept an outage, add -min-available 0");
     expect((await serf(...flags, "-min-available=0", "job")).code).toBe(0);
   });
 

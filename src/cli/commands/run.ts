@@ -150,6 +150,9 @@ function nextSteps({ id, results }: RunReport, { given, args }: RunInvocation): 
     rest.some(({ status }) => status === "unknown")
       ? `\nIf the status is unknown, the script may have run. Check first:\n  ${recall}`
       : "",
+    rest.some(({ reason }) => reason.includes("-min-available is"))
+      ? '\nBring the other instances back first, or forget retired ones with "serf force-leave -prune". To accept an outage, add -min-available 0.'
+      : "",
     `\nTo repeat the run for the rest${args[1] === "-" ? ", with the same input" : ""}:\n  ${repeat}`,
   ];
 }

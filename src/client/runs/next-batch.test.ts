@@ -16,6 +16,8 @@ const tagsOf: Record<string, Record<string, string>> = {
   // A pool by role, whose members also have a service of their own.
   A: { role: "web", "svc.a": "81" },
   B: { role: "web", "svc.b": "81", "serf.maint": "" },
+  E: { role: "web", "svc.a": "81:down", check: "up" },
+  F: { role: "web", "svc.a": "81:down" },
   C: { role: "canary", "svc.web": "80:up" },
   W: { role: "web" },
   w: { role: "web", check: "down" },
@@ -51,6 +53,9 @@ test.each<[string, Partial<Situation>, string]>([
   ["ul", { pending: ["0"], targets: ["0"] }, "0"],
   ["ul", { pending: ["0"], targets: ["0"], drains: true }, "wait"],
   ["AB", { pending: ["0"] }, "wait"],
+  ["EB", { pending: ["0"] }, "wait"],
+  ["FB", { pending: ["0"] }, "0"],
+  ["WF", { pending: ["0"], targets: ["0"] }, "0"],
   ["Cuu", { minAvailable: 2 }, "0"],
   ["+-", {}, "1"],
   ["+-", { pending: ["0"] }, "wait"],

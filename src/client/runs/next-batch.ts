@@ -2,6 +2,7 @@
 
 import {
   drainReason,
+  healthTag,
   isAvailable,
   isServing,
   maintenanceOf,
@@ -35,6 +36,7 @@ export type NextBatch =
 /** "maybe": it shows as not available, but only for a drain or a restart of its agent. */
 type Serves = "yes" | "maybe" | "no";
 
+const namedMax = 3;
 const poolOfTargets = "the targets";
 const rolePrefix = "the role ";
 
@@ -55,19 +57,29 @@ export function chooseBatch(situation: Situation): NextBatch {
   );
   // The fix for the selected service must get through, whatever else its members have.
   const isFix = service !== undefined && members.every(({ name }) => (seats.get(name)!.get(service) ?? "no") === "no");
-  const alive = new Set(members.flatMap(({ name, status }) => (status === "alive" ? name : [])));
+  const byName = new Map(members.map((member) => [member.name, member]));
   const rankOf = (name: string): number =>
     ["no", "maybe", "yes"].findIndex((it) => [...seats.get(name)!.values()].includes(it as Serves));
+  const listDown = (key: string): string => {
+    const down = pools.get(key)!.names.filter((name) => seats.get(name)!.get(key) !== "yes");
+    const named = down.slice(0, namedMax).map((name) => `${name}: ${whyDown(byName.get(name))}`);
+    return down.length === 0 ? "" : ` (${named.join(", ")}${down.length > namedMax ? ", …" : ""})`;
+  };
   const batch: string[] = [];
   const emptied: string[] = [];
-  let waitsFor = `${pending[0]} is not alive`;
-  for (const name of pending.filter((one) => alive.has(one)).sort((a, b) => rankOf(a) - rankOf(b))) {
+  let waitsFor: string | undefined;
+  for (const name of pending
+    .filter((one) => byName.get(one)?.status === "alive")
+    .sort((a, b) => rankOf(a) - rankOf(b))) {
     const taken = [...seats.get(name)!].filter(([, serves]) => serves !== "no");
     const leftOf = (key: string, serves: Serves) => pools.get(key)!.available - Number(serves === "yes");
-    const short = isFix ? undefined : taken.find(([key, serves]) => leftOf(key, serves) < floors.get(key)!);
+    const short =
+      isFix || isBroken(byName.get(name)!)
+        ? undefined
+        : taken.find(([key, serves]) => leftOf(key, serves) < floors.get(key)!);
     if (short !== undefined) {
       const [key] = short;
-      waitsFor = `without ${name}, ${key} would have ${leftOf(...short)} available, and -min-available is ${floors.get(key)}`;
+      waitsFor ??= `without ${name}, ${key} would have ${leftOf(...short)} available, and -min-available is ${floors.get(key)}${listDown(key)}`;
       continue;
     }
     for (const [key, serves] of taken) {
@@ -76,7 +88,7 @@ export function chooseBatch(situation: Situation): NextBatch {
     }
     if (batch.push(name) === size) break;
   }
-  return batch.length > 0 ? { batch, emptied } : { waitsFor };
+  return batch.length > 0 ? { batch, emptied } : { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
 }
 
 /** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
@@ -128,8 +140,21 @@ function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string
   const instances = servicesOf(member);
   const isStarting = ({ health }: ServiceInstance) => health === "starting";
   const seats = new Map(instances.map((one) => [one.service, judge(isAvailable(one), isStarting(one))]));
-  const isUp = seats.size > 0 ? instances.some(isAvailable) : member.status === "alive" && isServing(member);
   if (role !== "" || (isTarget && seats.size === 0))
-    seats.set(role === "" ? poolOfTargets : rolePrefix + role, judge(isUp, instances.some(isStarting)));
+    seats.set(
+      role === "" ? poolOfTargets : rolePrefix + role,
+      judge(member.status === "alive" && isServing(member), false),
+    );
   return seats;
+}
+
+/** Its services are down, and no check says that it serves its role. So nothing may hold up its fix. */
+function isBroken(member: ServiceProvider): boolean {
+  const instances = servicesOf(member);
+  return instances.length > 0 && instances.every(({ health }) => health === "down") && member.tags[healthTag] !== "up";
+}
+
+function whyDown(member: ServiceProvider | undefined): string {
+  if (member?.status !== "alive") return member?.status ?? "forgotten";
+  return member.tags["weight"] === "0" ? "weight 0" : maintenanceOf(member) === undefined ? "down" : "maintenance";
 }

@@ -79,6 +79,11 @@ export function isServing(member: Pick<ServiceProvider, "tags">): boolean {
   return !isDown && maintenanceOf(member) === undefined;
 }
 
+/** Returns whether a check of the whole node fails. Maintenance and an unreachable address show the same tag. */
+export function hasFailedCheck(member: Pick<ServiceProvider, "tags">): boolean {
+  return member.tags[healthTag] === "down" && maintenanceOf(member) === undefined && !isCutOff(member);
+}
+
 /** Returns whether an instance belongs in pools and DNS. */
 export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolean {
   return health === "up" || health === "unchecked";

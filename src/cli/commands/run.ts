@@ -151,7 +151,7 @@ function nextSteps({ id, results }: RunReport, { given, args }: RunInvocation): 
       ? `\nIf the status is unknown, the script may have run. Check first:\n  ${recall}`
       : "",
     rest.some(({ reason }) => reason.includes("-min-available is"))
-      ? '\nBring the other instances back first, or forget retired ones with "serf force-leave -prune". To accept an outage, add -min-available 0.'
+      ? '\nRepair the other instances first, or forget retired ones with "serf force-leave -prune". A service that is wholly down gets its fix with -service.\nTo accept an outage, add -min-available 0.'
       : "",
     `\nTo repeat the run for the rest${args[1] === "-" ? ", with the same input" : ""}:\n  ${repeat}`,
   ];

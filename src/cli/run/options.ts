@@ -72,7 +72,7 @@ export const runOptions = {
   healthTimeoutMs: {
     type: durationMs(1, runWaitMsMax),
     default: 60_000,
-    doc: "With -wait-healthy or -drain: the longest wait for the checks of a member, and for enough available instances.",
+    doc: "The longest wait for enough available instances, and with -wait-healthy for the checks of a member.",
     flag: "health-timeout",
   },
   minAvailable: {

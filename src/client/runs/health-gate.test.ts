@@ -31,7 +31,10 @@ test.each(["serf run -drain", ""])(
     const tags: Record<string, Tags> = { a: { "svc.web": "80:up" }, b: { "svc.web": "80:up" } };
     const { gate } = setUp(tags);
     expect(await gate.choose(["a"], 1, () => false)).toEqual(["a"]);
-    Object.assign(tags, { a: { "svc.web": "80:up", "serf.maint": reason }, b: { "svc.web": "80:down" } });
+    Object.assign(tags, {
+      a: { "svc.web": "80:up", "serf.maint": reason, check: "down", weight: "0" },
+      b: { "svc.web": "80:down" },
+    });
     expect(await gate.review(1)).toMatch(/^without a/);
     expect(await gate.choose(["a"], 1, () => false)).toMatch(/^stopped after waiting/);
   },
@@ -59,6 +62,16 @@ test.each<[string, Tags | undefined]>([
   else tags["b"] = after;
   expect(await gate.review(1)).toMatch(/^without a, the role web/);
   expect(await gate.choose(["a", "b"], 1, () => false)).toEqual(after ? ["b"] : expect.stringMatching(/^stopped/));
+});
+
+test("a sick member whose agent has restarted counts as down until its check passes", async () => {
+  const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web", check: "down" } };
+  const { gate } = setUp(tags);
+  await gate.pause(1, () => false);
+  tags["b"] = { role: "web" };
+  expect(await gate.choose(["a"], 1, () => false)).toMatch(/\(b: down\)$/);
+  tags["b"] = { role: "web", check: "up" };
+  expect(await gate.choose(["a"], 1, () => false)).toEqual(["a"]);
 });
 
 test("a run that gives its members another role reaches the last one", async () => {

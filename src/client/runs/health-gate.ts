@@ -3,6 +3,8 @@
 import { formatDuration } from "../../base/duration.ts";
 import {
   drainReason,
+  hasFailedCheck,
+  healthTag,
   isServiceName,
   maintenanceOf,
   maintenanceTag,
@@ -42,6 +44,7 @@ export class HealthGate {
   private chosen: readonly ServiceProvider[] = [];
   /** By deployed member: the tags that it had when its checks were last asked for. */
   private readonly askedTags = new Map<string, string>();
+  private readonly failedChecks = new Set<string>();
   private hasAskedForRoles = false;
 
   constructor(deps: GateDeps) {
@@ -127,6 +130,14 @@ export class HealthGate {
     return isOwn ? { ...member, tags: { ...member.tags, [maintenanceTag]: drainReason } } : member;
   }
 
+  /** A restarted agent has no tag `check` until its first result. That does not make a sick member healthy. */
+  private withLastCheck(member: ServiceProvider): ServiceProvider {
+    const { name, tags } = member;
+    if (hasFailedCheck(member)) this.failedChecks.add(name);
+    else if (tags[healthTag] === "up" || this.chosen.some((one) => one.name === name)) this.failedChecks.delete(name);
+    return this.failedChecks.has(name) ? { ...member, tags: { ...tags, [healthTag]: "down" } } : member;
+  }
+
   /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
   private async waitUntil(
     isStopped: () => boolean,
@@ -148,7 +159,7 @@ export class HealthGate {
 
   private async look(isLate: boolean) {
     const { deployed, failedCheck, fall, service } = this.deps;
-    const members = await this.deps.members();
+    const members = (await this.deps.members())?.map((member) => this.withLastCheck(member));
     if (members !== undefined) this.former.note(members, deployed());
     const byName = new Map(members?.map((member) => [member.name, member]));
     const doubts = await Promise.all(

@@ -1,21 +1,22 @@
 import { expect, test } from "vitest";
 import { chooseBatch, type Situation } from "./next-batch.ts";
 
+const inMaintenance = (reason: string) => ({ "serf.maint": reason, check: "down", weight: "0" });
 const tagsOf: Record<string, Record<string, string>> = {
   u: { "svc.web": "80:up" },
   d: { "svc.web": "80:down" },
   s: { "svc.web": "80:starting" },
-  m: { "svc.web": "80:up", "serf.maint": "" },
+  m: { "svc.web": "80:up", ...inMaintenance("") },
   f: { "svc.web": "80:up" },
   // The only instance of db that is up, beside a web that is down.
   x: { "svc.web": "80:down", "svc.db": "81:up" },
   y: { "svc.web": "80:down", "svc.db": "81:down" },
-  r: { "svc.web": "80:up", "serf.maint": "serf run -drain" },
+  r: { "svc.web": "80:up", ...inMaintenance("serf run -drain") },
   z: { "svc.web": "80:up", weight: "0" },
   l: { "svc.web": "80:up" },
   // A pool by role, whose members also have a service of their own.
   A: { role: "web", "svc.a": "81" },
-  B: { role: "web", "svc.b": "81", "serf.maint": "" },
+  B: { role: "web", "svc.b": "81", ...inMaintenance("") },
   E: { role: "web", "svc.a": "81:down", check: "up" },
   F: { role: "web", "svc.a": "81:down" },
   C: { role: "canary", "svc.web": "80:up" },
@@ -55,6 +56,7 @@ test.each<[string, Partial<Situation>, string]>([
   ["AB", { pending: ["0"] }, "wait"],
   ["EB", { pending: ["0"] }, "wait"],
   ["FB", { pending: ["0"] }, "0"],
+  ["FB", { pending: ["0"], minAvailable: 1 }, "wait"],
   ["WF", { pending: ["0"], targets: ["0"] }, "0"],
   ["Cuu", { minAvailable: 2 }, "0"],
   ["+-", {}, "1"],

@@ -74,7 +74,7 @@ export function chooseBatch(situation: Situation): NextBatch {
     const taken = [...seats.get(name)!].filter(([, serves]) => serves !== "no");
     const leftOf = (key: string, serves: Serves) => pools.get(key)!.available - Number(serves === "yes");
     const short =
-      isFix || isBroken(byName.get(name)!)
+      isFix || (minAvailable === undefined && isBroken(byName.get(name)!))
         ? undefined
         : taken.find(([key, serves]) => leftOf(key, serves) < floors.get(key)!);
     if (short !== undefined) {
@@ -136,7 +136,7 @@ function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string
   // A drain can end at any moment, so its member is no free choice.
   const isDrained = member.status === "alive" && maintenanceOf(member) === drainReason;
   const judge = (isUp: boolean, isStarting: boolean): Serves =>
-    weight === "0" ? "no" : isUp ? "yes" : isDrained || isStarting ? "maybe" : "no";
+    isDrained ? "maybe" : weight === "0" ? "no" : isUp ? "yes" : isStarting ? "maybe" : "no";
   const instances = servicesOf(member);
   const isStarting = ({ health }: ServiceInstance) => health === "starting";
   const seats = new Map(instances.map((one) => [one.service, judge(isAvailable(one), isStarting(one))]));
@@ -156,5 +156,6 @@ function isBroken(member: ServiceProvider): boolean {
 
 function whyDown(member: ServiceProvider | undefined): string {
   if (member?.status !== "alive") return member?.status ?? "forgotten";
-  return member.tags["weight"] === "0" ? "weight 0" : maintenanceOf(member) === undefined ? "down" : "maintenance";
+  if (maintenanceOf(member) !== undefined) return "maintenance";
+  return isServing(member) && member.tags["weight"] === "0" ? "weight 0" : "down";
 }

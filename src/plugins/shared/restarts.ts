@@ -1,6 +1,14 @@
 /** Shows a member whose agent restarts as it was before. Its services run meanwhile, although it fails for a moment. */
 
-import { isAvailable, isRestarting, serviceOf, servicesOf, serviceTag } from "../../base/services.ts";
+import {
+  hasFailedCheck,
+  healthTag,
+  isAvailable,
+  isRestarting,
+  serviceOf,
+  servicesOf,
+  serviceTag,
+} from "../../base/services.ts";
 import type { PluginMember, PluginScheduler } from "../plugin.ts";
 
 /** After this time, a member that is not back counts as failed. */
@@ -82,12 +90,13 @@ export class Restarts {
   }
 }
 
-/** A service that was available stays so until the first result of the new process. */
+/** A service that was available, or a node that was down, stays so until the first result of the new process. */
 function withFormerVerdicts(member: PluginMember, before: PluginMember): PluginMember {
   const tags = servicesOf(member).flatMap(({ service, port, health }) => {
     const former = serviceOf(before, service);
     const isSame = former?.port === port && former.address === member.address;
     return health === "starting" && isSame && isAvailable(former) ? [serviceTag(service, port, "up")] : [];
   });
+  if (hasFailedCheck(before) && !Object.hasOwn(member.tags, healthTag)) tags.push([healthTag, "down"]);
   return tags.length === 0 ? member : { ...member, tags: { ...member.tags, ...Object.fromEntries(tags) } };
 }

@@ -203,6 +203,8 @@ export class CalledRun {
         const failed = (await checksOf(node))?.find(({ state }) => state === "down");
         return failed && `${failed.name} is down: ${failed.result}`;
       },
+      awaitsResult: async (node) =>
+        (await checksOf(node))?.some((check) => check.service === "" && check.state === "starting") === true,
       lostRole: async (node) => (await checksOf(node))?.find(({ role }) => role !== undefined)?.role,
       deployed: () => [...results.values()].flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {

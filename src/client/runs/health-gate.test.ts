@@ -18,6 +18,7 @@ function setUp(tags: Record<string, Tags>, deployed: string[] = [], more: Partia
     deployed: () => deployed.filter((node) => !fallen.includes(node)),
     fall: (node) => fallen.push(node),
     lostRole: async () => undefined,
+    awaitsResult: async () => false,
     noteWait: () => {},
     warn: () => {},
     ...more,
@@ -72,6 +73,20 @@ test("a sick member whose agent has restarted counts as down until its check pas
   expect(await gate.choose(["a"], 1, () => false)).toMatch(/\(b: down\)$/);
   tags["b"] = { role: "web", check: "up" };
   expect(await gate.choose(["a"], 1, () => false)).toEqual(["a"]);
+});
+
+test.each([
+  ["up", /^a$/],
+  ["down", /\(b: down\)$/],
+])("a run waits for the first result of the member that it relies on, which is %s", async (check, expected) => {
+  const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
+  let asked = 0;
+  const awaitsResult = async () => {
+    if (++asked === 3) tags["b"] = { role: "web", check };
+    return asked < 3;
+  };
+  const { gate } = setUp(tags, [], { awaitsResult });
+  expect([String(await gate.choose(["a"], 1, () => false)), asked]).toEqual([expect.stringMatching(expected), 3]);
 });
 
 test("a run that gives its members another role reaches the last one", async () => {

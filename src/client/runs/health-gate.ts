@@ -30,6 +30,8 @@ export interface GateDeps extends Pick<Situation, "drains" | "minAvailable" | "s
   failedCheck(node: string): Promise<string | undefined>;
   /** Asks the member for a role that its failed check has removed. */
   lostRole(node: string): Promise<string | undefined>;
+  /** Asks the member whether a check of the whole node has no result yet. */
+  awaitsResult(node: string): Promise<boolean>;
   /** The targets that are ok so far. */
   deployed(): readonly string[];
   fall(node: string, reason: string): void;
@@ -45,6 +47,7 @@ export class HealthGate {
   /** By deployed member: the tags that it had when its checks were last asked for. */
   private readonly askedTags = new Map<string, string>();
   private readonly failedChecks = new Set<string>();
+  private readonly awaitedResults = new Set<string>();
   private hasAskedForRoles = false;
 
   constructor(deps: GateDeps) {
@@ -64,6 +67,8 @@ export class HealthGate {
       if ("waitsFor" in next) return next.waitsFor;
       if (!next.emptied.every(isServiceName) && (await this.findLostRoles(shown)))
         return "a check has removed the role of another member";
+      const unsure = await this.findUnchecked(members.filter(({ name }) => next.reliedOn.includes(name)));
+      if (unsure !== undefined) return `the check of ${unsure} has no result yet`;
       batch = next.batch;
       this.chosen = shown.filter(({ name }) => next.batch.includes(name));
       this.noteChosen(this.chosen);
@@ -121,6 +126,18 @@ export class HealthGate {
       hasFound ||= role !== undefined;
     });
     return hasFound;
+  }
+
+  /** A member without the tag `check` may have restarted just before the run. Its first result needs a moment to get here. */
+  private async findUnchecked(members: readonly ServiceProvider[]): Promise<string | undefined> {
+    for (const { name, tags } of members) {
+      if (Object.hasOwn(tags, healthTag)) continue;
+      if (await this.deps.awaitsResult(name)) this.awaitedResults.add(name);
+      else if (this.awaitedResults.delete(name)) await this.deps.sleep(pausePollMs);
+      else continue;
+      return name;
+    }
+    return undefined;
   }
 
   /** A drain that this run has taken back can still show, and without its reason. */

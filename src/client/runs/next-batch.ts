@@ -28,15 +28,19 @@ export interface Situation {
   readonly drains?: boolean;
 }
 
-/** `emptied`: the pools from which the batch takes the last available instance. */
+/**
+ * `emptied`: the pools from which the batch takes the last available instance. `reliedOn`: the members that go on serving
+ * its pools, where those are few.
+ */
 export type NextBatch =
-  | { readonly batch: readonly string[]; readonly emptied: readonly string[] }
+  | { readonly batch: readonly string[]; readonly emptied: readonly string[]; readonly reliedOn: readonly string[] }
   | { readonly waitsFor: string };
 
 /** "maybe": it shows as not available, but only for a drain or a restart of its agent. */
 type Serves = "yes" | "maybe" | "no";
 
 const namedMax = 3;
+const fewMax = 4;
 const poolOfTargets = "the targets";
 const rolePrefix = "the role ";
 
@@ -88,7 +92,12 @@ export function chooseBatch(situation: Situation): NextBatch {
     }
     if (batch.push(name) === size) break;
   }
-  return batch.length > 0 ? { batch, emptied } : { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
+  if (batch.length === 0) return { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
+  const keys = new Set(batch.flatMap((name) => [...seats.get(name)!.keys()]));
+  const servers = [...keys]
+    .filter((key) => pools.get(key)!.available <= fewMax)
+    .flatMap((key) => pools.get(key)!.names.filter((name) => seats.get(name)!.get(key) === "yes"));
+  return { batch, emptied, reliedOn: [...new Set(servers)].filter((name) => !batch.includes(name)) };
 }
 
 /** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */

@@ -2,7 +2,7 @@ import type { Endpoint } from "../base/address.ts";
 import type { Host } from "../base/host.ts";
 import { RateLimitedLog } from "../base/rate-limited-log.ts";
 import { AllowedNetworks } from "./allowed-networks.ts";
-import { Channels } from "./calls/channels.ts";
+import { Channels } from "./channels/channels.ts";
 import { CrashBackoff } from "./crash/crash-backoff.ts";
 import type { Delegates } from "./delegates.ts";
 import { EnvelopePolicy } from "./envelope-policy.ts";

@@ -13,8 +13,8 @@ export type { Endpoint } from "../base/address.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type { Host } from "../base/host.ts";
 export type { NodeState, VersionVector } from "../wire/messages.ts";
-export type { Channel, ChannelFailure, ChannelHandler, ChannelPeer, ChannelService } from "./calls/channel.ts";
-export type { Channels } from "./calls/channels.ts";
+export type { Channel, ChannelFailure, ChannelHandler, ChannelPeer, ChannelService } from "./channels/channel.ts";
+export type { Channels } from "./channels/channels.ts";
 export type {
   AliveDelegate,
   ConflictDelegate,

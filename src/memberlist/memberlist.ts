@@ -6,7 +6,7 @@ import { Ticker } from "../base/ticker.ts";
 import { encodeMessage } from "../wire/codecs.ts";
 import type { PacketMessage } from "../wire/messages.ts";
 import { openPacket } from "../wire/packet-envelope.ts";
-import type { Channels } from "./calls/channels.ts";
+import type { Channels } from "./channels/channels.ts";
 import { CrashDetector } from "./crash/crash-detector.ts";
 import type { Delegates } from "./delegates.ts";
 import { createDeps, type Deps } from "./deps.ts";

@@ -1,5 +1,5 @@
 import { bytesEqual } from "../base/bytes.ts";
-import type { Channel, ChannelFailure } from "../memberlist/calls/channel.ts";
+import type { Channel, ChannelFailure } from "../memberlist/channels/channel.ts";
 import type { Checker, MadeCall } from "./checkers/checker.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 

@@ -3,7 +3,7 @@
 import { concatBytes, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
 import { isRejected } from "../../src/base/rejected.ts";
-import { ChannelEnd } from "../../src/memberlist/calls/channel-end.ts";
+import { ChannelEnd } from "../../src/memberlist/channels/channel-end.ts";
 import { createDeps } from "../../src/memberlist/deps.ts";
 import { Directory } from "../../src/memberlist/members/directory.ts";
 import { resolveMemberlistOptions } from "../../src/memberlist/options.ts";

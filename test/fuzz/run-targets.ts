@@ -6,7 +6,7 @@ import { callRun } from "../../src/agent/runs/run-caller.ts";
 import { parseNotes } from "../../src/agent/scripts/lasting-script.ts";
 import { concatBytes, emptyBytes, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
-import type { Channel, ChannelHandler } from "../../src/memberlist/calls/channel.ts";
+import type { Channel, ChannelHandler } from "../../src/memberlist/channels/channel.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";

@@ -5,7 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { Channels } from "../../src/memberlist/calls/channels.ts";
+import { Channels } from "../../src/memberlist/channels/channels.ts";
 import { BroadcastQueue } from "../../src/memberlist/gossip/broadcast-queue.ts";
 import { Dissemination } from "../../src/memberlist/gossip/dissemination.ts";
 import { Inbox } from "../../src/memberlist/gossip/inbox.ts";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { utf8Encode } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelFailure, ChannelHandler, ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import { type Examination, examinedMax, type PathFacts, type SeedList } from "../../rpc/examination.ts";
 import type { Serf } from "../../serf/serf.ts";

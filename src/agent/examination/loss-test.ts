@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Timer } from "../../base/host.ts";
-import type { ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { PathFacts } from "../../rpc/examination.ts";
 

@@ -1,6 +1,6 @@
 /** Tests the network to a member. */
 
-import type { ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 import type { UdpTest } from "../../memberlist/paths/path-tests.ts";
 import { refusedSilently, type StreamOutcome } from "../../memberlist/sync/stream-client.ts";

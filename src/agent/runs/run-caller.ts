@@ -1,6 +1,6 @@
 /** The caller's end of a run on one member. */
 
-import type { Channel, ChannelFailure } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { type RunRecord, type RunRequest, resultRecord, whyTooOld } from "../../rpc/runs.ts";

@@ -1,7 +1,7 @@
 /** Serves the channels of runs: reads the request, and passes the payload and the records. */
 
 import { messageOf } from "../../base/errors.ts";
-import type { Channel, ChannelHandler, ChannelService } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelHandler, ChannelService } from "../../memberlist/channels/channel.ts";
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { type RunRecord, resultRecord, runPayloadBytesMax, runRecord } from "../../rpc/runs.ts";

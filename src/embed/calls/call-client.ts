@@ -2,7 +2,7 @@ import { Backoff } from "../../base/backoff.ts";
 import { utf8Decode } from "../../base/bytes.ts";
 import type { Timer } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
-import type { Channel, ChannelFailure, ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";
 import { callService, decodeCallAnswer } from "../../wire/call-messages.ts";
 import type { CallDeps } from "./deps.ts";
 import { type Failure, failureOf, findPeer, noHandler } from "./failures.ts";

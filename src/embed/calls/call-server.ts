@@ -3,7 +3,7 @@ import { toBuffer } from "../../async/payload.ts";
 import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { isRejected } from "../../base/rejected.ts";
-import type { Channel, ChannelHandler } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import {
   type CallAnswer,
   type CallRequest,

@@ -3,7 +3,7 @@ import { expectFunction, expectText, viewOfPayload } from "../../async/arguments
 import { type Payload, toBuffer } from "../../async/payload.ts";
 import { utf8Length } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { Channel } from "../../memberlist/calls/channel.ts";
+import type { Channel } from "../../memberlist/channels/channel.ts";
 import { callNameBytesMax, encodeCallRequest } from "../../wire/call-messages.ts";
 import { CallClient } from "./call-client.ts";
 import { CallServer } from "./call-server.ts";

@@ -2,7 +2,7 @@ import { Duplex } from "node:stream";
 import { toBuffer } from "../../async/payload.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import type { CallDeps } from "./deps.ts";
 import { failureOf, toError } from "./failures.ts";
 

@@ -1,7 +1,7 @@
 /** The errors of calls and streams. Each says whether the handler can have run. */
 
 import { SerfError } from "../../base/errors.ts";
-import type { ChannelFailure, ChannelPeer } from "../../memberlist/calls/channel.ts";
+import type { ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";
 import type { Serf } from "../../serf/serf.ts";
 
 const verdicts = {

@@ -6,7 +6,7 @@ import { compoundPartsMax } from "../../wire/limits.ts";
 import type { NodeState, VersionVector } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
 import { understandsChecksum } from "../../wire/versions.ts";
-import type { Channel } from "../calls/channel.ts";
+import type { Channel } from "../channels/channel.ts";
 import type { Delegates } from "../delegates.ts";
 import type { EnvelopePolicy } from "../envelope-policy.ts";
 import type { Member } from "../members/member.ts";

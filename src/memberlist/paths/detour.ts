@@ -1,6 +1,6 @@
 import { isSameEndpoint } from "../../base/address.ts";
 import type { Timer } from "../../base/host.ts";
-import type { Channel, ChannelFailure, ChannelPeer } from "../calls/channel.ts";
+import type { Channel, ChannelFailure, ChannelPeer } from "../channels/channel.ts";
 import type { MemberDeps } from "../members/membership.ts";
 import { isGone } from "../members/transitions.ts";
 import type { PathTests, UdpTest } from "./path-tests.ts";

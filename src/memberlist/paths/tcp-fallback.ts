@@ -5,7 +5,7 @@ import { encodeMessage } from "../../wire/codecs.ts";
 import type { Ack } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";
 import { understandsStreamPing } from "../../wire/versions.ts";
-import type { Channel, ChannelHandler, ChannelPeer } from "../calls/channel.ts";
+import type { Channel, ChannelHandler, ChannelPeer } from "../channels/channel.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
 import { streamSequence } from "../probe/pings.ts";

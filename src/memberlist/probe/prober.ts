@@ -5,7 +5,7 @@ import { Ticker } from "../../base/ticker.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { StreamMessage } from "../../wire/messages.ts";
 import { understandsNack, understandsStreamPing } from "../../wire/versions.ts";
-import type { Channel } from "../calls/channel.ts";
+import type { Channel } from "../channels/channel.ts";
 import type { CrashDetector } from "../crash/crash-detector.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";

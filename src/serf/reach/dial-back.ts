@@ -1,7 +1,7 @@
 import { isSameEndpoint } from "../../base/address.ts";
 import type { Host, Stream } from "../../base/host.ts";
 import { servicesOf } from "../../base/services.ts";
-import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/calls/channel.ts";
+import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import { isSlow } from "../../memberlist/sync/stream-client.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { SerfMember } from "../members/member.ts";

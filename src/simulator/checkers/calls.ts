@@ -1,4 +1,4 @@
-import type { ChannelFailure } from "../../memberlist/calls/channel.ts";
+import type { ChannelFailure } from "../../memberlist/channels/channel.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MadeCall, Report } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";

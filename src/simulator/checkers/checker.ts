@@ -1,4 +1,4 @@
-import type { ChannelFailure } from "../../memberlist/calls/channel.ts";
+import type { ChannelFailure } from "../../memberlist/channels/channel.ts";
 import type { Descriptor } from "../../memberlist/members/directory.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { NodeState } from "../../wire/messages.ts";

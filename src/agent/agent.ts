@@ -79,7 +79,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** Use `startAgent` instead. Throws the same errors as `Serf`. */
   constructor(config: AgentConfig, restored: RestoredState, advertised: Endpoint, deps: AgentDeps) {
     const { host, logs, telemetry, shared } = deps;
-    super(logs, host.timers);
+    super(logs, host);
     this.config = config;
     this.ownTags = new OwnTags(config, restored.tags, { serf: () => this.serf, log: this.log.bind(this) });
     this.host = host;

@@ -10,7 +10,24 @@ import { claimDataDir } from "./data-dir/claim.ts";
 import { retryJoinPlan } from "./joining/retry-join.ts";
 import { openAgentLog } from "./log/agent-log.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
+import { asText } from "./options/events.ts";
 import { startAgent } from "./start-agent.ts";
+
+/** A service of an agent, as in the configuration file. */
+export interface ServiceOptions {
+  /** Letters and digits, with "-" or "_" between them. */
+  readonly name: string;
+  /** Where it listens. */
+  readonly port: number;
+  /** For example `{ http: "/health", interval: "2s" }`. */
+  readonly check?: Readonly<Record<string, unknown>> | undefined;
+}
+
+/** The options of `serf agent`. */
+export interface CreateAgentOptions extends Partial<Omit<AgentOptions, "services">> {
+  /** `"api:9000"`, `"api:9000/health"`, or objects. */
+  readonly services?: readonly (string | ServiceOptions)[];
+}
 
 /** How the program receives the agent's log. */
 export interface CreateAgentSurroundings {
@@ -28,10 +45,11 @@ export interface CreateAgentSurroundings {
  * Rejects with a SerfError whose message names the problem and its place. Nothing is left running then.
  */
 export async function createAgent(
-  options: Partial<AgentOptions> = {},
+  options: CreateAgentOptions = {},
   { printLine = () => undefined }: CreateAgentSurroundings = {},
 ): Promise<Agent> {
-  const { config, notices } = loadConfig(withoutUndefined(options), hostname());
+  const services = Array.isArray(options.services) ? options.services.map(asText) : options.services;
+  const { config, notices } = loadConfig(withoutUndefined({ ...options, services }), hostname());
   const log = openAgentLog(config, printLine);
   log.release();
   let lock: DirectoryLock | undefined;

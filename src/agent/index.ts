@@ -14,6 +14,7 @@ export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type { JoinState, JoinStatus } from "../base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
+export type { ListedService, ServiceHealth } from "../base/services.ts";
 export type {
   CallHandler,
   CallOptions,
@@ -31,7 +32,12 @@ export type { MemberEvent, MemberEventKind, SerfEvent, UserEvent } from "../serf
 export type { MemberStatus, SerfMember, Tags } from "../serf/members/member.ts";
 export type { Agent } from "./agent.ts";
 export type { AgentConfig } from "./config/config.ts";
-export { type CreateAgentSurroundings, createAgent } from "./create-agent.ts";
+export {
+  type CreateAgentOptions,
+  type CreateAgentSurroundings,
+  createAgent,
+  type ServiceOptions,
+} from "./create-agent.ts";
 export type { LogBuffer, LogListener } from "./log/log-buffer.ts";
 export type { AgentOptions } from "./options/agent-options.ts";
 export type { EventFilter } from "./scripts/event-filter.ts";

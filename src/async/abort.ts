@@ -1,7 +1,30 @@
+/** Node warns of more than ten listeners on a signal, and takes longer for each. So all waiters share one. */
+const waitersOf = new WeakMap<AbortSignal, { readonly all: Set<() => void>; readonly fire: () => void }>();
+
+const noEffect = (): void => undefined;
+
 /** Calls `abort` once, when the signal fires. Returns a function that removes the listener. */
 export function onAbort(signal: AbortSignal | undefined, abort: () => void): () => void {
-  signal?.addEventListener("abort", abort, { once: true });
-  return () => signal?.removeEventListener("abort", abort);
+  if (!signal || signal.aborted) return noEffect;
+  const { all, fire } = waitersOf.get(signal) ?? listenTo(signal);
+  const waiter = (): void => abort();
+  all.add(waiter);
+  return () => {
+    if (!all.delete(waiter) || all.size > 0) return;
+    waitersOf.delete(signal);
+    signal.removeEventListener("abort", fire);
+  };
+}
+
+function listenTo(signal: AbortSignal) {
+  const all = new Set<() => void>();
+  const fire = (): void => {
+    waitersOf.delete(signal);
+    for (const waiter of all) waiter();
+  };
+  waitersOf.set(signal, { all, fire });
+  signal.addEventListener("abort", fire, { once: true });
+  return { all, fire };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { onAbort } from "./abort.ts";
 import { expectFunction, expectText } from "./arguments.ts";
+import { captureContext } from "./own-context.ts";
 
 /** The events of a union that have the given kind. */
 export type OfKind<E extends { readonly kind: string }, K extends E["kind"]> = E extends unknown
@@ -26,6 +27,7 @@ export interface Listen {
 export class Listeners<E extends { readonly kind: string }> {
   private readonly all = new Set<Registration<E>>();
   private readonly countChanged: (count: number) => void;
+  private readonly context = captureContext();
 
   /** `countChanged` is called whenever the number of listeners changes. */
   constructor(countChanged: (count: number) => void = () => undefined) {
@@ -71,7 +73,7 @@ export class Listeners<E extends { readonly kind: string }> {
         // The listener may have been removed during an earlier event.
         if (!this.all.has(registration)) return;
         if (isOnce) end();
-        listener(event);
+        this.context(() => listener(event));
       });
     }
   }

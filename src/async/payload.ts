@@ -9,3 +9,8 @@ export type Payload = BufferOf<typeof globalThis>;
 export function toBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Payload {
   return Buffer.from(buffer, byteOffset, byteLength) as Payload;
 }
+
+/** Does the same, but copies a small part of a large buffer. A program that keeps it would keep all of that. */
+export function toOwnBuffer(bytes: Uint8Array): Payload {
+  return 2 * bytes.length < bytes.buffer.byteLength ? (Buffer.from(bytes) as Payload) : toBuffer(bytes);
+}

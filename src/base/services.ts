@@ -112,8 +112,29 @@ export function servicesOf(member: ServiceProvider): ServiceInstance[] {
 
 /** Returns the services of all members, sorted by service and node. */
 export function listServices(members: readonly ServiceProvider[]): ServiceInstance[] {
+  return sorted(members.flatMap(servicesOf));
+}
+
+/** An instance as `serf services -format=json` shows it. */
+export interface ListedService extends ServiceInstance {
+  /** Whether it belongs in pools and DNS. */
+  readonly available: boolean;
+  /** The reason of its member's maintenance. Empty otherwise. */
+  readonly reason: string;
+}
+
+/** Returns the instances of one service, whose name can have any case, or of all. */
+export function describeServices(members: readonly ServiceProvider[], name?: string): ListedService[] {
+  const reasons = new Map(members.map((member) => [member.name, maintenanceOf(member)]));
+  const service = name?.toLowerCase();
+  const instances =
+    service === undefined ? listServices(members) : sorted(members.flatMap((one) => serviceOf(one, service) ?? []));
+  return instances.map((one) => ({ ...one, available: isAvailable(one), reason: reasons.get(one.node) ?? "" }));
+}
+
+function sorted(instances: ServiceInstance[]): ServiceInstance[] {
   const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
-  return members.flatMap(servicesOf).sort((a, b) => compare(a.service, b.service) || compare(a.node, b.node));
+  return instances.sort((a, b) => compare(a.service, b.service) || compare(a.node, b.node));
 }
 
 function healthOf(member: ServiceProvider, verdict: string | undefined): ServiceHealth {

@@ -1,6 +1,7 @@
 import { messageOf } from "../base/errors.ts";
 import type { ResolvedOptions } from "../base/options.ts";
-import { connectSerf, type SerfClient } from "../client/client.ts";
+import type { SerfClient } from "../client/client.ts";
+import { connectSerf } from "../client/connect.ts";
 import type { ReconnectOptions } from "../client/options.ts";
 import { addressIn, keyIn } from "../rpc/run-variables.ts";
 import { fail } from "./advice.ts";

@@ -8,8 +8,8 @@ import { SerfError } from "../base/errors.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport, keyCommands } from "../base/key-report.ts";
 import type { MemberFailure } from "../base/member-failure.ts";
 import { orList } from "../base/or-list.ts";
+import { describeServices, type ListedService } from "../base/services.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
-import { rpcAddressDefault } from "../rpc/address.ts";
 import type { CheckView } from "../rpc/checks.ts";
 import type { RecordOf, RequestOf } from "../rpc/commands.ts";
 import type { PluginActionInput, PluginActionName, PluginActionOutput } from "../rpc/plugin-actions.ts";
@@ -23,22 +23,17 @@ import {
   toMetrics,
 } from "../rpc/views.ts";
 import { iterableAtOnce, toAnswer } from "./answers.ts";
-import type { AgentLink, ConnectionEnd, RpcConnection } from "./connection.ts";
-import { dial } from "./dial.ts";
+import type { AgentLink, ConnectionEnd } from "./connection.ts";
 import { EventReader } from "./event-reader.ts";
 import type { AgentEvent, ClientEvent, ClientEventOf } from "./events.ts";
-import { type Dial, openConnection } from "./handshake.ts";
 import {
-  type ConnectOptions,
   type EventsOptions,
   type MemberFilter,
   type QueryParams,
-  reconnectLimits,
   type StreamOptions,
   streamBounds,
 } from "./options.ts";
 import { toQueryRequest } from "./query-request.ts";
-import { processDeps, ReconnectingLink, type Reconnector } from "./reconnecting.ts";
 import { Runs } from "./runs/runs.ts";
 import type { Connect } from "./runs/side-link.ts";
 import type { RunList, RunOptions, RunReport, RunTargets } from "./runs/types.ts";
@@ -50,34 +45,6 @@ export type { MemberFilter } from "./options.ts";
 
 /** The number of unread answers that are kept. Answers arrive in a burst, before their reader can run. */
 const queryAnswersMax = 65_536;
-
-/**
- * Connects to an agent, performs the handshake and authenticates. Rejects with CONNECTION_FAILED, TIMEOUT, AGENT_ERROR
- * ("Invalid authentication token") or INVALID_OPTION, or with the reason of the signal.
- */
-export function connectSerf(options: ConnectOptions = {}): Promise<SerfClient> {
-  return connectBy(dial, options);
-}
-
-/** Does the same as `connectSerf` with a given dialer. Tests also pass their own timers and random numbers. */
-export async function connectBy(
-  dialAgent: Dial,
-  options: ConnectOptions,
-  { timers, random }: Pick<Reconnector, "timers" | "random"> = processDeps,
-): Promise<SerfClient> {
-  const { address = rpcAddressDefault, authKey = "", timeoutMs = 10_000, signal, reconnect = false } = options;
-  expectText("address", address);
-  expectText("authKey", authKey);
-  expectNumber("timeoutMs", timeoutMs, 0);
-  const limits = reconnect === false ? undefined : reconnectLimits(reconnect);
-  const destination = { address, authKey, timeoutMs };
-  const connect = (until?: AbortSignal): Promise<RpcConnection> =>
-    openConnection(destination, { dial: dialAgent, timers }, until);
-  const connection = await connect(signal);
-  const link =
-    limits === undefined ? connection : new ReconnectingLink(connection, { address, limits, timers, random, connect });
-  return new SerfClient(link, connect);
-}
 
 /**
  * A connection to an agent. Calls can be made at any time and are answered in order. They reject with AGENT_ERROR,
@@ -109,6 +76,12 @@ export class SerfClient {
     const request = { Name: name, Status: status, Tags: { ...tags } };
     const { Members } = await this.link.call("members-filtered", request);
     return Members.map(decodeMember);
+  }
+
+  /** Returns the instances of a service, or of all, with their health. As with `members`, the agent must have joined. */
+  async services(name?: string): Promise<readonly ListedService[]> {
+    if (name !== undefined) expectText("name", name);
+    return describeServices(await this.members(), name);
   }
 
   /**

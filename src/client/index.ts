@@ -5,6 +5,7 @@ export type { Payload } from "../async/payload.ts";
 export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
+export type { ListedService, ServiceHealth } from "../base/services.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
 export type { CheckView } from "../rpc/checks.ts";
 export type {
@@ -21,7 +22,8 @@ export type {
 } from "../rpc/plugin-actions.ts";
 export type { RunPhase, RunStatus } from "../rpc/runs.ts";
 export type { AgentMember, AgentMetric, AgentStats, MetricKind } from "../rpc/views.ts";
-export { connectSerf, type SerfClient } from "./client.ts";
+export type { SerfClient } from "./client.ts";
+export { connectSerf } from "./connect.ts";
 export type { ConnectionEnd } from "./connection.ts";
 export type { AgentEvent, ClientEvent, ClientEventOf, ReceivedQuery } from "./events.ts";
 export type {

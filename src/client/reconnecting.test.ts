@@ -2,7 +2,8 @@ import { describe, expect, test } from "vitest";
 import { userEvent } from "../../test/support/agent-stand-in.ts";
 import { ManualTimers, RestartableAgent } from "../../test/support/restartable-agent.ts";
 import type { QueryEvent } from "../serf/events/events.ts";
-import { connectBy, type SerfClient } from "./client.ts";
+import type { SerfClient } from "./client.ts";
+import { connectBy } from "./connect.ts";
 import type { ConnectOptions, ReconnectOptions } from "./options.ts";
 
 interface World {

@@ -7,7 +7,7 @@ import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
-import { connectSerf } from "../client/client.ts";
+import { connectSerf } from "../client/connect.ts";
 import { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClusterWatch, type WatchOptions } from "./cluster-watch.ts";

@@ -2,12 +2,13 @@ import { untilAborted } from "../async/abort.ts";
 import { expectList, expectText, expectWaitingMax, keyText, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { type MissedEvents, Subscription } from "../async/subscription.ts";
-import type { Logger, Timers } from "../base/host.ts";
+import type { Host, Logger } from "../base/host.ts";
 import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
+import { describeServices, type ListedService } from "../base/services.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
-import type { Tags } from "../serf/members/member.ts";
+import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { type Answerer, Answerers } from "./answerers.ts";
@@ -32,8 +33,8 @@ export abstract class ClusterNode extends CallingNode {
   private settled: Promise<void> | undefined;
   private readonly streams = new Set<Subscription<NodeEvent | MissedEvents>>();
 
-  constructor(logger: Logger, timers: Timers) {
-    super(logger, timers);
+  constructor(logger: Logger, host: Host) {
+    super(logger, host);
     this.answerers = new Answerers(logger);
   }
 
@@ -56,6 +57,12 @@ export abstract class ClusterNode extends CallingNode {
   /** Whether the node is part of its cluster yet, since when, and why its last attempt failed. */
   get joinStatus(): JoinStatus {
     return this.serf.joining.status;
+  }
+
+  /** Returns the instances of a service, or of all, with their health. The list is complete when the node has joined. */
+  services(name?: string): readonly ListedService[] {
+    if (name !== undefined) expectText("the name of a service", name);
+    return describeServices(this.knownMembers(), name);
   }
 
   /**
@@ -176,6 +183,10 @@ export abstract class ClusterNode extends CallingNode {
     return { ...Object.fromEntries(Object.entries(tags).filter(([name]) => !remove.includes(name))), ...set };
   }
 
+  protected knownMembers(): readonly SerfMember[] {
+    return this.serf.members();
+  }
+
   protected isOver(): boolean {
     return this.serf.state === "shutdown";
   }
@@ -186,7 +197,7 @@ export abstract class ClusterNode extends CallingNode {
     const received = toNodeEvent(event, this.logger);
     for (const stream of this.streams) stream.offer(received);
     this.notify(received.kind, received);
-    if (received.kind === "query") void this.answerers.answer(received);
+    if (received.kind === "query") this.ownContext(() => void this.answerers.answer(received));
   }
 
   /** Ends all loops over `events`, and all calls. */

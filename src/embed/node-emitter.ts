@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { onAbort, untilAborted } from "../async/abort.ts";
+import { captureContext } from "../async/own-context.ts";
 import { SerfError } from "../base/errors.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { EventOf, NodeEnd, NodeEnded, NodeEvent } from "./node-events.ts";
@@ -53,6 +54,8 @@ const Emitter = EventEmitter as unknown as new () => Emitter;
 export abstract class NodeEmitter extends Emitter {
   /** Resolves with the reason when the node has shut down and its port is free. */
   abstract readonly ended: NodeEnded;
+  /** @internal Listeners and handlers see the `AsyncLocalStorage` stores from the creation of the node. */
+  protected readonly ownContext = captureContext();
   /** Events for the next microtask, each with the listeners that existed when it happened. */
   private readonly unemitted: { readonly kind: string; readonly event: unknown; readonly listeners: Listener[] }[] = [];
   /** The promises of `once` that wait. They share one reaction to `ended`, because a reaction cannot be removed. */
@@ -125,7 +128,7 @@ export abstract class NodeEmitter extends Emitter {
 
   private callListener(listener: Listener, event: unknown): void {
     try {
-      Reflect.apply(listener, this, [event]);
+      this.ownContext(() => Reflect.apply(listener, this, [event]));
     } catch (error) {
       queueMicrotask(() => {
         throw error;

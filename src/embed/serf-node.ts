@@ -48,7 +48,7 @@ export class SerfNode extends ClusterNode {
 
   /** Starts the node and tries to join the `seeds`. Throws the same errors as `Serf`. */
   constructor(options: Partial<SerfOptions>, host: Host, lifeline: Lifeline, seeds: readonly string[] = []) {
-    super(host.logger, host.timers);
+    super(host.logger, host);
     this.lifeline = lifeline;
     this.ended = new Promise<NodeEnd>((resolve) => {
       this.resolveEnded = resolve;
@@ -272,6 +272,10 @@ export class SerfNode extends ClusterNode {
     const results = super.ask(name, payload, options);
     void this.keepingAlive(results.ended);
     return results;
+  }
+
+  protected override knownMembers(): readonly SerfMember[] {
+    return this.members();
   }
 
   /** Keeps the process alive until `work` is done. */

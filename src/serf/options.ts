@@ -56,6 +56,22 @@ export const serfOptions = {
     16 * 1024 * 1024,
     "Largest payload and largest answer of a call, in bytes. Use the same value on all members.",
   ),
+  callsMax: option(
+    integer(1, 10_000_000),
+    100_000,
+    "Calls that this node has under way. Further ones fail as not sent. One member gets at most 15/16 of each limit.",
+  ),
+  callsBytesMax: option(integer(4_096, 2 ** 40), 512 * 1024 * 1024, "Bytes in the requests of those calls."),
+  servedCallsMax: option(
+    integer(1, 10_000_000),
+    100_000,
+    "Calls that this node serves at once, each until its handler has returned. Further ones fail as not sent.",
+  ),
+  servedBytesMax: option(
+    integer(4_096, 2 ** 40),
+    512 * 1024 * 1024,
+    "Bytes in the requests and unsent answers of those calls.",
+  ),
   coalesce: option(
     choice("leading", "trailing"),
     "leading",

@@ -1,51 +1,74 @@
-import { bytesEqual } from "../base/bytes.ts";
-import type { Channel, ChannelFailure } from "../memberlist/channels/channel.ts";
+import { bytesEqual, readUint32, writeUint32 } from "../base/bytes.ts";
+import type { Timer } from "../base/host.ts";
+import type { ChannelFailure } from "../memberlist/channels/channel.ts";
+import { CallClient } from "../serf/calls/call-client.ts";
+import { CallServer } from "../serf/calls/call-server.ts";
+import type { Failure } from "../serf/calls/failures.ts";
+import { encodeCallRequest } from "../wire/call-messages.ts";
 import type { Checker, MadeCall } from "./checkers/checker.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 
-const service = "echo";
-const channelsMax = 256;
-/** A request begins with the number of its call. */
+const name = "echo";
+/** A payload begins with the number of its call. */
 const numberBytes = 4;
 
-/** The calls of a simulation. Each sends one message over a channel, and the member sends it back. */
+/** The calls of a simulation, by the library's client and server. The member sends the payload back. */
 export class EchoCalls {
   private readonly notify: (action: (checker: Checker) => void) => void;
   private readonly calls: MadeCall[] = [];
+  private readonly clients = new WeakMap<SimulatedNode, CallClient>();
 
   constructor(notify: (action: (checker: Checker) => void) => void) {
     this.notify = notify;
   }
 
   serve(node: SimulatedNode): void {
-    const accept = (channel: Channel) => ({
-      received: (request: Uint8Array) => {
-        const call = this.calls[new DataView(request.buffer, request.byteOffset).getUint32(0)]!;
-        this.notify((checker) => checker.callServed?.(call, node));
-        channel.send(request);
-      },
-      ended: () => channel.end(),
-      closed: () => undefined,
+    const { host, serf } = node;
+    const { clock, metrics, timers } = host;
+    const deps = { serf, clock, metrics, timers, soon: (flush: () => void) => void timers.after(0, flush) };
+    const [client, { dispatcher }] = [new CallClient(deps), new CallServer(deps)];
+    const handlers = new Set<Timer>();
+    this.clients.set(node, client);
+    dispatcher.add(name, (job) => {
+      const call = this.calls[readUint32(job.payload, 0)]!;
+      this.notify((checker) => checker.callServed?.(call, node));
+      const timer = timers.after(call.handlerMs ?? 0, () => {
+        handlers.delete(timer);
+        dispatcher.finish(job, job.payload);
+      });
+      handlers.add(timer);
     });
-    node.serf.memberlist.channels.serve(service, { channelsMax, accept });
+    node.stopCalls = () => {
+      client.stop();
+      dispatcher.stop();
+      for (const timer of handlers) timer.cancel();
+    };
   }
 
-  /** Calls the address that the caller lists. Does nothing if it does not know the name. */
-  make(call: MadeCall, payload: Uint8Array): void {
-    const { memberlist } = call.caller.serf;
-    const peer = call.caller.serf.member(call.callee.name);
-    if (peer === undefined) return;
-    const request = new Uint8Array(numberBytes + payload.length);
-    new DataView(request.buffer).setUint32(0, this.calls.push(call) - 1);
-    request.set(payload, numberBytes);
-    const answers: Uint8Array[] = [];
-    const closed = (failure?: ChannelFailure) => {
-      const isAnswered = answers.length === 1 && bytesEqual(answers[0]!, request);
+  /** Does nothing if the caller does not know the name. */
+  make(call: MadeCall, bytes: Uint8Array): void {
+    const { callee, caller, giveUpMs } = call;
+    if (caller.serf.member(callee.name) === undefined) return;
+    const payload = new Uint8Array(numberBytes + bytes.length);
+    writeUint32(payload, 0, this.calls.push(call) - 1);
+    payload.set(bytes, numberBytes);
+    const report = (failure: ChannelFailure | undefined, isAnswered: boolean): void =>
       this.notify((checker) => checker.callEnded?.(call, failure, isAnswered));
+    const done = (outcome: Uint8Array | Failure): void => {
+      limit?.cancel();
+      if ("code" in outcome) report(failureOfChannel(outcome), false);
+      else report(undefined, bytesEqual(outcome, payload));
+    };
+    const endWait = (): void => {
+      giveUp();
+      report({ kind: "aborted", detail: "given up" }, false);
     };
     this.notify((checker) => checker.callMade?.(call));
-    const channel = memberlist.channels.open(peer, service, { received: (answer) => answers.push(answer), closed });
-    channel.send(request.slice());
-    channel.end();
+    const limit = giveUpMs === undefined ? undefined : caller.host.timers.after(giveUpMs, endWait);
+    const giveUp = this.clients.get(caller)!.send(callee.name, encodeCallRequest({ name, payload }), done);
   }
+}
+
+function failureOfChannel({ code, reason: detail }: Failure): ChannelFailure {
+  return { kind: code === "CALL_RESULT_UNKNOWN" || code === "CALL_FAILED" ? "lost" : "refused", detail };
 }

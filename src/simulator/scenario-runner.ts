@@ -201,8 +201,11 @@ export class ScenarioRun {
         simulation.ask(node);
         return;
       case "call":
-        for (const callee of this.find(step.to))
-          simulation.call(node, callee, this.random.fill(new Uint8Array(step.payloadBytes)));
+        for (const callee of this.find(step.to)) {
+          const { count, giveUpMs, handlerMs } = step;
+          const payload = this.random.fill(new Uint8Array(step.payloadBytes));
+          for (let made = 0; made < count; made++) simulation.call(node, callee, payload, { giveUpMs, handlerMs });
+        }
         return;
       case "rotateKey":
         this.rotateKey(node);

@@ -136,7 +136,11 @@ const step = v.variant("kind", [
     kind: v.literal("call"),
     node: v.optional(name),
     to: nodes,
-    payloadBytes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(60_000)), 16),
+    payloadBytes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(1_000_000)), 16),
+    /** For each member, all at once. */
+    count: v.optional(count(10_000), 1),
+    handlerMs: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(60_000))),
+    giveUpMs: v.optional(v.pipe(v.number(), v.minValue(0), v.maxValue(60_000))),
   }),
   /** Installs a new key on all nodes, uses it, and removes the old one. */
   v.strictObject({ kind: v.literal("rotateKey"), node: v.optional(name) }),

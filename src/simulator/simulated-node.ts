@@ -60,6 +60,8 @@ export class SimulatedNode {
   readonly formerSnapshot: Uint8Array | undefined;
   /** False if a fault can explain an incomplete snapshot. */
   hasSoundDisk: boolean;
+  /** @internal Called at the shutdown. */
+  stopCalls: (() => void) | undefined;
 
   constructor(
     { name, id, startedMs }: { readonly name: string; readonly id: number; readonly startedMs: number },
@@ -81,6 +83,7 @@ export class SimulatedNode {
     this.memberlistInside = this.serf.memberlist.inspect();
     this.tapPushPulls();
     this.serf.onShutdown(() => {
+      this.stopCalls?.();
       if (this.condition !== "up") return;
       this.end("gone");
       watcher.lostName(this);

@@ -7,7 +7,7 @@ import { type MemberlistProfile, memberlistProfiles } from "../memberlist/option
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { Tags } from "../serf/members/member.ts";
 import type { SerfOptions } from "../serf/options.ts";
-import type { CheckedWorld, Checker, CheckerFactory, MemberChange } from "./checkers/checker.ts";
+import type { CheckedWorld, Checker, CheckerFactory, MadeCall, MemberChange } from "./checkers/checker.ts";
 import { EchoCalls } from "./echo-calls.ts";
 import { findForgotten, giveSeed } from "./joins.ts";
 import { MemberWatch } from "./member-watch.ts";
@@ -261,8 +261,8 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   }
 
   /** Sends `payload` over a channel to a member, which sends it back. */
-  call(caller: SimulatedNode, callee: SimulatedNode, payload: Uint8Array): void {
-    caller.command(() => caller.isUp && this.calls.make({ caller, callee }, payload));
+  call(caller: SimulatedNode, callee: SimulatedNode, payload: Uint8Array, times: Partial<MadeCall> = {}): void {
+    caller.command(() => caller.isUp && this.calls.make({ ...times, caller, callee }, payload));
   }
 
   /** Replaces the tags of a node. */

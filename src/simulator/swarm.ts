@@ -13,6 +13,17 @@ const sharedHosts = { share: 0.2, counts: [1, 1, 2, 3] } as const;
 /** The gossip interval of the LAN profile. */
 const tickMs = 200;
 /** The distribution of cluster sizes. Small clusters find most corner cases, and large ones take much more time. */
+/** Single calls, bursts, calls in several parts, slow handlers, and callers that give up at each stage. */
+const callShapes = [
+  { payloadBytes: 0 },
+  { payloadBytes: 20_000 },
+  { payloadBytes: 100, count: 40 },
+  { payloadBytes: 100, count: 5, handlerMs: 3_000 },
+  { payloadBytes: 70_000, count: 2, handlerMs: 10 },
+  { payloadBytes: 100, count: 5, handlerMs: 1_000, giveUpMs: 300 },
+  { payloadBytes: 70_000, count: 9, giveUpMs: 4 },
+] as const;
+
 const sizes = [
   { share: 0.85, min: 3, max: 10 },
   { share: 0.13, min: 11, max: 24 },
@@ -157,7 +168,7 @@ class Swarm {
   }
 
   private call(node: string | undefined): Step {
-    return { kind: "call", node, to: this.some(0.3), payloadBytes: this.pick([0, 100, 20_000]) };
+    return { kind: "call", node, to: this.some(0.3), ...this.pick(callShapes) };
   }
 
   private size(): number {

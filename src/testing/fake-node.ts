@@ -1,10 +1,10 @@
 import { SerfError } from "../base/errors.ts";
-import { findPeer, noHandler, toError } from "../embed/calls/failures.ts";
 import type { CallHandler, CallOptions, MemberStream } from "../embed/calls/types.ts";
 import { type QueryOptions, QueryResults } from "../embed/query-results.ts";
 import { SerfNode } from "../embed/serf-node.ts";
 import type { Payload } from "../index.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
+import { findPeer, noHandler, toError } from "../serf/calls/failures.ts";
 import type { MemberEventKind, SerfEvent } from "../serf/events/events.ts";
 import type { MemberStatus, SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";

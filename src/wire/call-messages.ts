@@ -3,8 +3,8 @@
 import { concatBytes, utf8Decode, utf8Encode, viewBytes } from "../base/bytes.ts";
 import { type Rejected, rejected } from "../base/rejected.ts";
 
-/** The channels of all calls have this service, so the names of calls cannot collide with those of other services. */
-export const callService = "call";
+/** The service of 0.3.0, whose channels carry one call at a time. See also `call-records`. */
+export const lineService = "call";
 export const callNameBytesMax = 255;
 
 export interface CallRequest {

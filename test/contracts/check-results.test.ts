@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
-import { connectSerf } from "../../src/client/client.ts";
+import { connectSerf } from "../../src/client/connect.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
 import { ask } from "../support/dashboard.ts";
 

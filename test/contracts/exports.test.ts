@@ -15,11 +15,11 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const promised: Readonly<Record<string, string>> = {
   ".": `
     type Accuser, type Answer, type Answerer, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type Endpoint, type ErrorCode, type EventOf, type Host, type JoinFailure,
-    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
+    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedService, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
     type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
     type NodeHost, type NodeHostOptions, type Payload, type QueryAnswer, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
     type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
-    SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type StreamHandler, type Subscription, type SuspectedMember, type Tags, type UserEvent,
+    SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type ServiceHealth, type StreamHandler, type Subscription, type SuspectedMember, type Tags, type UserEvent,
     type VersionVector, createLogger, createNodeHost, createSerf, distanceSeconds, errorCodes, memberlistProfiles, ownersOf,
   `,
   "./memberlist": `
@@ -30,20 +30,20 @@ const promised: Readonly<Record<string, string>> = {
     type SuspectedMember, type UserDataDelegate, type VersionVector, memberlistProfiles,
   `,
   "./agent": `
-    type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CallHandler, type CallOptions, type CreateAgentSurroundings, type ErrorCode,
-    type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type LogBuffer,
+    type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CallHandler, type CallOptions, type CreateAgentOptions, type CreateAgentSurroundings, type ErrorCode,
+    type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedService, type LogBuffer,
     type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MemberStream, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
     type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type RespondResult,
-    SerfError, type SerfEvent, type SerfMember, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
+    SerfError, type SerfEvent, type SerfMember, type ServiceHealth, type ServiceOptions, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
   `,
   "./client": `
     type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type ClientEvent, type ClientEventOf,
-    type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type KeyOperation, type KeyReport, KeysError, type ListedRun, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
+    type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type KeyOperation, type KeyReport, KeysError, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,
     type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions,
     type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProgress, type RunReport, type RunResult, type RunState,
-    type RunStatus, type RunTargets, type SerfClient, SerfError, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
+    type RunStatus, type RunTargets, type SerfClient, SerfError, type ServiceHealth, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
   `,
   "./plugins": `
     type BenchMember, type Checked, type CheckedFile, type ErrorCode, type FileOutcome, type Option,

@@ -1,7 +1,8 @@
 /** One host of the cluster and the agent on it, which may be killed, stopped and started anew. */
 
 import { join } from "node:path";
-import { connectSerf, type SerfClient } from "../../src/client/client.ts";
+import type { SerfClient } from "../../src/client/client.ts";
+import { connectSerf } from "../../src/client/connect.ts";
 import { withMounts } from "../support/mounts.ts";
 import type { NetworkHost } from "../support/netns.ts";
 import { requirePeer } from "../support/peers.ts";

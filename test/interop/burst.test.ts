@@ -3,7 +3,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { connectSerf } from "../../src/client/client.ts";
+import { connectSerf } from "../../src/client/connect.ts";
 import { type Agent, waitForView } from "../support/agent.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";

@@ -1,7 +1,7 @@
 /** Events that follow each other closely reach a script in one call. */
 
 import { describe, expect, test } from "vitest";
-import { connectSerf } from "../../src/client/client.ts";
+import { connectSerf } from "../../src/client/connect.ts";
 import { type Agent, waitForView } from "../support/agent.ts";
 import { directions } from "../support/directions.ts";
 import { Handler } from "../support/handler.ts";

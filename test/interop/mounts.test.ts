@@ -3,7 +3,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { connectSerf } from "../../src/client/client.ts";
+import { connectSerf } from "../../src/client/connect.ts";
 import { waitForView } from "../support/agent.ts";
 import { directions } from "../support/directions.ts";
 import { loopback } from "../support/loopback.ts";

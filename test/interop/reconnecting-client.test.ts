@@ -1,7 +1,7 @@
 /** A client goes on when its agent, of either kind, is killed and started again. */
 
 import { describe, expect, test } from "vitest";
-import { connectSerf } from "../../src/client/client.ts";
+import { connectSerf } from "../../src/client/connect.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 

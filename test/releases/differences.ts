@@ -24,6 +24,16 @@ const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s
 
 export const differences: readonly Difference[] = [
   {
+    versions: ["0.3.0"],
+    reason: "a corrected wrong result",
+    what: "Calls beyond 32 to a member waited, which made nested calls hang. They run at once.",
+    failures: [
+      ["test/simulation/calls.test.ts > the error of a call says whether", "signals.length === 32"],
+      ["test/simulation/calls.test.ts > a signal ends running and waiting calls", "signals.length === 32"],
+      ["test/simulation/calls.test.ts > calls beyond the limit of a member wait", "-   128,\n+   600,"],
+    ],
+  },
+  {
     versions: ["0.1.0", "0.2.0", "0.3.0"],
     reason: "an addition",
     what: "The plugin `template` has a data folder, for its saved members.",

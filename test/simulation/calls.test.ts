@@ -1,37 +1,12 @@
-/** Calls and streams of the library, in a test cluster. */
+/** Calls of the library, in a test cluster. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { Readable } from "node:stream";
-import { buffer, text } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
+import { getEventListeners } from "node:events";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import type { CreateSerfOptions, MemberStream, SerfError, SerfNode } from "../../src/index.ts";
-import { createFakeNode, createTestCluster } from "../../src/testing/index.ts";
-
-async function setUp(count = 2, options: CreateSerfOptions = {}, seed = 1) {
-  const memberlist = { keys: [new Uint8Array(16)] };
-  const nodes = Array.from({ length: count }, (_, index) => ({
-    nodeName: "ab"[index] ?? `n${index}`,
-    memberlist,
-    ...options,
-  }));
-  const cluster = await createTestCluster({ nodes, seed });
-  onTestFinished(() => cluster.close());
-  const sleep = (ms: number) => new Promise<void>((resolve) => cluster.network.after(ms, resolve));
-  return { cluster, a: cluster.nodes[0]!, b: cluster.nodes[1]!, sleep };
-}
-
-const outcome = (work: Promise<unknown>) => work.then(String, (error: SerfError) => error.code);
-const times = <T>(length: number, make: (index: number) => Promise<T>) =>
-  Promise.all(Array.from({ length }, (_, index) => make(index)));
-
-/** Serves "hang", which never answers. Returns the signals of its calls. */
-function serveHang(node: SerfNode): AbortSignal[] {
-  const signals: AbortSignal[] = [];
-  node.serve("hang", ({ signal }) => new Promise<void>(() => signals.push(signal)));
-  return signals;
-}
+import { createFakeNode } from "../../src/testing/index.ts";
+import { outcome, serveHang, setUp, times } from "./call-cluster.ts";
 
 test("a call reaches another member or the node itself, also under the name of an internal service", async () => {
   const { a, b } = await setUp();
@@ -67,41 +42,82 @@ test("the error of a call says whether its handler can have run", async () => {
   expect(await outcome(a.call("c", "fail"))).toBe("UNKNOWN_MEMBER");
 
   const signals = serveHang(b);
-  const calls = times(34, () => outcome(a.call("b", "hang")));
-  await cluster.until(() => signals.length === 32);
+  const running = outcome(a.call("b", "hang"));
+  await cluster.until(() => signals.length === 1);
   cluster.partition([b]);
-  expect(await calls).toEqual([...Array(32).fill("CALL_RESULT_UNKNOWN"), "CALL_NOT_SENT", "CALL_NOT_SENT"]);
+  const inPart = outcome(a.call("b", "hang", new Uint8Array(1_000_000)));
+  expect([await running, await inPart]).toEqual(["CALL_RESULT_UNKNOWN", "CALL_NOT_SENT"]);
   await cluster.until(() => signals.every(({ aborted }) => aborted), { limitMs: 15_000 });
 });
 
-test("a signal ends running and waiting calls, and a shutdown does too", async () => {
+test.each(["ENOSPC", 11000, undefined])("the caller gets the code %s of a handler's error", async (code) => {
+  const { a, b } = await setUp();
+  b.serve("fail", () => Promise.reject(Object.assign(new Error("disk full"), { code })));
+  const error = await a.call("b", "fail").catch((thrown) => thrown);
+  expect([error.code, error.cause.code, error.cause.message]).toEqual(["CALL_FAILED", code, "disk full"]);
+});
+
+test("a signal ends running and unsent calls, and a shutdown does too", async () => {
   const { cluster, a, b } = await setUp();
   const signals = serveHang(b);
-  const controllers = Array.from({ length: 35 }, () => new AbortController());
-  const calls = times(35, (index) => outcome(a.call("b", "hang", "", { signal: controllers[index]!.signal })));
-  await cluster.until(() => signals.length === 32);
-  for (const index of [32, 0]) controllers[index]!.abort({ code: "mine" });
+  const controllers = Array.from({ length: 3 }, () => new AbortController());
+  const calls = times(3, (index) => outcome(a.call("b", "hang", "", { signal: controllers[index]!.signal })));
+  controllers[2]!.abort({ code: "mine" });
+  await cluster.until(() => signals.length === 2);
+  controllers[0]!.abort({ code: "mine" });
   await cluster.advance(1_000);
-  expect([signals.length, signals.filter(({ aborted }) => aborted).length]).toEqual([33, 1]);
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+  const unsent = outcome(a.call("b", "hang"));
   await a.shutdown();
-  expect((await calls).slice(31)).toEqual(["CALL_RESULT_UNKNOWN", "mine", "CALL_RESULT_UNKNOWN", "CALL_NOT_SENT"]);
+  expect([...(await calls), await unsent]).toEqual(["mine", "CALL_RESULT_UNKNOWN", "mine", "CALL_NOT_SENT"]);
   expect(await outcome(a.call("b", "hang"))).toBe("NOT_RUNNING");
 });
 
-test("calls beyond the limit of a member wait their turn, and each runs once", async () => {
-  const { cluster, b, sleep } = await setUp(6);
-  let [runs, running, runningMax] = [0, 0, 0];
-  b.serve("work", async ({ payload }) => {
-    runs++;
-    runningMax = Math.max(runningMax, ++running);
-    await sleep(100);
-    running--;
-    return payload;
-  });
-  const answers = await times(600, async (index) =>
-    Number(await cluster.nodes[index % 6]!.call("b", "work", `${index}`)),
+test("many calls on one signal add one listener to it, and leave none", async () => {
+  const { a, b } = await setUp();
+  b.serve("ping", () => "pong");
+  const { signal } = new AbortController();
+  const calls = times(100, () => a.call("b", "ping", "", { signal }));
+  expect(getEventListeners(signal, "abort")).toHaveLength(1);
+  await calls;
+  expect(getEventListeners(signal, "abort")).toHaveLength(0);
+});
+
+test("no handler or listener sees the store of another request, and callers keep their own", async () => {
+  const tenant = new AsyncLocalStorage<string>();
+  const { cluster, a, b } = await tenant.run("program", () => setUp());
+  const seen = new Set<string>();
+  const note = (where: string) => {
+    seen.add(`${where} ${tenant.getStore()}`);
+    tenant.enterWith("another handler");
+  };
+  for (const node of [a, b]) {
+    node.serve("call", () => note("call"));
+    node.serve("hang", ({ signal }) => new Promise(() => signal.addEventListener("abort", () => note("abort"))));
+    node.serveStream(
+      "stream",
+      ({ stream }) => void stream.on("data", () => note("data")).on("end", () => stream.end()),
+    );
+    node.answer("query", () => void note("query"));
+    node.on("user", () => note("event"));
+  }
+  await times(6, (index) =>
+    tenant.run(`tenant ${index}`, async () => {
+      const [member, stop] = ["ab"[index % 2]!, new AbortController()];
+      void outcome(a.call(member, "hang", "", { signal: stop.signal }));
+      await Promise.all([a.call(member, "call"), a.userEvent(`${index}`), a.ask("query").ended]);
+      stop.abort();
+      const stream = await a.openStream(member, "stream");
+      await new Promise((resolve) =>
+        stream.end("x").on("close", () => resolve(seen.add(`${tenant.getStore() === `tenant ${index}`}`))),
+      );
+    }),
   );
-  expect([answers, runs, runningMax]).toEqual([[...answers.keys()], 600, 128]);
+  await cluster.advance(1_000);
+  expect([...seen].sort()).toEqual([
+    ...["abort", "call", "data", "event", "query"].map((it) => `${it} program`),
+    "true",
+  ]);
 });
 
 test("a burst from many callers loses no call and crowds out no other connection", async () => {
@@ -159,89 +175,6 @@ test("a call right after the start waits for the join", async () => {
   expect(await outcome(late.call("b", "ping"))).toBe("pong");
 });
 
-test("later changes to a buffer do not change what a call or a stream carries", async () => {
-  const { a, b } = await setUp();
-  const bytes = Buffer.from("aa");
-  b.serve("echo", ({ payload }) => payload);
-  b.serveStream("echo", ({ stream }) => pipeline(stream, stream));
-  const answer = a.call("b", "echo", bytes);
-  bytes.fill("b");
-  const stream = await a.openStream("b", "echo");
-  stream.write(bytes);
-  stream.cork();
-  stream.write(bytes.fill("c"));
-  stream.end(bytes.fill("d"));
-  bytes.fill("e");
-  expect([`${await answer}`, await text(stream)]).toEqual(["aa", "bbccdd"]);
-});
-
-test("a pipeline waits for a slow reader, and ends when the reader has everything", async () => {
-  const { cluster, a, b } = await setUp();
-  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
-  const chunks: Buffer[] = [];
-  function* produce() {
-    while (chunks.length < 60) yield chunks[chunks.push(randomBytes(100_000)) - 1]!;
-  }
-  const sent = pipeline(produce, await a.openStream("b", "file"));
-  await cluster.advance(60_000);
-  expect(chunks.length).toBeLessThan(20);
-  expect((await buffer(await accepted)).equals(Buffer.concat(chunks))).toBe(true);
-  await sent;
-  expect(chunks.length).toBe(60);
-});
-
-test("an upload fails if its handler fails after the last byte", async () => {
-  const { a, b, sleep } = await setUp();
-  b.serveStream("file", async ({ stream }) => {
-    await text(stream);
-    await sleep(1_000);
-    throw new Error("disk full");
-  });
-  await expect(pipeline(Readable.from(["x"]), await a.openStream("b", "file"))).rejects.toThrow(
-    'the stream "file" to b failed: disk full',
-  );
-});
-
-test("the opener gets the error that a handler throws while it reads", async () => {
-  const { a, b } = await setUp();
-  b.serveStream("file", async ({ stream }) => {
-    for await (const chunk of stream) throw new Error(`cannot store ${chunk}`);
-  });
-  await expect(pipeline(["x"], await a.openStream("b", "file"))).rejects.toThrow("cannot store x");
-});
-
-test("uploads, downloads and answers close both ends without an error", async () => {
-  const { a, b } = await setUp();
-  const closed: Promise<unknown>[] = [];
-  const watch = (stream: MemberStream) => {
-    closed.push(once(stream, "close"));
-    return stream;
-  };
-  const large = "x".repeat(2_000_000);
-  b.serveStream("up", ({ stream }) => text(watch(stream)));
-  b.serveStream("down", ({ stream }) => pipeline(Readable.from([large]), watch(stream)));
-  b.serveStream("both", async ({ stream }) => pipeline(Readable.from([await text(watch(stream))]), stream));
-  for (let i = 0; i < 130; i++) await pipeline(Readable.from(["x"]), watch(await a.openStream("b", "up")));
-  expect((await text(watch(await a.openStream("b", "down")))).length).toBe(large.length);
-  const both = watch(await a.openStream("b", "both"));
-  await pipeline(Readable.from([large]), both);
-  expect((await text(both)).length).toBe(large.length);
-  await Promise.all(closed);
-});
-
-test("a stream that is cut off fails, and does not seem to end", async () => {
-  const { cluster, a, b } = await setUp();
-  expect(await outcome(a.openStream("b", "half"))).toBe("NOT_SUPPORTED");
-  b.serveStream("half", ({ stream }) => stream.write("half"));
-  const controller = new AbortController();
-  const aborted = outcome(text(await a.openStream("b", "half", { signal: controller.signal })));
-  const read = outcome(text(await a.openStream("b", "half")));
-  controller.abort({ code: "mine" });
-  await cluster.advance(100);
-  cluster.crash(b);
-  expect([await aborted, await read]).toEqual(["mine", "CALL_RESULT_UNKNOWN"]);
-});
-
 test("a fake node calls the members of the test, and receives their calls", async () => {
   const node = createFakeNode({
     members: [{ name: "db" }, { name: "old", status: "failed" }],
@@ -258,4 +191,20 @@ test("a fake node calls the members of the test, and receives their calls", asyn
   ]);
   expect(await node.receiveCall("who", "", "db")).toBe("db");
   expect(await text(await node.openStream("db", "dump"))).toBe("db dump");
+});
+
+test("a node lists the instances of a service as the command does", () => {
+  const tags = { "svc.api": "9000:up", "svc.db": "5432" };
+  const node = createFakeNode({
+    members: [
+      { name: "y", tags: { ...tags, "serf.maint": "disk" } },
+      { name: "x", tags },
+    ],
+  });
+  onTestFinished(() => node.shutdown());
+  expect(node.services("API")).toMatchObject([
+    { service: "api", node: "x", port: 9000, health: "up", available: true, reason: "" },
+    { service: "api", node: "y", port: 9000, health: "maintenance", available: false, reason: "disk" },
+  ]);
+  expect([node.services().length, node.services("none")]).toEqual([4, []]);
 });

@@ -15,6 +15,7 @@ import { Membership } from "../../src/memberlist/members/membership.ts";
 import { OwnName } from "../../src/memberlist/members/own-name.ts";
 import { Suspicions } from "../../src/memberlist/probe/suspicions.ts";
 import { PushPull } from "../../src/memberlist/sync/push-pull.ts";
+import { CallLink } from "../../src/serf/calls/call-link.ts";
 import { EventOrder } from "../../src/serf/events/event-order.ts";
 import { ReceivedEvents } from "../../src/serf/events/received-events.ts";
 import { GossipDelegate } from "../../src/serf/gossip-delegate.ts";
@@ -339,6 +340,16 @@ describe("a planted bug is found:", () => {
     expectOnlyWithBug("calls", {
       steps: [...formed, { kind: "calm" }, { kind: "call", to: ["n2"] }, { kind: "calm" }],
     });
+  });
+
+  test("a call that has run, and is reported as not sent", () => {
+    mutate(CallLink.prototype, "fail", (real, _, [failure]) => real({ ...failure, code: "CALL_NOT_SENT" }));
+    const call: Step = { kind: "call", node: "n1", to: ["n2"], count: 3, handlerMs: 5_000 };
+    const crash: Step[] = [
+      { kind: "wait", ms: 1_000 },
+      { kind: "crash", nodes: ["n2"] },
+    ];
+    expectOnlyWithBug("calls", { steps: [...formed, call, ...crash, { kind: "calm" }] });
   });
 
   test("a timer that outlives its node", () => {

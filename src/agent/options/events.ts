@@ -69,10 +69,13 @@ function handlers(): OptionType<readonly string[]> {
  * An entry in a configuration file can be an object. It is converted to its JSON text, which is also the form in flags.
  */
 export function textsOrObjects(): OptionType<readonly string[]> {
-  const asText = (entry: unknown) => (typeof entry === "object" && entry !== null ? JSON.stringify(entry) : entry);
   return {
     ...texts(undefined),
     name: "list of strings or objects",
     readJson: (value) => ({ value: Array.isArray(value) ? value.map(asText) : value }),
   };
+}
+
+export function asText(entry: unknown): unknown {
+  return typeof entry === "object" && entry !== null ? JSON.stringify(entry) : entry;
 }

@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import { text } from "../../base/options.ts";
-import { connectSerf } from "../../client/client.ts";
+import { connectSerf } from "../../client/connect.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { readRpcAddress } from "../rpc-address-file.ts";

@@ -2,9 +2,8 @@ import { formatEndpoint } from "../../base/address.ts";
 import { whyNotJoined } from "../../base/join-state.ts";
 import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
-import { isAvailable, listServices, maintenanceOf, type ServiceInstance } from "../../base/services.ts";
+import { isAvailable, type ListedService, type ServiceInstance } from "../../base/services.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
-import type { AgentMember } from "../../rpc/views.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { formatOption, padColumns, printReport, type Report } from "../output.ts";
@@ -35,12 +34,11 @@ export const servicesCommand = defineCommand({
     const name = args[0]?.toLowerCase();
     return withAgent(options, terminal, "Error retrieving services", async (client) => {
       const why = whyNotJoined(await client.stats());
-      const members = await client.members();
-      const all = listServices(members);
+      const all = await client.services();
       const shown = all.filter(
         (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
       );
-      const report = servicesReport(shown, members, terminal.screen !== undefined);
+      const report = servicesReport(shown, terminal.screen !== undefined);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
       const problem = why
@@ -63,17 +61,7 @@ function problemOf(name: string | undefined, all: readonly ServiceInstance[]): s
   return `No member has the service ${JSON.stringify(name)}. ${advice}`;
 }
 
-function servicesReport(
-  instances: readonly ServiceInstance[],
-  members: readonly AgentMember[],
-  hasHeader: boolean,
-): Report {
-  const reasons = new Map(members.map((member) => [member.name, maintenanceOf(member)]));
-  const services = instances.map((one) => ({
-    ...one,
-    available: isAvailable(one),
-    reason: reasons.get(one.node) ?? "",
-  }));
+function servicesReport(services: readonly ListedService[], hasHeader: boolean): Report {
   return {
     json: () => ({ services }),
     text: () => {

@@ -1,6 +1,6 @@
 import { completed } from "../../async/completed.ts";
 import type { Payload } from "../../async/payload.ts";
-import type { Logger, Timers } from "../../base/host.ts";
+import type { Host, Logger } from "../../base/host.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { NodeEmitter } from "../node-emitter.ts";
 import { Calls } from "./calls.ts";
@@ -10,14 +10,14 @@ import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./ty
 export abstract class CallingNode extends NodeEmitter {
   protected abstract readonly serf: Serf;
   protected readonly logger: Logger;
-  private readonly callTimers: Timers;
+  private readonly callHost: Host;
   /** Created at the first use. */
   private usedCalls: Calls | undefined;
 
-  constructor(logger: Logger, timers: Timers) {
+  constructor(logger: Logger, host: Host) {
     super();
     this.logger = logger;
-    this.callTimers = timers;
+    this.callHost = host;
   }
 
   /**
@@ -30,11 +30,11 @@ export abstract class CallingNode extends NodeEmitter {
 
   /**
    * Calls the handler that a member, or this node, serves under `name`, and resolves with its answer. The handler runs
-   * at most once. Calls beyond 32 to one member wait their turn, and concurrent calls can arrive in any order.
+   * at most once. Concurrent calls can arrive in any order. Beyond `callsMax` and the other limits, a call is not sent.
    *
    * - The handler did not run: rejects with CALL_NOT_SENT, NOT_SUPPORTED, UNKNOWN_MEMBER, CALL_TOO_LARGE, NOT_RUNNING
    *   or INVALID_OPTION.
-   * - It ran and failed: rejects with CALL_FAILED.
+   * - It ran and failed: rejects with CALL_FAILED. Its `cause` has the `message` and `code` of the handler's error.
    * - It may have run: rejects with CALL_RESULT_UNKNOWN, or with the reason of the signal.
    */
   call(member: string, name: string, payload: Uint8Array | string = "", options: CallOptions = {}): Promise<Payload> {
@@ -74,8 +74,18 @@ export abstract class CallingNode extends NodeEmitter {
   }
 
   private get calls(): Calls {
-    const { serf, logger, callTimers: timers } = this;
-    this.usedCalls ??= new Calls({ serf, logger, timers, used: () => void this.keepingAlive(Promise.resolve()) });
+    this.usedCalls ??= new Calls({
+      serf: this.serf,
+      logger: this.logger,
+      clock: this.callHost.clock,
+      metrics: this.callHost.metrics,
+      timers: this.callHost.timers,
+      context: this.ownContext,
+      // Not `queueMicrotask`, which a test runner's fake timers replace.
+      soon: (flush) => void this.keepingAlive(Promise.resolve().then(flush)),
+      keepAliveUntil: (end) => void this.keepingAlive(end),
+      used: () => void this.keepingAlive(Promise.resolve()),
+    });
     return this.usedCalls;
   }
 }

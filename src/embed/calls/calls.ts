@@ -1,34 +1,38 @@
 import { onAbort, untilAborted } from "../../async/abort.ts";
 import { expectFunction, expectText, viewOfPayload } from "../../async/arguments.ts";
-import { type Payload, toBuffer } from "../../async/payload.ts";
+import { captureContext } from "../../async/own-context.ts";
+import { type Payload, toOwnBuffer } from "../../async/payload.ts";
 import { utf8Length } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Channel } from "../../memberlist/channels/channel.ts";
+import { CallClient } from "../../serf/calls/call-client.ts";
+import { CallServer } from "../../serf/calls/call-server.ts";
+import { type Failure, findPeer, toError } from "../../serf/calls/failures.ts";
 import { callNameBytesMax, encodeCallRequest } from "../../wire/call-messages.ts";
-import { CallClient } from "./call-client.ts";
-import { CallServer } from "./call-server.ts";
 import { ChannelDuplex } from "./channel-duplex.ts";
-import type { CallDeps } from "./deps.ts";
-import { type Failure, findPeer, toError } from "./failures.ts";
+import type { CallingDeps } from "./deps.ts";
+import { runHandler } from "./run-handler.ts";
 import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./types.ts";
 
 /** Separates the names of programs from the services of serf-ts itself. */
 const streamPrefix = "stream:";
 /** For all names together. */
 const acceptedStreamsMax = 128;
+/** While there is room, a handler that has answered and returned gets this time to begin reading. */
+const lateReaderMs = 2_000;
 const drainCheckMs = 20;
 
 /** The calls and streams of one node, in both directions. `CallingNode` documents the methods. */
 export class Calls {
-  private readonly deps: CallDeps;
+  private readonly deps: CallingDeps;
   private readonly client: CallClient;
   /** A node that has never served a call accepts none of their bytes. */
   private server: CallServer | undefined;
   private readonly drainers: (() => void)[] = [];
   private pendingCalls = 0;
-  private acceptedStreams = 0;
+  private readonly acceptedStreams = new Set<Channel>();
 
-  constructor(deps: CallDeps) {
+  constructor(deps: CallingDeps) {
     this.deps = deps;
     this.client = new CallClient(deps);
   }
@@ -37,7 +41,11 @@ export class Calls {
     expectName(name);
     expectFunction("handler", handler);
     this.server ??= new CallServer(this.deps);
-    return this.server.add(name, handler);
+    const {
+      deps,
+      server: { dispatcher },
+    } = this;
+    return dispatcher.add(name, (job) => deps.context(() => void runHandler(handler, job, dispatcher, deps)));
   }
 
   async call(member: string, name: string, given: Uint8Array | string, options: CallOptions): Promise<Payload> {
@@ -49,39 +57,46 @@ export class Calls {
         "CALL_TOO_LARGE",
         `the payload has ${payload.length} bytes, and callBytesMax is ${callBytesMax}. Use openStream`,
       );
-    const request = encodeCallRequest({ name, payload });
-    let stopListening = (): void => undefined;
+    signal?.throwIfAborted();
+    let stopListening: (() => void) | undefined;
     this.pendingCalls += 1;
     try {
-      if (this.deps.serf.member(member) === undefined) await this.untilJoinTried(signal);
-      signal?.throwIfAborted();
-      const outcome = await new Promise<Uint8Array | Failure>((done, reject) => {
-        const giveUp = this.client.send(member, { request, done });
-        stopListening = onAbort(signal, () => {
-          reject(signal?.reason);
-          giveUp();
-          this.deps.used();
-        });
-      });
+      const outcome =
+        this.client.refuse(member, payload.length) ??
+        (await new Promise<Uint8Array | Failure>((done, reject) => {
+          const giveUp = this.client.send(member, encodeCallRequest({ name, payload }), done);
+          stopListening =
+            signal &&
+            onAbort(signal, () => {
+              reject(signal.reason);
+              giveUp();
+              this.deps.used();
+            });
+        }));
       if ("code" in outcome) throw toError(`the call "${name}" to ${member}`, outcome);
-      return toBuffer(outcome);
+      return toOwnBuffer(outcome);
     } finally {
       this.pendingCalls -= 1;
-      stopListening();
+      stopListening?.();
     }
   }
 
   serveStream(name: string, handler: StreamHandler): () => void {
     expectName(name);
     expectFunction("handler", handler);
+    const { acceptedStreams: accepted, deps } = this;
     const accept = (channel: Channel) => {
-      if (this.acceptedStreams >= acceptedStreamsMax)
-        return `the member already has ${acceptedStreamsMax} open streams`;
+      if (accepted.size >= acceptedStreamsMax) return `the member already has ${acceptedStreamsMax} open streams`;
       const sourceNode = channel.peer.name;
-      const stream = new ChannelDuplex(this.deps, channel, "acceptor", `the stream "${name}" from ${sourceNode}`);
-      this.acceptedStreams += 1;
-      stream.once("close", () => this.acceptedStreams--);
-      void stream.serve(() => handler({ stream, sourceNode }));
+      const stream = new ChannelDuplex(deps, channel, {
+        role: "acceptor",
+        subject: `the stream "${name}" from ${sourceNode}`,
+        context: deps.context,
+        graceMs: () => (accepted.size > acceptedStreamsMax / 4 ? 0 : lateReaderMs),
+        released: () => accepted.delete(channel),
+      });
+      accepted.add(channel);
+      deps.context(() => void stream.serve(() => handler({ stream, sourceNode })));
       return ChannelDuplex.handlerOf(() => stream);
     };
     return this.deps.serf.memberlist.channels.serve(streamPrefix + name, { channelsMax: acceptedStreamsMax, accept });
@@ -99,8 +114,12 @@ export class Calls {
       const opened = (): void => resolve(stream.off("error", reject));
       const handler = { ...ChannelDuplex.handlerOf(() => stream), opened };
       const channel = serf.memberlist.channels.open(peer, streamPrefix + name, handler);
-      const stream: ChannelDuplex = new ChannelDuplex(this.deps, channel, "opener", subject);
-      const stopListening = onAbort(signal, () => stream.destroy(signal?.reason || new Error("aborted")));
+      const stream: ChannelDuplex = new ChannelDuplex(this.deps, channel, {
+        role: "opener",
+        subject,
+        context: captureContext(),
+      });
+      const stopListening = onAbort(signal, () => stream.cancel(signal?.reason || new Error("aborted")));
       stream.on("error", reject).once("close", stopListening);
     });
   }
@@ -122,6 +141,7 @@ export class Calls {
   /** Called after the shutdown of the node, when timers may no longer fire. */
   stop(): void {
     this.client.stop();
+    this.server?.dispatcher.stop();
     for (const wake of this.drainers) wake();
   }
 

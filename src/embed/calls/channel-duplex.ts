@@ -1,39 +1,60 @@
-import { Duplex } from "node:stream";
+import type { Context } from "../../async/own-context.ts";
 import { toBuffer } from "../../async/payload.ts";
-import { concatBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
+import type { Timer } from "../../base/host.ts";
 import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
-import type { CallDeps } from "./deps.ts";
-import { failureOf, toError } from "./failures.ts";
+import { failureOf, toError } from "../../serf/calls/failures.ts";
+import type { CallingDeps } from "./deps.ts";
+import { SocketLike } from "./socket-like.ts";
 
 /** The first byte of each message. A receipt says that the program has read all data and their end. */
 const types = { data: 0, end: 1, receipt: 2 } as const;
 /** With the type, this fills one frame. */
 const dataBytesMax = 64 * 1024 - 1;
 const highWaterMark = 256 * 1024;
+/** How long a stream that was ended and then destroyed goes on sending its last bytes. */
+const lingerMs = 60_000;
+
+/** The reasons of an abort after which nothing is wrong with the bytes that were written and ended. */
+const destroyed = "the stream was destroyed";
+const unread = "the handler has answered without reading everything";
+
+export interface StreamEnd {
+  readonly role: "opener" | "acceptor";
+  /** Names the stream in errors. */
+  readonly subject: string;
+  readonly context: Context;
+  /** How long a handler that has answered and returned can still begin to read. */
+  graceMs?(): number;
+  /** The stream needs its channel no more. It can be called twice. */
+  released?(): void;
+}
 
 /**
  * A channel as a stream of Node. Writing finishes with the peer's receipt. The acceptor holds its receipt back until
  * its handler is done or answers, so that an upload does not succeed before it was stored.
  */
-export class ChannelDuplex extends Duplex {
-  private readonly deps: CallDeps;
-  private readonly channel: Channel;
-  private readonly subject: string;
+export class ChannelDuplex extends SocketLike {
+  private readonly own: StreamEnd;
   private receipt: "held" | "due" | "sent";
   private afterDrain: (() => void) | undefined;
   private afterReceipt: (() => void) | undefined;
   private handlerError: unknown;
+  private hasHandlerReturned = false;
+  private graceTimer: Timer | undefined;
+  private hasWritten = false;
+  private hasWriteCallback = false;
   private hasSentEnd = false;
+  private hasPeerEnded = false;
+  /** The channel has closed early, but after the peer's end. The program can still read up to that. */
+  private lateFailure: { readonly error: Error; readonly isOrderly: boolean } | undefined;
+  private mayLinger = true;
 
-  /** `subject` names the stream in errors. */
-  constructor(deps: CallDeps, channel: Channel, role: "opener" | "acceptor", subject: string) {
+  constructor(deps: CallingDeps, channel: Channel, own: StreamEnd) {
     // With `autoDestroy`, a loop that reads a request to its end would destroy the stream before the answer.
-    super({ allowHalfOpen: role === "acceptor", autoDestroy: false, highWaterMark });
-    this.deps = deps;
-    this.channel = channel;
-    this.subject = subject;
-    this.receipt = role === "opener" ? "due" : "held";
+    super(deps, channel, own.context, { allowHalfOpen: own.role === "acceptor", autoDestroy: false, highWaterMark });
+    this.own = own;
+    this.receipt = own.role === "opener" ? "due" : "held";
     this.on("end", () => this.settle());
     this.on("finish", () => this.settle());
     // The failure of another member must not end this process.
@@ -46,11 +67,10 @@ export class ChannelDuplex extends Duplex {
 
   /** Listeners run outside the protocol's call, so that they can use any method of the node. */
   static handlerOf(stream: () => ChannelDuplex): ChannelHandler {
-    const later = (action: () => void) => void Promise.resolve().then(action);
     return {
-      received: (message) => later(() => stream().receive(message)),
-      drained: () => later(() => stream().continueAfter("afterDrain")),
-      closed: (failure) => later(() => stream().close(failure)),
+      received: (message) => stream().later(() => stream().receive(message)),
+      drained: () => stream().later(() => stream().drained()),
+      closed: (failure) => stream().later(() => stream().close(failure)),
     };
   }
 
@@ -63,6 +83,7 @@ export class ChannelDuplex extends Duplex {
     try {
       await Promise.resolve().then(handler);
       if (this.readableEnded && !isPipedInto) this.end();
+      this.hasHandlerReturned = true;
       this.releaseReceipt();
     } catch (error) {
       this.handlerError = error;
@@ -70,29 +91,35 @@ export class ChannelDuplex extends Duplex {
     }
   }
 
+  /** Destroys the stream, and sends nothing that still waits. */
+  cancel(reason: Error): void {
+    this.mayLinger = false;
+    this.destroy(reason);
+  }
+
   override write(chunk: unknown, ...rest: unknown[]): boolean {
+    this.hasWriteCallback ||= typeof rest.at(-1) === "function";
     return super.write(this.toKeep(chunk), ...(rest as []));
   }
 
   override end(chunk?: unknown, ...rest: unknown[]): this {
+    this.hasWriteCallback ||= typeof (rest.at(-1) ?? chunk) === "function";
     return super.end(this.toKeep(chunk), ...(rest as []));
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
     if (this.readableEnded) this.releaseReceipt();
-    const bytes = chunks.length === 1 ? chunks[0]!.chunk : Buffer.concat(chunks.map(({ chunk }) => chunk));
-    let hasRoom = true;
-    for (let start = 0; start < bytes.length; start += dataBytesMax)
-      hasRoom = this.channel.send(concatBytes(Uint8Array.of(types.data), bytes.subarray(start, start + dataBytesMax)));
+    const hasRoom = this.sendData(chunks);
     this.deps.used();
+    this.noteActivity();
     if (hasRoom) done();
     else this.afterDrain = done;
+    if (this.lateFailure !== undefined) this.settle();
   }
 
   override _final(done: () => void): void {
     this.afterReceipt = done;
-    this.channel.send(Uint8Array.of(types.end));
-    this.hasSentEnd = true;
+    this.sendEnd();
     this.releaseReceipt();
   }
 
@@ -102,17 +129,37 @@ export class ChannelDuplex extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    // A handler that throws in a loop over the stream destroys it first. Its own error follows, and is the better reason.
-    const abort = () => this.channel.abort(messageOf(this.handlerError ?? error ?? "the stream was destroyed"));
-    if (!this.isComplete) this.deps.timers.after(0, abort);
-    this.deps.used();
-    const failure = error ?? toError(this.subject, { code: "CALL_RESULT_UNKNOWN", reason: "the stream was destroyed" });
+    const failure = error ?? toError(this.own.subject, { code: "CALL_RESULT_UNKNOWN", reason: destroyed });
+    const lingers = this.mayLinger && this.writableEnded;
+    if (lingers && !this.hasSentEnd) {
+      this.sendData((this as { readonly writableBuffer?: { chunk: Buffer }[] }).writableBuffer ?? []);
+      this.sendEnd();
+    }
     this.continueAfter("afterDrain", failure);
+    if (!this.isComplete) this.abortSoon(error, lingers && this.channel.pendingBytes > 0);
+    this.graceTimer?.cancel();
+    this.releaseSocket();
+    this.own.released?.();
+    this.deps.used();
     done(error);
   }
 
   private get isComplete(): boolean {
     return this.readableEnded && this.writableFinished;
+  }
+
+  private get hasReader(): boolean {
+    return this.readableFlowing === true || this.listenerCount("data") + this.listenerCount("readable") > 0;
+  }
+
+  /** The handler has answered and returned, and leaves bytes of the opener unread. */
+  private get isAbandoned(): boolean {
+    const hasAnswered = this.hasHandlerReturned && this.hasSentEnd && this.channel.pendingBytes === 0;
+    return hasAnswered && this.readableLength > 0 && !this.hasReader;
+  }
+
+  private later(action: () => void): void {
+    void Promise.resolve().then(() => this.context(action));
   }
 
   /** Copies a chunk that has to wait, because the caller may change it. */
@@ -122,16 +169,61 @@ export class ChannelDuplex extends Duplex {
     return Buffer.from(toBuffer(chunk as Uint8Array));
   }
 
+  /** Returns false if bytes have to wait. */
+  private sendData(chunks: readonly { chunk: Buffer }[]): boolean {
+    const bytes = chunks.length === 1 ? chunks[0]!.chunk : Buffer.concat(chunks.map(({ chunk }) => chunk));
+    let hasRoom = true;
+    for (let start = 0; start < bytes.length; start += dataBytesMax) {
+      const message = Buffer.allocUnsafe(1 + Math.min(dataBytesMax, bytes.length - start));
+      message[0] = types.data;
+      bytes.copy(message, 1, start);
+      hasRoom = this.channel.send(message);
+      this.hasWritten = true;
+    }
+    return hasRoom;
+  }
+
+  private sendEnd(): void {
+    this.channel.send(Uint8Array.of(types.end));
+    this.hasSentEnd = true;
+  }
+
+  /** A handler that throws in a loop over the stream destroys it first. Its own error follows, and is the better reason. */
+  private abortSoon(error: Error | null, isSending: boolean): void {
+    const { timers } = this.deps;
+    const abort = (): void => {
+      const cause = this.handlerError ?? error;
+      // Node gives these to a stream when a pipeline or a loop has no more use for it.
+      const isUnneeded = ["ERR_STREAM_PREMATURE_CLOSE", "ABORT_ERR"].includes(Object(cause).code) && this.hasSentEnd;
+      this.channel.abort(cause === null || isUnneeded ? destroyed : messageOf(cause));
+    };
+    const limit = timers.after(isSending ? lingerMs : 0, abort);
+    if (!isSending) return;
+    this.afterDrain = () => {
+      limit.cancel();
+      timers.after(0, abort);
+    };
+  }
+
   private receive(message: Uint8Array): void {
     if (this.destroyed) return;
+    this.noteActivity();
     if (message[0] === types.receipt) this.continueAfter("afterReceipt");
     else if (message[0] === types.end) {
+      this.hasPeerEnded = true;
       this.push(null);
       // Node asks for no more data now, but the receipt may still come. A stream without data ends without a reader.
       this.channel.resume();
       this.read(0);
     } else if (message[0] !== types.data) this.close({ kind: "lost", detail: `a message of type ${message[0]}` });
     else if (!this.push(toBuffer(message.subarray(1)))) this.channel.pause();
+    if (this.hasHandlerReturned && this.hasSentEnd) this.settle();
+  }
+
+  private drained(): void {
+    this.noteActivity();
+    this.continueAfter("afterDrain");
+    if (this.hasSentEnd) this.settle();
   }
 
   private continueAfter(event: "afterDrain" | "afterReceipt", error?: Error): void {
@@ -153,13 +245,40 @@ export class ChannelDuplex extends Duplex {
     }
     if (this.receipt === "sent" && this.hasSentEnd) this.channel.end();
     if (this.isComplete) this.destroy();
+    else if (this.lateFailure !== undefined) this.settleFailure(this.lateFailure);
+    else if (this.isAbandoned) this.graceTimer ??= this.deps.timers.after(this.own.graceMs!(), () => this.abandon());
     this.deps.used();
   }
 
+  private abandon(): void {
+    this.graceTimer = undefined;
+    if (!this.isAbandoned) return;
+    this.channel.abort(unread);
+    this.later(() => this.destroy());
+  }
+
+  /** As with a socket, the reader gets all bytes first. A program that only waits for its writes learns of it at once. */
+  private settleFailure({ error, isOrderly }: NonNullable<ChannelDuplex["lateFailure"]>): void {
+    const isOpener = this.own.role === "opener";
+    if (!this.readableEnded) {
+      const isAwaited = this.hasWriteCallback || this.listenerCount("finish") > 1 || this.listenerCount("drain") > 0;
+      if ((this.afterDrain ?? this.afterReceipt) && isAwaited && !this.hasReader) this.destroy(error);
+    } else if (!isOrderly) this.destroy(isOpener && !this.hasWritten && !this.writableEnded ? undefined : error);
+    else if (this.hasWritten) this.destroy(this.writableEnded || this.writableLength > 0 ? error : undefined);
+    else if (!isOpener) this.destroy();
+    else this.end().continueAfter("afterReceipt");
+  }
+
   private close(failure: ChannelFailure | undefined): void {
-    if (failure === undefined) return;
-    const cause =
-      failure.kind === "aborted" ? ({ code: "CALL_FAILED", reason: failure.detail } as const) : failureOf(failure);
-    this.destroy(toError(this.subject, cause));
+    this.mayLinger = false;
+    this.own.released?.();
+    if (this.destroyed) this.continueAfter("afterDrain");
+    if (failure === undefined || this.destroyed) return;
+    const { kind, detail: reason } = failure;
+    const error = toError(this.own.subject, kind === "aborted" ? { code: "CALL_FAILED", reason } : failureOf(failure));
+    if (!this.hasPeerEnded) return void this.destroy(error);
+    this.lateFailure = { error, isOrderly: kind === "aborted" && [destroyed, unread].includes(reason) };
+    this.on("newListener", () => this.later(() => this.settle()));
+    this.settle();
   }
 }

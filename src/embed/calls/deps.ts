@@ -1,9 +1,13 @@
-import type { Host } from "../../base/host.ts";
-import type { Serf } from "../../serf/serf.ts";
+import type { Context } from "../../async/own-context.ts";
+import type { Logger } from "../../base/host.ts";
+import type { CallDeps } from "../../serf/calls/deps.ts";
 
-/** The parts of a node that calls and streams use. */
-export interface CallDeps extends Pick<Host, "logger" | "timers"> {
-  readonly serf: Serf;
+/** The parts of a node that its calls and streams use. */
+export interface CallingDeps extends CallDeps {
+  readonly logger: Logger;
+  /** For handlers. */
+  readonly context: Context;
+  keepAliveUntil(end: Promise<void>): void;
   /** Reports that the program has used the node. In a test cluster, time passes only for a while after each use. */
   used(): void;
 }

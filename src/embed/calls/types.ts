@@ -25,7 +25,7 @@ export interface CallOptions {
 /** @ts-ignore Programs without Node's types must compile too. Declaration files keep this form of comment. */
 type Duplex = import("node:stream").Duplex;
 
-/** A `Duplex` of bytes between two members. It emits "finish" only when the other side has read everything. */
+/** A `Duplex` of bytes between two members. It emits "finish" only when the other side has read everything. `http.Agent` can use it as a socket. */
 export type MemberStream = Duplex;
 
 /** A stream that a member has opened to this node. */

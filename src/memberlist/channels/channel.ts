@@ -14,8 +14,8 @@ export interface Channel {
   /** @internal The address at the other end of the connection. Behind NAT, it is not the advertised one. */
   readonly remoteAddress?: string | undefined;
   /**
-   * Sends one message, and owns its bytes from now on. Messages wait until the channel is open and the peer has room.
-   * Returns false if this one waits: send the next after `drained`.
+   * Sends one message. Messages wait until the channel is open and the peer has room. Returns false if this one waits:
+   * the channel then owns its bytes. Send the next after `drained`.
    */
   send(message: Uint8Array): boolean;
   /** The bytes of the messages that wait. */

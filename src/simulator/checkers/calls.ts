@@ -14,7 +14,7 @@ interface Progress {
 const withoutEffect: readonly unknown[] = ["unreachable", "unsupported", "no-service", "busy", "refused"];
 
 /**
- * Checks calls over channels:
+ * Checks calls:
  * - Only the named member serves a call, at most once, and not if the caller is told that nothing was sent.
  * - Each call ends once. If it is complete, the caller has the right answer.
  * - A call in a calm cluster is complete.
@@ -50,8 +50,10 @@ class Calls implements Checker {
     progress.outcome = failure?.kind ?? "complete";
     if (failure === undefined && !isAnswered) this.report(`its call to ${callee.name} has a wrong answer`, caller);
     this.checkEffect(call, progress);
-    const isRequired = this.world.calmSinceMs <= progress.atMs && callee.isUp;
-    countDelivery(this.counts, isRequired ? undefined : "made during faults", failure === undefined);
+    const isCalm = this.world.calmSinceMs <= progress.atMs && callee.isUp;
+    const excuse = !isCalm ? "made during faults" : call.giveUpMs === undefined ? undefined : "the caller gives up";
+    const isRequired = excuse === undefined;
+    countDelivery(this.counts, excuse, failure === undefined);
     if (isRequired && failure !== undefined)
       this.report(`its call to ${callee.name} failed in a calm cluster: ${failure.detail}`, caller);
   }

@@ -37,6 +37,10 @@ export interface AskedQuery {
 export interface MadeCall {
   readonly caller: SimulatedNode;
   readonly callee: SimulatedNode;
+  /** The time that the handler takes. */
+  readonly handlerMs?: number | undefined;
+  /** The caller gives up after this time. */
+  readonly giveUpMs?: number | undefined;
 }
 
 /** The state of a simulation that checkers can read. */
@@ -92,7 +96,7 @@ export interface Checker {
   callMade?(call: MadeCall): void;
   /** Called when the request of a call has reached a service. */
   callServed?(call: MadeCall, by: SimulatedNode): void;
-  /** Called when the caller's channel has closed. `isAnswered`: it has received the right answer. */
+  /** Called when the call has ended for its caller. `isAnswered`: it has received the right answer. */
   callEnded?(call: MadeCall, failure: ChannelFailure | undefined, isAnswered: boolean): void;
   /** Called when another cluster has got an address. `excuse`: why it needs settings that keep it apart. */
   addressTaken?(excuse: string | undefined): void;

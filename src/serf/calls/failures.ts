@@ -2,7 +2,7 @@
 
 import { SerfError } from "../../base/errors.ts";
 import type { ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";
-import type { Serf } from "../../serf/serf.ts";
+import type { Serf } from "../serf.ts";
 
 const verdicts = {
   UNKNOWN_MEMBER: "was not sent",
@@ -15,13 +15,18 @@ const verdicts = {
 export interface Failure {
   readonly code: keyof typeof verdicts;
   readonly reason: string;
+  /** The `code` of the error that a handler has thrown. */
+  readonly handlerCode?: string | number | undefined;
 }
 
 export const noHandler: Failure = { code: "NOT_SUPPORTED", reason: "the member does not serve this name" };
 
 /** `subject` names the call or the stream, and its member. */
-export function toError(subject: string, { code, reason }: Failure): SerfError {
-  return new SerfError(code, `${subject} ${verdicts[code]}: ${reason}`);
+export function toError(subject: string, { code, handlerCode, reason }: Failure): SerfError {
+  const message = `${subject} ${verdicts[code]}: ${reason}`;
+  if (code !== "CALL_FAILED") return new SerfError(code, message);
+  const cause = Object.assign(new Error(reason), handlerCode !== undefined && { code: handlerCode });
+  return new SerfError(code, message, { cause });
 }
 
 export function failureOf({ kind, detail: reason }: ChannelFailure): Failure {

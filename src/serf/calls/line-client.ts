@@ -3,7 +3,7 @@ import { utf8Decode } from "../../base/bytes.ts";
 import type { Timer } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Channel, ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";
-import { callService, decodeCallAnswer } from "../../wire/call-messages.ts";
+import { decodeCallAnswer, lineService } from "../../wire/call-messages.ts";
 import type { CallDeps } from "./deps.ts";
 import { type Failure, failureOf, findPeer, noHandler } from "./failures.ts";
 
@@ -12,7 +12,7 @@ const linesMax = 256;
 /** How long a channel is kept for the next call. */
 const idleMs = 5_000;
 
-export interface Call {
+interface Call {
   readonly request: Uint8Array;
   done(outcome: Uint8Array | Failure): void;
 }
@@ -54,8 +54,8 @@ class Pool {
   }
 }
 
-/** Sends calls over kept channels, one at a time on each. A call that a handler may have seen is never sent again. */
-export class CallClient {
+/** Calls members of 0.3.0, one call at a time on each channel. One that a handler may have seen is never sent again. */
+export class LineClient {
   private readonly deps: CallDeps;
   private readonly pools = new Map<string, Pool>();
   private readonly lines = new Set<Line>();
@@ -127,7 +127,7 @@ export class CallClient {
 
   private open(pool: Pool, peer: ChannelPeer): void {
     const { memberlist, options } = this.deps.serf;
-    const channel = memberlist.channels.open(peer, callService, {
+    const channel = memberlist.channels.open(peer, lineService, {
       messageBytesMax: 1 + options.callBytesMax,
       opened: () => {
         pool.opening.delete(line);

@@ -1,0 +1,36 @@
+import { expectNumber, expectText } from "../async/arguments.ts";
+import { rpcAddressDefault } from "../rpc/address.ts";
+import { SerfClient } from "./client.ts";
+import type { RpcConnection } from "./connection.ts";
+import { dial } from "./dial.ts";
+import { type Dial, openConnection } from "./handshake.ts";
+import { type ConnectOptions, reconnectLimits } from "./options.ts";
+import { processDeps, ReconnectingLink, type Reconnector } from "./reconnecting.ts";
+
+/**
+ * Connects to an agent, performs the handshake and authenticates. Rejects with CONNECTION_FAILED, TIMEOUT, AGENT_ERROR
+ * ("Invalid authentication token") or INVALID_OPTION, or with the reason of the signal.
+ */
+export function connectSerf(options: ConnectOptions = {}): Promise<SerfClient> {
+  return connectBy(dial, options);
+}
+
+/** Does the same as `connectSerf` with a given dialer. Tests also pass their own timers and random numbers. */
+export async function connectBy(
+  dialAgent: Dial,
+  options: ConnectOptions,
+  { timers, random }: Pick<Reconnector, "timers" | "random"> = processDeps,
+): Promise<SerfClient> {
+  const { address = rpcAddressDefault, authKey = "", timeoutMs = 10_000, signal, reconnect = false } = options;
+  expectText("address", address);
+  expectText("authKey", authKey);
+  expectNumber("timeoutMs", timeoutMs, 0);
+  const limits = reconnect === false ? undefined : reconnectLimits(reconnect);
+  const destination = { address, authKey, timeoutMs };
+  const connect = (until?: AbortSignal): Promise<RpcConnection> =>
+    openConnection(destination, { dial: dialAgent, timers }, until);
+  const connection = await connect(signal);
+  const link =
+    limits === undefined ? connection : new ReconnectingLink(connection, { address, limits, timers, random, connect });
+  return new SerfClient(link, connect);
+}

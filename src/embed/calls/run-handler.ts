@@ -1,0 +1,50 @@
+/** Runs the handler of a call, which may return a promise or throw. */
+
+import { viewOfPayload } from "../../async/arguments.ts";
+import { toOwnBuffer } from "../../async/payload.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Dispatcher, Job } from "../../serf/calls/dispatcher.ts";
+import type { HandlerError } from "../../wire/call-records.ts";
+import type { CallingDeps } from "./deps.ts";
+import type { CallHandler } from "./types.ts";
+
+/** Never rejects. */
+export async function runHandler(handler: CallHandler, job: Job, dispatcher: Dispatcher, deps: CallingDeps) {
+  let signal: AbortSignal | undefined;
+  let answer: Uint8Array | HandlerError;
+  try {
+    const result = handler({
+      payload: toOwnBuffer(job.payload),
+      sourceNode: job.origin.sourceNode,
+      // Node is slow to create a signal, and most handlers use none.
+      get signal() {
+        signal ??= signalOf(job, deps);
+        return signal;
+      },
+    });
+    // Returned bytes are copied before another handler can change them.
+    answer = result instanceof Uint8Array ? result : viewOfPayload((await result) ?? undefined);
+  } catch (error) {
+    answer = describe(error);
+  }
+  dispatcher.finish(job, answer);
+}
+
+function signalOf(job: Job, { context }: CallingDeps): AbortSignal {
+  const controller = new AbortController();
+  const abort = (): void => controller.abort(new DOMException(job.givenUp, "AbortError"));
+  // Listeners run outside the protocol's call, so that they can use any method of the node.
+  if (job.givenUp === undefined) job.onGivenUp = () => void Promise.resolve().then(() => context(abort));
+  else abort();
+  return controller.signal;
+}
+
+function describe(error: unknown): HandlerError {
+  try {
+    const { code } = Object(error) as { readonly code?: unknown };
+    const hasCode = typeof code === "string" || (typeof code === "number" && Number.isFinite(code));
+    return { message: String(messageOf(error)), code: hasCode ? code : undefined };
+  } catch {
+    return { message: "the handler threw a value that has no text" };
+  }
+}

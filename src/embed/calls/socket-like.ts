@@ -1,0 +1,101 @@
+import { Duplex, type DuplexOptions } from "node:stream";
+import type { Context } from "../../async/own-context.ts";
+import type { Timer } from "../../base/host.ts";
+import type { Channel } from "../../memberlist/channels/channel.ts";
+import type { CallingDeps } from "./deps.ts";
+
+interface HttpRequest {
+  readonly timeout?: number;
+  readonly agent?: { readonly options?: { readonly timeout?: number } };
+}
+
+/** The methods of `net.Socket` that `http.Agent` and other users of sockets call. */
+export class SocketLike extends Duplex {
+  timeout: number | undefined;
+  protected readonly deps: CallingDeps;
+  protected readonly channel: Channel;
+  /** For the events of this stream. */
+  protected readonly context: Context;
+  private activeMs = 0;
+  private idleTimer: Timer | undefined;
+  private isReferenced = true;
+  private stopKeepingAlive: (() => void) | undefined;
+
+  constructor(deps: CallingDeps, channel: Channel, context: Context, options: DuplexOptions) {
+    super(options);
+    this.deps = deps;
+    this.channel = channel;
+    this.context = context;
+    // An agent leaves the `timeout` of a new socket to `net.connect`, and only listens for it.
+    this.on("newListener", (event) => {
+      const request = (this as { readonly _httpMessage?: HttpRequest })._httpMessage;
+      const ms =
+        event === "timeout" && this.timeout === undefined && (request?.timeout ?? request?.agent?.options?.timeout);
+      if (ms) this.setTimeout(ms);
+    });
+  }
+
+  /** Emits "timeout" after this time without reading or writing. 0 turns that off. */
+  setTimeout(ms: number, listener?: () => void): this {
+    this.timeout = ms;
+    if (listener !== undefined && ms > 0) this.once("timeout", listener);
+    else if (listener !== undefined) this.off("timeout", listener);
+    this.idleTimer?.cancel();
+    this.idleTimer = undefined;
+    this.noteActivity();
+    return this;
+  }
+
+  /** A channel always has heartbeats. */
+  setKeepAlive(): this {
+    return this;
+  }
+
+  /** A channel never delays bytes. */
+  setNoDelay(): this {
+    return this;
+  }
+
+  ref(): this {
+    if (!this.isReferenced && !this.destroyed)
+      this.deps.keepAliveUntil(
+        new Promise((resolve) => {
+          this.stopKeepingAlive = resolve;
+        }),
+      );
+    this.isReferenced = true;
+    return this;
+  }
+
+  unref(): this {
+    this.isReferenced = false;
+    this.channel.stayIdle();
+    this.stopKeepingAlive?.();
+    return this;
+  }
+
+  protected noteActivity(): void {
+    if (!this.timeout || this.destroyed) return;
+    this.activeMs = this.deps.clock.monotonicMs();
+    if (this.idleTimer === undefined) this.watchIdle(this.timeout);
+  }
+
+  /** Call it when the stream is destroyed. */
+  protected releaseSocket(): void {
+    this.idleTimer?.cancel();
+    this.stopKeepingAlive?.();
+  }
+
+  private watchIdle(waitMs: number): void {
+    const { clock, timers } = this.deps;
+    const { pendingBytes } = this.channel;
+    this.idleTimer = timers.after(waitMs, () => {
+      // One large write is under way for as long as it shrinks.
+      if (this.channel.pendingBytes < pendingBytes) this.activeMs = clock.monotonicMs();
+      const leftMs = this.activeMs + this.timeout! - clock.monotonicMs();
+      this.idleTimer = undefined;
+      if (leftMs > 0) this.watchIdle(leftMs);
+      else void Promise.resolve().then(() => this.context(() => this.emit("timeout")));
+    });
+  }
+}

@@ -1,0 +1,129 @@
+import { mark } from "../../base/marks.ts";
+import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
+import { Allowance } from "./allowance.ts";
+import { type Call, CallLink } from "./call-link.ts";
+import type { CallDeps } from "./deps.ts";
+import { type Failure, findPeer } from "./failures.ts";
+import { LineClient } from "./line-client.ts";
+
+/** For this time, calls to a member of 0.3.0 take its way at once. Then it may have been upgraded. */
+const fallBackMs = 5_000;
+
+const noEffect = (): void => undefined;
+
+/** The calls that a node makes: their limits, their metrics, and their way to each member. */
+export class CallClient {
+  private readonly deps: CallDeps;
+  private readonly allowance: Allowance;
+  private readonly lines: LineClient;
+  private readonly links = new Set<CallLink>();
+  private readonly newestLinks = new Map<string, CallLink>();
+  /** In the order of their times. */
+  private readonly fallBackUntilMs = new Map<string, number>();
+
+  constructor(deps: CallDeps) {
+    const { callsMax: calls, callsBytesMax: bytes } = deps.serf.options;
+    this.deps = deps;
+    this.allowance = new Allowance({ calls, bytes }, deps.timers, (count) =>
+      deps.metrics.gauge("serf.calls.open", count),
+    );
+    this.lines = new LineClient(deps);
+  }
+
+  /** Returns the reason why a request of this size cannot be sent now. */
+  refuse(member: string, bytes: number): Failure | undefined {
+    const excess = this.allowance.findExcess(member, bytes);
+    if (excess === undefined) return undefined;
+    const { callsMax, callsBytesMax } = this.deps.serf.options;
+    const limit = excess === "calls" ? `callsMax is ${callsMax}` : `callsBytesMax is ${callsBytesMax}`;
+    this.deps.metrics.increment("serf.calls.made");
+    this.deps.metrics.increment("serf.calls.notSent");
+    return { code: "CALL_NOT_SENT", reason: `this node has too many calls under way: ${limit}` };
+  }
+
+  /**
+   * Owns `request`, for which `refuse` has had no reason. `done` may be called synchronously. Returns a function that
+   * gives the call up, without `done`.
+   */
+  send(member: string, request: Uint8Array, done: (outcome: Uint8Array | Failure) => void): () => void {
+    const { clock, metrics, serf } = this.deps;
+    const beganMs = clock.monotonicMs();
+    let isOver = false;
+    const end = (outcome: Uint8Array | Failure | undefined): void => {
+      if (isOver) return;
+      isOver = true;
+      this.allowance.add(member, -1, -request.length);
+      if (outcome === undefined) metrics.increment("serf.calls.givenUp");
+      else if (!("code" in outcome)) metrics.sample("serf.calls.duration", clock.monotonicMs() - beganMs);
+      else if (outcome.code === "CALL_FAILED") metrics.increment("serf.calls.failed");
+      else if (outcome.code === "CALL_RESULT_UNKNOWN") metrics.increment("serf.calls.unknown");
+      else metrics.increment("serf.calls.notSent");
+      if (outcome !== undefined) done(outcome);
+    };
+    const call: Call = { request, done: end, giveUp: noEffect };
+    metrics.increment("serf.calls.made");
+    this.allowance.add(member, 1, request.length);
+    // A node that has just started does not know the members yet.
+    if (serf.member(member) !== undefined) this.route(member, call);
+    else serf.joining.whenTried(() => isOver || this.route(member, call));
+    return () => {
+      call.giveUp();
+      end(undefined);
+    };
+  }
+
+  /** Ends the calls that the shutdown of the node has not ended: those that wait for a channel. */
+  stop(): void {
+    for (const link of [...this.links]) link.fail({ code: "CALL_NOT_SENT", reason: "this node was shut down" });
+    this.lines.stop();
+    this.allowance.stop();
+  }
+
+  private route(member: string, call: Call): void {
+    const peer = findPeer(this.deps.serf, member);
+    if ("code" in peer) call.done(peer);
+    else if (this.fallsBack(member)) this.sendByLine(member, call);
+    else {
+      const known = this.newestLinks.get(member);
+      (known?.takesCallsFor(peer) ? known : this.openLink(peer)).send(call);
+    }
+  }
+
+  private openLink(peer: ChannelPeer): CallLink {
+    const member = peer.name;
+    const link: CallLink = new CallLink(this.deps, peer, {
+      fallBack: (calls) => {
+        mark("a member has no service for many calls on one channel");
+        this.fallBackUntilMs.delete(member);
+        this.fallBackUntilMs.set(member, this.deps.clock.monotonicMs() + fallBackMs);
+        for (const call of calls) this.sendByLine(member, call);
+      },
+      closed: () => {
+        this.links.delete(link);
+        if (this.newestLinks.get(member) === link) this.newestLinks.delete(member);
+      },
+    });
+    this.links.add(link);
+    this.newestLinks.set(member, link);
+    return link;
+  }
+
+  private fallsBack(member: string): boolean {
+    if (this.fallBackUntilMs.size === 0) return false;
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const [name, untilMs] of this.fallBackUntilMs) {
+      if (untilMs > nowMs) break;
+      this.fallBackUntilMs.delete(name);
+    }
+    return this.fallBackUntilMs.has(member);
+  }
+
+  private sendByLine(member: string, call: Call): void {
+    const done = (outcome: Uint8Array | Failure): void => {
+      // A member that serves nothing yet, or restarts, is not known to be an old one.
+      if ("code" in outcome && outcome.code !== "CALL_FAILED") this.fallBackUntilMs.delete(member);
+      call.done(outcome);
+    };
+    call.giveUp = this.lines.send(member, { request: call.request, done });
+  }
+}

@@ -1,0 +1,174 @@
+import { isSameEndpoint } from "../../base/address.ts";
+import { Backoff } from "../../base/backoff.ts";
+import { emptyBytes, utf8Decode } from "../../base/bytes.ts";
+import type { Timer } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
+import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
+import type { Channel, ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";
+import { callsService, decodeHandlerError, type RecordKind } from "../../wire/call-records.ts";
+import type { CallDeps } from "./deps.ts";
+import { type Failure, failureOf, findPeer, noHandler } from "./failures.ts";
+import { RecordInbox, type RecordListener } from "./record-inbox.ts";
+import { RecordOutbox, type Ticket } from "./record-outbox.ts";
+
+/** A link closes after one such period without a call. */
+const idleMs = 5_000;
+/** How long a link waits for a member that has no channel left. Its calls may hold those that others wait for. */
+const busyMsMax = 30_000;
+const idMax = 2 ** 30;
+/** Of an answer that is no payload. */
+const reasonBytesMax = 8 * 1024;
+
+/** A call on its way. */
+export interface Call {
+  readonly request: Uint8Array;
+  done(outcome: Uint8Array | Failure): void;
+  /** Set by whoever carries the call. It ends the call without `done`. */
+  giveUp: () => void;
+}
+
+export interface LinkOwner {
+  /** The member has no such service. None of the calls was sent. */
+  fallBack(calls: readonly Call[]): void;
+  closed(): void;
+}
+
+/** One channel to a member, with any number of calls. A call that a handler may have seen is never sent again. */
+export class CallLink implements RecordListener {
+  readonly peer: ChannelPeer;
+  private readonly deps: CallDeps;
+  private readonly owner: LinkOwner;
+  private readonly outbox: RecordOutbox;
+  private readonly inbox = new RecordInbox(this);
+  private readonly calls = new Map<number, { readonly call: Call; readonly ticket: Ticket }>();
+  private readonly backoff = new Backoff(10, 500);
+  private readonly busyUntilMs: number;
+  private channel: Channel | undefined;
+  private timer: Timer | undefined;
+  private lastId = 0;
+  /** It takes no more calls, and closes after the last answer. */
+  private isRetired = false;
+
+  constructor(deps: CallDeps, peer: ChannelPeer, owner: LinkOwner) {
+    this.deps = deps;
+    this.peer = peer;
+    this.owner = owner;
+    this.outbox = new RecordOutbox(deps);
+    this.busyUntilMs = deps.clock.monotonicMs() + busyMsMax;
+    this.open();
+  }
+
+  takesCallsFor(peer: ChannelPeer): boolean {
+    return !this.isRetired && this.lastId < idMax && isSameEndpoint(peer, this.peer);
+  }
+
+  send(call: Call): void {
+    const id = ++this.lastId;
+    const ticket = this.outbox.add({ kind: "request", id, body: call.request });
+    this.calls.set(id, { call, ticket });
+    call.giveUp = () => this.cancel(id);
+  }
+
+  /** Ends all calls. Those that were not sent whole have not run. */
+  fail(failure: Failure): void {
+    const unsent: Failure = failure.code === "CALL_RESULT_UNKNOWN" ? { ...failure, code: "CALL_NOT_SENT" } : failure;
+    for (const { call, ticket } of this.close(failure.reason)) call.done(ticket.state === "sent" ? failure : unsent);
+  }
+
+  admits(kind: RecordKind, id: number, length: number): boolean | Rejected {
+    if (kind === "request" || kind === "cancel") return rejected("malformed", `a caller got a record "${kind}"`);
+    if (kind !== "ok" && length > reasonBytesMax) return rejected("too-large", `a reason of ${length} bytes`);
+    const { callBytesMax } = this.deps.serf.options;
+    if (kind === "retire" || length <= callBytesMax || kind !== "ok") return kind === "retire" || this.calls.has(id);
+    const { call } = this.calls.get(id) ?? {};
+    this.cancel(id);
+    call?.done({
+      code: "CALL_RESULT_UNKNOWN",
+      reason: `the answer has ${length} bytes, and callBytesMax is ${callBytesMax}`,
+    });
+    return false;
+  }
+
+  received(kind: RecordKind, id: number, body: Uint8Array): void {
+    if (kind === "retire") this.isRetired = true;
+    else this.remove(id)?.done(outcomeOf(kind, body));
+  }
+
+  private open(): void {
+    const channel = this.deps.serf.memberlist.channels.open(this.peer, callsService, {
+      opened: () => {
+        this.watchIdle(this.lastId);
+        this.outbox.sendTo(channel);
+      },
+      drained: () => this.outbox.sendTo(channel),
+      received: (batch) => {
+        const problem = this.inbox.push(batch);
+        if (problem !== undefined) this.fail({ code: "CALL_RESULT_UNKNOWN", reason: problem.detail });
+        else if (this.isRetired && this.calls.size === 0) this.close();
+      },
+      ended: () => this.fail({ code: "CALL_RESULT_UNKNOWN", reason: "the member ended the channel" }),
+      // This side never ends a channel, so it only closes with a failure.
+      closed: (failure) => this.lose(failure!),
+    });
+    channel.stayIdle();
+    this.channel = channel;
+  }
+
+  private lose(failure: ChannelFailure): void {
+    if (failure.kind === "no-service") this.owner.fallBack(this.close().map(({ call }) => call));
+    else if (failure.kind !== "busy" || this.deps.clock.monotonicMs() > this.busyUntilMs) this.fail(failureOf(failure));
+    else this.timer = this.deps.timers.after(this.backoff.nextMs(), () => this.reopen());
+  }
+
+  private reopen(): void {
+    const peer = findPeer(this.deps.serf, this.peer.name);
+    if ("code" in peer) this.fail(peer);
+    else if (this.calls.size === 0) this.close();
+    else this.open();
+  }
+
+  private watchIdle(seenId: number): void {
+    this.timer = this.deps.timers.after(idleMs, () => {
+      if (this.calls.size === 0 && this.lastId === seenId) this.close();
+      else this.watchIdle(this.lastId);
+    });
+  }
+
+  private cancel(id: number): void {
+    const state = this.calls.get(id)?.ticket.state;
+    this.remove(id);
+    if (state === "begun") mark("a caller gives up a call that it has sent in part");
+    if (this.isRetired && this.calls.size === 0) this.close();
+    else if (state === "begun" || state === "sent") this.outbox.addNotice({ kind: "cancel", id, body: emptyBytes });
+  }
+
+  private remove(id: number): Call | undefined {
+    const entry = this.calls.get(id);
+    if (entry === undefined) return undefined;
+    this.calls.delete(id);
+    this.outbox.withdraw(entry.ticket);
+    this.inbox.forget(id);
+    return entry.call;
+  }
+
+  /** Returns the calls that had no answer. */
+  private close(reason = ""): { readonly call: Call; readonly ticket: Ticket }[] {
+    const open = [...this.calls.values()];
+    this.calls.clear();
+    this.isRetired = true;
+    this.timer?.cancel();
+    this.outbox.stop();
+    this.channel?.abort(reason);
+    this.owner.closed();
+    return open;
+  }
+}
+
+function outcomeOf(kind: RecordKind, body: Uint8Array): Uint8Array | Failure {
+  if (kind === "ok") return body;
+  if (kind === "no-handler") return noHandler;
+  if (kind === "refused") return { code: "CALL_NOT_SENT", reason: utf8Decode(body) };
+  const error = decodeHandlerError(body);
+  if (isRejected(error)) return { code: "CALL_RESULT_UNKNOWN", reason: error.detail };
+  return { code: "CALL_FAILED", reason: error.message, handlerCode: error.code };
+}

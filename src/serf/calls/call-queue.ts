@@ -1,0 +1,89 @@
+import type { Clock } from "../../base/host.ts";
+import { mark } from "../../base/marks.ts";
+
+/** How long a caller that has given up shows an overload. */
+const overloadMs = 1_000;
+/** A caller that gives up sooner has changed its mind. */
+const patienceMsMin = 10;
+/** A call that has waited for this part of the callers' patience goes back to the end. They give up before its turn. */
+const hopefulShare = 0.6;
+
+/** The place of an item in a queue. */
+export interface Place<T> {
+  readonly item: T;
+  before: Place<T> | undefined;
+  after: Place<T> | undefined;
+  sinceMs: number;
+  wasPassedOver: boolean;
+}
+
+/**
+ * First in, first out. Under overload that order starts each call just before its caller gives up, so none succeeds. So
+ * when the oldest is given up, the queue passes over those that are nearly as old.
+ */
+export class CallQueue<T> {
+  size = 0;
+  private readonly clock: Clock;
+  private first: Place<T> | undefined;
+  private last: Place<T> | undefined;
+  private waitMsMax = 0;
+  private overloadUntilMs = 0;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  add(item: T): Place<T> {
+    const sinceMs = this.clock.monotonicMs();
+    const place = { item, before: undefined, after: undefined, sinceMs, wasPassedOver: false };
+    this.append(place);
+    return place;
+  }
+
+  take(): T | undefined {
+    if (this.overloadUntilMs > 0) this.passOver();
+    const { first } = this;
+    if (first !== undefined) this.unlink(first);
+    return first?.item;
+  }
+
+  /** Removes an item that is still in the queue, because its caller has given up. */
+  giveUp(place: Place<T>): void {
+    const nowMs = this.clock.monotonicMs();
+    if (place === this.first && !place.wasPassedOver && nowMs - place.sinceMs >= patienceMsMin) {
+      this.waitMsMax = hopefulShare * (nowMs - place.sinceMs);
+      this.overloadUntilMs = nowMs + overloadMs;
+    }
+    this.unlink(place);
+  }
+
+  private passOver(): void {
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs > this.overloadUntilMs) this.overloadUntilMs = 0;
+    while (this.overloadUntilMs > 0 && this.first !== undefined && nowMs - this.first.sinceMs > this.waitMsMax) {
+      mark("a queue of calls passes over an old one");
+      const place = this.first;
+      this.unlink(place);
+      place.sinceMs = nowMs;
+      place.wasPassedOver = true;
+      this.append(place);
+    }
+  }
+
+  private append(place: Place<T>): void {
+    place.before = this.last;
+    place.after = undefined;
+    if (this.last === undefined) this.first = place;
+    else this.last.after = place;
+    this.last = place;
+    this.size += 1;
+  }
+
+  private unlink({ before, after }: Place<T>): void {
+    if (before === undefined) this.first = after;
+    else before.after = after;
+    if (after === undefined) this.last = before;
+    else after.before = before;
+    this.size -= 1;
+  }
+}

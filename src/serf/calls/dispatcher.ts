@@ -1,0 +1,230 @@
+import { copyBytes, emptyBytes, utf8Encode } from "../../base/bytes.ts";
+import { assert, SerfError } from "../../base/errors.ts";
+import type { Timer } from "../../base/host.ts";
+import { isRejected } from "../../base/rejected.ts";
+import { callNameBytesMax, decodeCallRequest } from "../../wire/call-messages.ts";
+import type { HandlerError } from "../../wire/call-records.ts";
+import { Allowance } from "./allowance.ts";
+import { CallQueue, type Place } from "./call-queue.ts";
+import type { CallDeps } from "./deps.ts";
+
+/** After this many starts or this time, their answers leave, and the node reads its packets. */
+const groupCallsMax = 32;
+const groupMsMax = 1;
+/** While a lane has more bytes of unsent answers, it starts no handler. */
+const unsentBytesMax = 1024 * 1024;
+/** The limit on calls is enough to bound the memory of such answers. */
+const smallAnswerBytes = 1_024;
+const reasonLengthMax = 1_024;
+
+export type Answer =
+  | { readonly status: "ok" | "no-handler" | "refused"; readonly payload: Uint8Array }
+  | { readonly status: "failed"; readonly error: HandlerError };
+
+/** The channel of a caller. */
+export interface Origin {
+  readonly sourceNode: string;
+  /** By the name of the handler. */
+  readonly lanes: Map<string, Lane>;
+  /** Sends the answer, and calls `Dispatcher.release` when it has left or never will. It owns the bytes. */
+  answer(job: Job, answer: Answer): void;
+}
+
+/** The calls of one caller to one handler. Lanes take turns, so a flood or a slow handler delays no other call. */
+export interface Lane {
+  readonly name: string;
+  readonly waiting: CallQueue<Job>;
+  jobs: number;
+  unsentBytes: number;
+  hasTurn: boolean;
+}
+
+/** A call that this node has admitted. It counts until its handler has returned and its answer has left. */
+export class Job {
+  readonly origin: Origin;
+  readonly id: number;
+  state: "arriving" | "waiting" | "running" | "answering" | "over" = "arriving";
+  /** Of its request, and later of its answer. */
+  bytes: number;
+  payload = emptyBytes;
+  lane: Lane | undefined;
+  place: Place<Job> | undefined;
+  /** Why the answer can no longer arrive. */
+  givenUp: string | undefined;
+  onGivenUp: (() => void) | undefined;
+
+  constructor(origin: Origin, id: number, bytes: number) {
+    this.origin = origin;
+    this.id = id;
+    this.bytes = bytes;
+  }
+}
+
+/** Never throws. It calls `Dispatcher.finish` once, at once or later. */
+export type JobHandler = (job: Job) => void;
+
+/** Admits calls within the limits of this node, and starts their handlers in turns. */
+export class Dispatcher {
+  isDraining = false;
+  private readonly deps: CallDeps;
+  private readonly allowance: Allowance;
+  private readonly handlers = new Map<string, JobHandler>();
+  private readonly turns: CallQueue<Lane>;
+  private timer: Timer | undefined;
+
+  constructor(deps: CallDeps) {
+    const { servedCallsMax: calls, servedBytesMax: bytes } = deps.serf.options;
+    const report = (count: number) => deps.metrics.gauge("serf.calls.serving", count);
+    this.deps = deps;
+    this.allowance = new Allowance({ calls, bytes }, deps.timers, report);
+    this.turns = new CallQueue(deps.clock);
+  }
+
+  /** Returns a function that removes the handler. Throws INVALID_OPTION. */
+  add(name: string, handler: JobHandler): () => void {
+    if (this.handlers.has(name))
+      throw new SerfError("INVALID_OPTION", `the call "${name}" already has a handler. Remove it first`);
+    this.handlers.set(name, handler);
+    return () => {
+      if (this.handlers.get(name) === handler) this.handlers.delete(name);
+    };
+  }
+
+  /** Returns the job for a request of this length, or the reason for a refusal. */
+  admit(origin: Origin, id: number, bytes: number): Job | string {
+    const reason = this.whyRefused(origin.sourceNode, bytes);
+    if (reason !== undefined) this.deps.metrics.increment("serf.calls.refused");
+    else this.allowance.add(origin.sourceNode, 1, bytes);
+    return reason ?? new Job(origin, id, bytes);
+  }
+
+  /** The whole request has arrived. */
+  submit(job: Job, body: Uint8Array): void {
+    const { callBytesMax } = this.deps.serf.options;
+    const request = decodeCallRequest(body);
+    if (isRejected(request)) this.answer(job, refusal(request.detail));
+    else if (request.payload.length > callBytesMax) this.answer(job, refusal(tooLarge(callBytesMax)));
+    else {
+      const { lanes } = job.origin;
+      const lane = lanes.get(request.name) ?? this.createLane(request.name);
+      if (lane.jobs++ === 0) lanes.set(lane.name, lane);
+      job.state = "waiting";
+      job.payload = request.payload;
+      job.lane = lane;
+      job.place = lane.waiting.add(job);
+      this.offerTurn(lane);
+    }
+  }
+
+  /** The handler has returned. Its bytes are copied. */
+  finish(job: Job, result: Uint8Array | HandlerError): void {
+    assert(job.state === "running", "a handler returns once");
+    this.deps.metrics.increment("serf.calls.served");
+    if (job.givenUp !== undefined) this.release(job);
+    else if ("message" in result) this.answer(job, failure(result));
+    else {
+      this.resize(job, 0);
+      const problem = this.whyNoRoom(job.origin.sourceNode, result.length);
+      this.answer(job, problem ? failure({ message: problem }) : { status: "ok", payload: copyBytes(result) });
+    }
+  }
+
+  /** The answer can no longer arrive. A running handler is told, and still counts. */
+  giveUp(job: Job, reason: string): void {
+    job.givenUp ??= reason;
+    if (job.state === "running") job.onGivenUp?.();
+    else this.release(job);
+  }
+
+  release(job: Job): void {
+    const { lane, origin, state } = job;
+    if (state === "over") return;
+    job.state = "over";
+    this.allowance.add(origin.sourceNode, -1, -job.bytes);
+    if (lane === undefined) return;
+    if (state === "waiting") lane.waiting.giveUp(job.place!);
+    if (state === "answering") lane.unsentBytes -= job.bytes;
+    if (--lane.jobs === 0) origin.lanes.delete(lane.name);
+    else this.offerTurn(lane);
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.allowance.stop();
+  }
+
+  private whyRefused(sourceNode: string, bytes: number): string | undefined {
+    const { callBytesMax, servedBytesMax, servedCallsMax } = this.deps.serf.options;
+    if (this.isDraining) return "the member has left";
+    if (bytes > 1 + callNameBytesMax + callBytesMax) return tooLarge(callBytesMax);
+    const excess = this.allowance.findExcess(sourceNode, bytes);
+    if (excess === undefined) return undefined;
+    const limit = excess === "calls" ? `servedCallsMax is ${servedCallsMax}` : `servedBytesMax is ${servedBytesMax}`;
+    return `the member is busy: its ${limit}`;
+  }
+
+  private whyNoRoom(sourceNode: string, bytes: number): string | undefined {
+    const { callBytesMax, servedBytesMax } = this.deps.serf.options;
+    if (bytes > callBytesMax) return `the answer has ${bytes} bytes, and callBytesMax is ${callBytesMax}`;
+    if (bytes <= smallAnswerBytes || this.allowance.hasRoomFor(sourceNode, bytes)) return undefined;
+    return `the member has no room for an answer of ${bytes} bytes: its servedBytesMax is ${servedBytesMax}`;
+  }
+
+  private createLane(name: string): Lane {
+    return { name, waiting: new CallQueue(this.deps.clock), jobs: 0, unsentBytes: 0, hasTurn: false };
+  }
+
+  private offerTurn(lane: Lane): void {
+    if (lane.hasTurn || lane.waiting.size === 0 || lane.unsentBytes > unsentBytesMax) return;
+    lane.hasTurn = true;
+    this.turns.add(lane);
+    this.timer ??= this.deps.timers.after(0, () => this.startGroup());
+  }
+
+  /** A timer calls it, so a handler can use any method of the node. */
+  private startGroup(): void {
+    const { clock, serf, timers } = this.deps;
+    const endMs = clock.monotonicMs() + groupMsMax;
+    for (let count = 0; count < groupCallsMax && this.turns.size > 0; count++) {
+      const lane = this.turns.take()!;
+      const job = lane.waiting.take();
+      if (job !== undefined) this.start(job, this.handlers.get(lane.name));
+      lane.hasTurn = false;
+      this.offerTurn(lane);
+      if (clock.monotonicMs() > endMs) break;
+    }
+    const goesOn = this.turns.size > 0 && serf.state !== "shutdown";
+    this.timer = goesOn ? timers.after(0, () => this.startGroup()) : undefined;
+  }
+
+  private start(job: Job, handler: JobHandler | undefined): void {
+    job.state = "running";
+    if (handler === undefined) this.answer(job, { status: "no-handler", payload: emptyBytes });
+    else handler(job);
+  }
+
+  private answer(job: Job, answer: Answer): void {
+    this.resize(job, answer.status === "ok" ? answer.payload.length : 0);
+    job.state = "answering";
+    job.payload = emptyBytes;
+    if (job.lane !== undefined) job.lane.unsentBytes += job.bytes;
+    job.origin.answer(job, answer);
+  }
+
+  private resize(job: Job, bytes: number): void {
+    if (bytes !== job.bytes) this.allowance.add(job.origin.sourceNode, 0, bytes - job.bytes);
+    job.bytes = bytes;
+  }
+}
+
+function tooLarge(callBytesMax: number): string {
+  return `the member's callBytesMax is ${callBytesMax}`;
+}
+
+function refusal(reason: string): Answer {
+  return { status: "refused", payload: utf8Encode(reason) };
+}
+
+function failure({ code, message }: HandlerError): Answer {
+  return { status: "failed", error: { code, message: message.slice(0, reasonLengthMax) } };
+}

@@ -1,0 +1,132 @@
+import { viewBytes } from "../../base/bytes.ts";
+import type { Channel } from "../../memberlist/channels/channel.ts";
+import { type RecordKind, recordHeadBytes, writeRecordHead } from "../../wire/call-records.ts";
+import { frameBodyBytesMax } from "../../wire/channel-frames.ts";
+import { CallQueue, type Place } from "./call-queue.ts";
+import type { CallDeps } from "./deps.ts";
+
+/** The largest body of each lane but the last. The lanes take turns, so large bodies delay no smaller ones. */
+const laneBytesMax = [4 * 1024, 256 * 1024];
+
+/** For all batches that a channel sends at once. */
+let scratch: Uint8Array | undefined;
+
+export interface Outgoing {
+  readonly kind: RecordKind;
+  readonly id: number;
+  readonly body: Uint8Array;
+  /** Called when the channel has the whole body, so that the peer may act on it. */
+  readonly sent?: () => void;
+}
+
+/** A record on its way to the channel. */
+export interface Ticket {
+  readonly record: Outgoing;
+  readonly lane: Lane;
+  place: Place<Ticket> | undefined;
+  state: "waiting" | "begun" | "sent" | "withdrawn";
+  sentBytes: number;
+}
+
+interface Lane {
+  readonly waiting: CallQueue<Ticket>;
+  begun: Ticket | undefined;
+}
+
+/** Writes records into batches. They wait here and not in the channel, where they could not be overtaken or withdrawn. */
+export class RecordOutbox {
+  private readonly deps: CallDeps;
+  /** Always first: records about calls, which are short. */
+  private readonly notices: Lane;
+  private readonly lanes: Lane[];
+  /** Undefined while there is none with room. */
+  private channel: Channel | undefined;
+  private isPlanned = false;
+  private turn = 0;
+
+  constructor(deps: CallDeps) {
+    const createLane = (): Lane => ({ waiting: new CallQueue(deps.clock), begun: undefined });
+    this.deps = deps;
+    this.notices = createLane();
+    this.lanes = [createLane(), ...laneBytesMax.map(createLane)];
+  }
+
+  get noticeCount(): number {
+    return this.notices.waiting.size;
+  }
+
+  /** Call it when the channel has opened or drained. */
+  sendTo(channel: Channel): void {
+    this.channel = channel;
+    this.flush();
+  }
+
+  add(record: Outgoing): Ticket {
+    const index = laneBytesMax.findIndex((bytesMax) => record.body.length <= bytesMax);
+    return this.enqueue(this.lanes.at(index)!, record);
+  }
+
+  addNotice(record: Outgoing): void {
+    this.enqueue(this.notices, record);
+  }
+
+  /** Sends no more of the record. */
+  withdraw(ticket: Ticket): void {
+    if (ticket.state === "waiting") ticket.lane.waiting.giveUp(ticket.place!);
+    else if (ticket.state === "begun") ticket.lane.begun = undefined;
+    ticket.state = "withdrawn";
+  }
+
+  stop(): void {
+    this.channel = undefined;
+  }
+
+  private enqueue(lane: Lane, record: Outgoing): Ticket {
+    const ticket: Ticket = { record, lane, place: undefined, state: "waiting", sentBytes: 0 };
+    ticket.place = lane.waiting.add(ticket);
+    if (!this.isPlanned && this.channel !== undefined) {
+      this.isPlanned = true;
+      this.deps.soon(() => {
+        this.isPlanned = false;
+        this.flush();
+      });
+    }
+    return ticket;
+  }
+
+  private flush(): void {
+    while (this.channel !== undefined) {
+      scratch ??= new Uint8Array(frameBodyBytesMax);
+      let length = fill(scratch, 0, this.notices);
+      this.turn = (this.turn + 1) % this.lanes.length;
+      for (let step = 0; step < this.lanes.length; step++)
+        length = fill(scratch, length, this.lanes[(this.turn + step) % this.lanes.length]!);
+      if (length === 0) return;
+      if (this.channel.send(viewBytes(scratch, 0, length))) continue;
+      scratch = undefined;
+      this.channel = undefined;
+    }
+  }
+}
+
+/** Writes records of the lane from `start` on, until it is empty or the batch is full. Returns their end. */
+function fill(batch: Uint8Array, start: number, lane: Lane): number {
+  let at = start;
+  while (at + recordHeadBytes < batch.length) {
+    const ticket = lane.begun ?? lane.waiting.take();
+    if (ticket === undefined) break;
+    const { kind, id, body, sent } = ticket.record;
+    const { sentBytes } = ticket;
+    writeRecordHead(batch, at, ticket.state === "begun" ? "more" : kind, id, body.length - sentBytes);
+    at += recordHeadBytes;
+    const pieceBytes = Math.min(body.length - sentBytes, batch.length - at);
+    batch.set(pieceBytes === body.length ? body : viewBytes(body, sentBytes, sentBytes + pieceBytes), at);
+    at += pieceBytes;
+    ticket.sentBytes += pieceBytes;
+    const isWhole = ticket.sentBytes === body.length;
+    ticket.state = isWhole ? "sent" : "begun";
+    lane.begun = isWhole ? undefined : ticket;
+    if (isWhole) sent?.();
+  }
+  return at;
+}

@@ -1,0 +1,151 @@
+/** Streams of the library, in a test cluster. */
+
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { Readable } from "node:stream";
+import { buffer, text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import { expect, test } from "vitest";
+import type { MemberStream } from "../../src/index.ts";
+import { outcome, setUp } from "./call-cluster.ts";
+
+test("later changes to a buffer do not change what a call or a stream carries", async () => {
+  const { a, b } = await setUp();
+  const bytes = Buffer.from("aa");
+  b.serve("echo", ({ payload }) => payload);
+  b.serveStream("echo", ({ stream }) => pipeline(stream, stream));
+  const answer = a.call("b", "echo", bytes);
+  bytes.fill("b");
+  const stream = await a.openStream("b", "echo");
+  stream.write(bytes);
+  stream.cork();
+  stream.write(bytes.fill("c"));
+  stream.end(bytes.fill("d"));
+  bytes.fill("e");
+  expect([`${await answer}`, await text(stream)]).toEqual(["aa", "bbccdd"]);
+});
+
+test("a pipeline waits for a slow reader, and ends when the reader has everything", async () => {
+  const { cluster, a, b } = await setUp();
+  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
+  const chunks: Buffer[] = [];
+  function* produce() {
+    while (chunks.length < 60) yield chunks[chunks.push(randomBytes(100_000)) - 1]!;
+  }
+  const sent = pipeline(produce, await a.openStream("b", "file"));
+  await cluster.advance(60_000);
+  expect(chunks.length).toBeLessThan(20);
+  expect((await buffer(await accepted)).equals(Buffer.concat(chunks))).toBe(true);
+  await sent;
+  expect(chunks.length).toBe(60);
+});
+
+test("an upload fails if its handler fails after the last byte", async () => {
+  const { a, b, sleep } = await setUp();
+  b.serveStream("file", async ({ stream }) => {
+    await text(stream);
+    await sleep(1_000);
+    throw new Error("disk full");
+  });
+  await expect(pipeline(Readable.from(["x"]), await a.openStream("b", "file"))).rejects.toThrow(
+    'the stream "file" to b failed: disk full',
+  );
+});
+
+test("the opener gets the error that a handler throws while it reads", async () => {
+  const { a, b } = await setUp();
+  b.serveStream("file", async ({ stream }) => {
+    for await (const chunk of stream) throw new Error(`cannot store ${chunk}`);
+  });
+  await expect(pipeline(["x"], await a.openStream("b", "file"))).rejects.toThrow("cannot store x");
+});
+
+test("uploads, downloads and answers close both ends without an error", async () => {
+  const { a, b } = await setUp();
+  const closed: Promise<unknown>[] = [];
+  const watch = (stream: MemberStream) => {
+    closed.push(once(stream, "close"));
+    return stream;
+  };
+  const large = "x".repeat(2_000_000);
+  b.serveStream("up", ({ stream }) => text(watch(stream)));
+  b.serveStream("down", ({ stream }) => pipeline(Readable.from([large]), watch(stream)));
+  b.serveStream("both", async ({ stream }) => pipeline(Readable.from([await text(watch(stream))]), stream));
+  for (let i = 0; i < 130; i++) await pipeline(Readable.from(["x"]), watch(await a.openStream("b", "up")));
+  expect((await text(watch(await a.openStream("b", "down")))).length).toBe(large.length);
+  const both = watch(await a.openStream("b", "both"));
+  await pipeline(Readable.from([large]), both);
+  expect((await text(both)).length).toBe(large.length);
+  await Promise.all(closed);
+});
+
+test("a stream that is cut off fails, and does not seem to end", async () => {
+  const { cluster, a, b } = await setUp();
+  expect(await outcome(a.openStream("b", "half"))).toBe("NOT_SUPPORTED");
+  b.serveStream("half", ({ stream }) => stream.write("half"));
+  const controller = new AbortController();
+  const aborted = outcome(text(await a.openStream("b", "half", { signal: controller.signal })));
+  const read = outcome(text(await a.openStream("b", "half")));
+  controller.abort({ code: "mine" });
+  await cluster.advance(100);
+  cluster.crash(b);
+  expect([await aborted, await read]).toEqual(["mine", "CALL_RESULT_UNKNOWN"]);
+});
+
+test.each([10, 100_000, 3_000_000])(
+  "%i bytes that were written and ended outlast the writer's destroy",
+  async (size) => {
+    const { cluster, a, b } = await setUp();
+    b.serveStream("file", ({ stream }) => {
+      stream.write(Buffer.alloc(size / 2));
+      stream.end(Buffer.alloc(size / 2)).destroy();
+    });
+    const errors: Error[] = [];
+    const stream = (await a.openStream("b", "file")).on("error", (error) => errors.push(error));
+    stream.write("a request");
+    const closed = once(stream, "close");
+    await cluster.advance(10_000);
+    expect((await buffer(stream)).length).toBe(size);
+    await closed;
+    expect(errors).toEqual([]);
+  },
+);
+
+test("a signal ends an upload although it was ended, and the reader sees no end", async () => {
+  const { cluster, a, b } = await setUp();
+  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
+  const stop = new AbortController();
+  (await a.openStream("b", "file", { signal: stop.signal })).on("error", () => {}).end(Buffer.alloc(3_000_000));
+  const read = outcome(buffer(await accepted));
+  stop.abort();
+  await cluster.advance(1_000);
+  expect(await read).toBe("CALL_FAILED");
+});
+
+test("early answers leak no stream, also if they are read late", async () => {
+  const { cluster, a, b } = await setUp();
+  b.serveStream("file", ({ stream }) => void stream.end("quota exceeded"));
+  const streams: MemberStream[] = [];
+  for (let count = 0; count < 300; count++) streams.push((await a.openStream("b", "file")).end("a small file"));
+  await cluster.advance(10_000);
+  const answers = await Promise.all(streams.map((stream) => text(stream)));
+  expect([...new Set(answers), streams.every(({ destroyed }) => destroyed)]).toEqual(["quota exceeded", true]);
+});
+
+test.each([1, 3_000_000])("an upload of %i bytes fails if its handler answers without reading it", async (size) => {
+  const { a, b } = await setUp();
+  b.serveStream("file", ({ stream }) => void stream.end("quota exceeded"));
+  await expect(pipeline([Buffer.alloc(size)], await a.openStream("b", "file"))).rejects.toThrow("without reading");
+});
+
+test("a handler that has answered and returned can still begin to read", async () => {
+  const { a, b, sleep } = await setUp();
+  const stored = new Promise((resolve) =>
+    b.serveStream("file", ({ stream }) => {
+      stream.end("go on");
+      void sleep(1_000).then(() => resolve(text(stream)));
+    }),
+  );
+  await pipeline(["the file"], await a.openStream("b", "file"));
+  expect(await stored).toBe("the file");
+});

@@ -42,6 +42,18 @@ onB.socket.emit("say", "still here");
 await eventually("a message after the kill", () => onB.heard.length > 0 && onC.heard.length > 0);
 assert.deepEqual([onB.heard.pop(), onC.heard.pop()], ["still here", "still here"]);
 
-await checkRoom(onB, onC, connect(await startCopy("d", { JOIN: b.address }), "blue"));
+const d = await startCopy("d", { JOIN: b.address });
+const onD = connect(d, "blue");
+await checkRoom(onB, onC, onD);
+
+// Values with `toJSON` look the same on all servers.
+onB.socket.emit("introduce");
+await eventually("an introduction", () => [onB, onC, onD].every(({ heard }) => heard.length > 0));
+for (const { heard } of [onB, onC, onD])
+  assert.deepEqual(heard.splice(0), [{ server: "b", since: "1970-01-01T00:00:00.000Z" }]);
+
+// `fetchSockets` never fails while a server leaves.
+d.child.kill("SIGTERM");
+while (d.child.exitCode === null) assert.deepEqual((await onB.ask("servers")).slice(0, 2), ["b", "c"]);
 assert.deepEqual(outsider.heard, []);
 process.exit(0);

@@ -26,6 +26,10 @@ io.on("connection", (socket) => {
   socket.data = NAME;
   void socket.join(room);
   socket.on("say", (message) => io.to(room).emit("said", message));
+  socket.on("introduce", () => {
+    const user = { server: NAME, token: "secret", toJSON: () => ({ server: NAME, since: new Date(0) }) };
+    io.to(room).emit("said", user);
+  });
 
   const answer = (event: string, work: () => Promise<unknown>) =>
     socket.on(event, (reply) => {

@@ -9,7 +9,7 @@ import { type BenchServer, compare, startServer, stopServers } from "./setup.ts"
 /** Broadcasts 500 bytes to a client on each of three servers. Resolves with the number of suspicions. */
 export async function benchBroadcasts(): Promise<number> {
   if (spawnSync("redis-server", ["--version"]).status !== 0) {
-    console.log("| Socket.IO: skipped, because redis-server is not installed | | | |");
+    console.log("| Socket.IO: skipped, because redis-server is not installed | | | | |");
     return 0;
   }
   const sandbox = new Sandbox();
@@ -24,7 +24,9 @@ export async function benchBroadcasts(): Promise<number> {
   const reference = await Promise.all(ours.map(() => startServer("redis", port)));
   const clients = [await connect(ours), await connect(reference)];
   for (const count of [1, 200])
-    await compare(`Socket.IO broadcasts, ${count} at a time`, 1, ...clients.map((all) => () => burst(all, count)));
+    await compare("Socket.IO broadcasts", count, 1, () => burst(clients[0]!, count), {
+      Redis: () => burst(clients[1]!, count),
+    });
   const suspicions = await stopServers([...ours, ...reference]);
   await sandbox.close();
   return suspicions;

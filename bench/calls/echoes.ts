@@ -3,11 +3,13 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { Agent, request } from "node:https";
 import { createSecureContext } from "node:tls";
-import { compare, startNode, startServer, stopServers } from "./setup.ts";
+import { Client, credentials } from "@grpc/grpc-js";
+import { compare, grpcEcho, startNode, startServer, stopServers } from "./setup.ts";
 
 /** Sends bytes to another process and back. Resolves with the number of suspicions. */
 export async function benchEchoes(): Promise<number> {
-  const args = "req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=bench -addext subjectAltName=IP:127.0.0.1";
+  const args =
+    "req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=bench -addext subjectAltName=IP:127.0.0.1,DNS:bench";
   const pem = execFileSync("openssl", args.split(" "), { encoding: "utf8", stdio: "pipe" });
   const server = await startServer("echo", pem);
   const { node, suspicions } = await startNode(server.address);
@@ -22,13 +24,28 @@ export async function benchEchoes(): Promise<number> {
       });
       sent.on("error", reject).end(payload);
     });
+  const grpc = new Client(`127.0.0.1:${server.grpcPort}`, credentials.createSsl(Buffer.from(pem)), {
+    "grpc.ssl_target_name_override": "bench",
+    "grpc.enable_http_proxy": 0,
+    "grpc.enable_channelz": 0,
+  });
+  const invoke = (payload: Buffer) =>
+    new Promise<Buffer>((resolve, reject) => {
+      const { path, requestSerialize, responseDeserialize } = grpcEcho;
+      grpc.makeUnaryRequest(path, requestSerialize, responseDeserialize, payload, (error, answer) =>
+        error ? reject(error) : resolve(answer!),
+      );
+    });
   for (const payload of [randomBytes(100), randomBytes(50_000)]) {
-    const sides = [call, post].map((echo) => async () => {
+    const side = (echo: (payload: Buffer) => Promise<Buffer>) => async () => {
       assert(payload.equals(await echo(payload)));
       return 1;
-    });
-    for (const width of [1, 32]) await compare(`Calls of ${payload.length} bytes, ${width} at a time`, width, ...sides);
+    };
+    const references = { "`node:https`": side(post), gRPC: side(invoke) };
+    for (const width of [1, 32])
+      await compare(`calls of ${payload.length} bytes`, width, width, side(call), references);
   }
+  grpc.close();
   const count = suspicions() + (await stopServers([server]));
   await node.shutdown();
   return count;

@@ -4,18 +4,20 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { Server as GrpcServer, ServerCredentials, type sendUnaryData } from "@grpc/grpc-js";
 import { createAdapter as createRedisAdapter } from "@socket.io/redis-adapter";
 import { Redis } from "ioredis";
 import { Server } from "socket.io";
 import { createAdapter } from "../../examples/socket-io/adapter.ts";
-import { startNode } from "./setup.ts";
+import { grpcEcho, startNode } from "./setup.ts";
 
 const [role, argument = ""] = process.argv.slice(2);
 const { node, address, suspicions } = await startNode(role === "serf" ? argument : "");
 const server = role === "echo" ? serveEchoes() : serveBroadcasts();
 await once(server.listen(0, "127.0.0.1"), "listening");
 process.on("message", () => process.send!(suspicions())).on("disconnect", () => process.exit(0));
-process.send!({ address, port: (server.address() as AddressInfo).port });
+const grpcPort = role === "echo" ? await serveGrpc() : 0;
+process.send!({ address, grpcPort, port: (server.address() as AddressInfo).port });
 
 function serveEchoes() {
   node.serve("echo", ({ payload }) => payload);
@@ -23,6 +25,17 @@ function serveEchoes() {
     const chunks: Buffer[] = [];
     request.on("data", (chunk) => chunks.push(chunk)).on("end", () => response.end(Buffer.concat(chunks)));
   });
+}
+
+function serveGrpc(): Promise<number> {
+  const grpc = new GrpcServer({ "grpc.enable_channelz": 0 });
+  const echo = ({ request }: { request: Buffer }, done: sendUnaryData<Buffer>) => done(null, request);
+  grpc.addService({ echo: grpcEcho }, { echo });
+  const pem = Buffer.from(argument);
+  const tls = ServerCredentials.createSsl(null, [{ private_key: pem, cert_chain: pem }]);
+  return new Promise((resolve, reject) =>
+    grpc.bindAsync("127.0.0.1:0", tls, (error, port) => (error ? reject(error) : resolve(port))),
+  );
 }
 
 function serveBroadcasts() {

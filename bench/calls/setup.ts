@@ -11,6 +11,18 @@ export const library: typeof import("../../src/index.ts") = await import(
 
 const rounds = 5;
 
+const same = (bytes: Buffer) => bytes;
+/** Without Protocol Buffers, so that all sides carry the same bytes and encode nothing. */
+export const grpcEcho = {
+  path: "/bench.Echo/Echo",
+  requestStream: false,
+  responseStream: false,
+  requestSerialize: same,
+  requestDeserialize: same,
+  responseSerialize: same,
+  responseDeserialize: same,
+};
+
 export async function startNode(seed = "") {
   let suspicions = 0;
   const count = (_level: string, line: string) => {
@@ -32,6 +44,7 @@ export interface BenchServer {
   readonly child: ChildProcess;
   /** Of HTTPS or Socket.IO. */
   readonly port: number;
+  readonly grpcPort: number;
   /** Of its node. */
   readonly address: string;
 }
@@ -54,22 +67,52 @@ export async function stopServers(servers: readonly BenchServer[]): Promise<numb
   return suspicions;
 }
 
-/** Prints a row. Each function does some work, and resolves with the number of operations. One round warms up. */
-export async function compare(what: string, width: number, ...sides: (() => Promise<number>)[]): Promise<void> {
-  const rates = sides.map((): number[] => []);
+/** Does some work, and resolves with the number of operations. */
+type Work = () => Promise<number>;
+
+/** Prints a row for each reference. `width` loops run at once, each with `atATime / width` operations. One round warms up. */
+export async function compare(
+  what: string,
+  atATime: number,
+  width: number,
+  ours: Work,
+  references: Record<string, Work>,
+) {
+  const sides = [ours, ...Object.values(references)];
+  const all = sides.map((): Round[] => []);
   for (let round = 0; round <= rounds; round++)
-    for (const [index, work] of sides.entries()) rates[index]!.push(await rateOf(work, width));
-  const [ours = 0, reference = 0] = rates.map((all) => all.slice(1).sort((a, b) => a - b)[rounds >> 1]);
-  console.log(`| ${what} | ${withUnit(ours, "")}| ${withUnit(reference, "")}| ${(ours / reference).toFixed(2)} |`);
+    for (const [index, work] of sides.entries()) all[index]!.push(await measure(work, width));
+  const [own, ...others] = all.map(summarize);
+  for (const [index, name] of Object.keys(references).entries()) {
+    const ratio = (own!.rate / others[index]!.rate).toFixed(2);
+    console.log(`| ${what}, beside ${name} | ${atATime} | ${own!.text} | ${others[index]!.text} | ${ratio} |`);
+  }
 }
 
-async function rateOf(work: () => Promise<number>, width: number): Promise<number> {
+interface Round {
+  readonly rate: number;
+  readonly timesMs: readonly number[];
+}
+
+function summarize([_warmUp, ...counted]: readonly Round[]) {
+  const rate = counted.map((round) => round.rate).sort((a, b) => a - b)[rounds >> 1]!;
+  const timesMs = Float64Array.from(counted.flatMap((round) => round.timesMs)).sort();
+  return { rate, text: `${withUnit(rate, "")}(${timesMs[Math.floor(0.99 * timesMs.length)]!.toPrecision(2)} ms)` };
+}
+
+async function measure(work: Work, width: number): Promise<Round> {
   const startMs = performance.now();
+  const timesMs: number[] = [];
+  let count = 0;
   const repeat = async () => {
-    let count = 0;
-    while (performance.now() - startMs < 700) count += await work();
-    return count;
+    for (let beganMs = startMs; beganMs - startMs < 700; ) {
+      const done = await work();
+      const nowMs = performance.now();
+      count += done;
+      timesMs.push(nowMs - beganMs);
+      beganMs = nowMs;
+    }
   };
-  const counts = await Promise.all(Array.from({ length: width }, repeat));
-  return (1_000 * counts.reduce((sum, count) => sum + count)) / (performance.now() - startMs);
+  await Promise.all(Array.from({ length: width }, repeat));
+  return { rate: (1_000 * count) / (performance.now() - startMs), timesMs };
 }

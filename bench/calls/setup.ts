@@ -97,7 +97,10 @@ interface Round {
 function summarize([_warmUp, ...counted]: readonly Round[]) {
   const rate = counted.map((round) => round.rate).sort((a, b) => a - b)[rounds >> 1]!;
   const timesMs = Float64Array.from(counted.flatMap((round) => round.timesMs)).sort();
-  return { rate, text: `${withUnit(rate, "")}(${timesMs[Math.floor(0.99 * timesMs.length)]!.toPrecision(2)} ms)` };
+  return {
+    rate,
+    text: `${withUnit(rate, "")}(${Number(timesMs[Math.floor(0.99 * timesMs.length)]!.toPrecision(2))} ms)`,
+  };
 }
 
 async function measure(work: Work, width: number): Promise<Round> {

@@ -131,9 +131,21 @@ export function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 
+const slabBytes = 32 * 1024;
+let slab = new ArrayBuffer(0);
+let slabFreeBytes = 0;
+
+/** Returns zeroed bytes for a short use. Small ones share a buffer, because V8 is slow to allocate and collect each. */
+export function transientBytes(length: number): Uint8Array {
+  if (length > slabBytes / 8) return new Uint8Array(length);
+  if (length > slabFreeBytes) [slab, slabFreeBytes] = [new ArrayBuffer(slabBytes), slabBytes];
+  slabFreeBytes -= length;
+  return new Uint8Array(slab, slabFreeBytes, length);
+}
+
 /** Also true for bytes from another realm, such as that of a test runner. */
 export function isBytes(value: unknown): value is Uint8Array {
-  return Object.prototype.toString.call(value) === "[object Uint8Array]";
+  return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
 }
 
 export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {

@@ -91,6 +91,8 @@ export interface Stream {
   /** Bytes passed to `write` that have not been sent yet. */
   readonly pendingBytes: number;
   write(bytes: Uint8Array): void;
+  /** Does the same as writing the parts joined, without that copy. */
+  writeParts?(parts: readonly Uint8Array[]): void;
   /** Ends this direction after all written bytes are sent. The other direction stays open. */
   end(): void;
   /**

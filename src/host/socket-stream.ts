@@ -68,6 +68,12 @@ export class SocketStream implements Stream {
     if (this.socket.writable && bytes.length > 0) this.socket.write(bytes);
   }
 
+  writeParts(parts: readonly Uint8Array[]): void {
+    this.socket.cork();
+    for (const part of parts) this.write(part);
+    this.socket.uncork();
+  }
+
   end(): void {
     if (this.socket.writable) this.socket.end();
   }

@@ -30,11 +30,12 @@ export class EchoCalls {
     const handlers = new Set<Timer>();
     this.clients.set(node, client);
     dispatcher.add(name, (job) => {
-      const call = this.calls[readUint32(job.payload, 0)]!;
+      const { payload } = job;
+      const call = this.calls[readUint32(payload, 0)]!;
       this.notify((checker) => checker.callServed?.(call, node));
       const timer = timers.after(call.handlerMs ?? 0, () => {
         handlers.delete(timer);
-        dispatcher.finish(job, job.payload);
+        dispatcher.finish(job, payload);
       });
       handlers.add(timer);
     });

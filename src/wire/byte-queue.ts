@@ -8,6 +8,13 @@ export class ByteQueue {
   bytes: Uint8Array = emptyBytes;
   start = 0;
   end = 0;
+  private readonly reusesMemory: boolean;
+  private spare = emptyBytes;
+
+  /** With `reusesMemory`, views are valid only until the next `push`. */
+  constructor({ reusesMemory = false } = {}) {
+    this.reusesMemory = reusesMemory;
+  }
 
   get length(): number {
     return this.end - this.start;
@@ -40,7 +47,8 @@ export class ByteQueue {
   }
 
   private move(capacityBytes: number): void {
-    const moved = new Uint8Array(capacityBytes);
+    const moved = this.spare.length >= capacityBytes ? this.spare : new Uint8Array(capacityBytes);
+    if (this.reusesMemory) this.spare = moved;
     moved.set(this.bytes.subarray(this.start, this.end));
     this.end -= this.start;
     this.start = 0;

@@ -1,6 +1,6 @@
 /** The messages of calls on a channel. Encoding copies the payload, and decoding returns a view. */
 
-import { concatBytes, utf8Decode, utf8Encode, viewBytes } from "../base/bytes.ts";
+import { concatBytes, transientBytes, utf8Decode, utf8Encode, viewBytes } from "../base/bytes.ts";
 import { type Rejected, rejected } from "../base/rejected.ts";
 
 /** The service of 0.3.0, whose channels carry one call at a time. See also `call-records`. */
@@ -20,9 +20,17 @@ export interface CallAnswer {
   readonly payload: Uint8Array;
 }
 
+/** Calls come in runs of one name, and encoding it would be a good part of their cost. */
+let lastName = { text: "", bytes: utf8Encode("") };
+
 export function encodeCallRequest({ name, payload }: CallRequest): Uint8Array {
-  const nameBytes = utf8Encode(name);
-  return concatBytes(Uint8Array.of(nameBytes.length), nameBytes, payload);
+  if (name !== lastName.text) lastName = { text: name, bytes: utf8Encode(name) };
+  const { bytes } = lastName;
+  const request = transientBytes(1 + bytes.length + payload.length);
+  request[0] = bytes.length;
+  request.set(bytes, 1);
+  request.set(payload, 1 + bytes.length);
+  return request;
 }
 
 export function decodeCallRequest(message: Uint8Array): CallRequest | Rejected {

@@ -6,7 +6,7 @@
  * nonce is the number of the frame. So a frame opens in one place only: it cannot be replayed, reflected or reordered.
  */
 
-import { concatBytes, readUint32, utf8Encode, viewBytes, writeUint32 } from "../base/bytes.ts";
+import { concatBytes, readUint32, transientBytes, utf8Encode, viewBytes, writeUint32 } from "../base/bytes.ts";
 import { isRejected, type Rejected, rejected } from "../base/rejected.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { SequenceCipher, tagBytes } from "./cipher.ts";
@@ -47,9 +47,7 @@ const encryptedFlag = 128;
 export class FrameCodec {
   private readonly outgoing: SequenceCipher;
   private readonly incoming: SequenceCipher;
-  private readonly queue = new ByteQueue();
-  /** For all sent frames: V8 has to move each new array off its heap before the cipher can read it. */
-  private readonly head = new Uint8Array(headBytes);
+  private readonly queue = new ByteQueue({ reusesMemory: true });
   private sentCount = 0;
   private receivedCount = 0;
 
@@ -61,15 +59,18 @@ export class FrameCodec {
   }
 
   /** Without `key`, the frame is plain text. */
-  seal({ kind, credit, body }: Frame, key: Uint8Array | undefined): Uint8Array {
-    const { head } = this;
+  seal(frame: Frame, key: Uint8Array | undefined): Uint8Array {
+    return concatBytes(...this.sealInParts(frame, key));
+  }
+
+  /** Does the same without joining the parts, none of which shares memory with the body. */
+  sealInParts({ kind, credit, body }: Frame, key: Uint8Array | undefined): readonly Uint8Array[] {
+    const head = transientBytes(headBytes);
     writeUint32(head, 0, body.length);
     head[0] = frameKinds.indexOf(kind) + (key === undefined ? 0 : encryptedFlag);
     writeUint32(head, 4, credit);
     const number = this.sentCount++;
-    return key === undefined
-      ? concatBytes(head, body)
-      : concatBytes(head, ...this.outgoing.seal(number, head, body, key));
+    return key === undefined ? [concatBytes(head, body)] : [head, ...this.outgoing.seal(number, head, body, key)];
   }
 
   /** Adds received bytes, and owns them from now on. */

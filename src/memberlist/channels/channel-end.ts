@@ -248,11 +248,15 @@ export class ChannelEnd implements Channel, StreamHandler {
 
   private write(kind: FrameKind, body = emptyBytes): void {
     const { envelopes, metrics } = this.deps;
-    const bytes = this.codec!.seal({ kind, credit: this.takenBytes, body }, envelopes.sealing().keys[0]);
+    const parts = this.codec!.sealInParts({ kind, credit: this.takenBytes, body }, envelopes.sealing().keys[0]);
     this.receivedBytes -= this.takenBytes;
     this.takenBytes = 0;
-    metrics.increment("memberlist.tcp.sent", bytes.length);
-    this.stream!.write(bytes);
+    metrics.increment(
+      "memberlist.tcp.sent",
+      parts.reduce((sum, { length }) => sum + length, 0),
+    );
+    if (this.stream!.writeParts !== undefined) this.stream!.writeParts(parts);
+    else this.stream!.write(concatBytes(...parts));
   }
 
   /** Silence is counted in heartbeats, so that a pause of this process does not look like one of the peer. */

@@ -48,11 +48,12 @@ export class CallClient {
   send(member: string, request: Uint8Array, done: (outcome: Uint8Array | Failure) => void): () => void {
     const { clock, metrics, serf } = this.deps;
     const beganMs = clock.monotonicMs();
+    const bytes = request.length;
     let isOver = false;
     const end = (outcome: Uint8Array | Failure | undefined): void => {
       if (isOver) return;
       isOver = true;
-      this.allowance.add(member, -1, -request.length);
+      this.allowance.add(member, -1, -bytes);
       if (outcome === undefined) metrics.increment("serf.calls.givenUp");
       else if (!("code" in outcome)) metrics.sample("serf.calls.duration", clock.monotonicMs() - beganMs);
       else if (outcome.code === "CALL_FAILED") metrics.increment("serf.calls.failed");
@@ -62,7 +63,7 @@ export class CallClient {
     };
     const call: Call = { request, done: end, giveUp: noEffect };
     metrics.increment("serf.calls.made");
-    this.allowance.add(member, 1, request.length);
+    this.allowance.add(member, 1, bytes);
     // A node that has just started does not know the members yet.
     if (serf.member(member) !== undefined) this.route(member, call);
     else serf.joining.whenTried(() => isOver || this.route(member, call));

@@ -21,7 +21,8 @@ const reasonBytesMax = 8 * 1024;
 
 /** A call on its way. */
 export interface Call {
-  readonly request: Uint8Array;
+  /** Empty once it is sent. */
+  request: Uint8Array;
   done(outcome: Uint8Array | Failure): void;
   /** Set by whoever carries the call. It ends the call without `done`. */
   giveUp: () => void;
@@ -64,7 +65,10 @@ export class CallLink implements RecordListener {
 
   send(call: Call): void {
     const id = ++this.lastId;
-    const ticket = this.outbox.add({ kind: "request", id, body: call.request });
+    const sent = (): void => {
+      call.request = emptyBytes;
+    };
+    const ticket = this.outbox.add({ kind: "request", id, body: call.request, sent });
     this.calls.set(id, { call, ticket });
     call.giveUp = () => this.cancel(id);
   }

@@ -79,7 +79,11 @@ export class CallQueue<T> {
     this.size += 1;
   }
 
-  private unlink({ before, after }: Place<T>): void {
+  private unlink(place: Place<T>): void {
+    const { before, after } = place;
+    // A call that runs for long must not keep all later ones in memory.
+    place.before = undefined;
+    place.after = undefined;
     if (before === undefined) this.first = after;
     else before.after = after;
     if (after === undefined) this.last = before;

@@ -1,4 +1,4 @@
-import { copyBytes, emptyBytes, utf8Encode } from "../../base/bytes.ts";
+import { emptyBytes, transientBytes, utf8Encode } from "../../base/bytes.ts";
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
@@ -9,7 +9,7 @@ import { CallQueue, type Place } from "./call-queue.ts";
 import type { CallDeps } from "./deps.ts";
 
 /** After this many starts or this time, their answers leave, and the node reads its packets. */
-const groupCallsMax = 32;
+const groupCallsMax = 16;
 const groupMsMax = 1;
 /** While a lane has more bytes of unsent answers, it starts no handler. */
 const unsentBytesMax = 1024 * 1024;
@@ -60,7 +60,7 @@ export class Job {
   }
 }
 
-/** Never throws. It calls `Dispatcher.finish` once, at once or later. */
+/** Never throws, and reads `payload` at once. It calls `Dispatcher.finish` once, at once or later. */
 export type JobHandler = (job: Job) => void;
 
 /** Admits calls within the limits of this node, and starts their handlers in turns. */
@@ -125,7 +125,7 @@ export class Dispatcher {
     else {
       this.resize(job, 0);
       const problem = this.whyNoRoom(job.origin.sourceNode, result.length);
-      this.answer(job, problem ? failure({ message: problem }) : { status: "ok", payload: copyBytes(result) });
+      this.answer(job, problem ? failure({ message: problem }) : { status: "ok", payload: copyOf(result) });
     }
   }
 
@@ -201,6 +201,8 @@ export class Dispatcher {
     job.state = "running";
     if (handler === undefined) this.answer(job, { status: "no-handler", payload: emptyBytes });
     else handler(job);
+    // It would keep its whole batch in memory.
+    job.payload = emptyBytes;
   }
 
   private answer(job: Job, answer: Answer): void {
@@ -215,6 +217,12 @@ export class Dispatcher {
     if (bytes !== job.bytes) this.allowance.add(job.origin.sourceNode, 0, bytes - job.bytes);
     job.bytes = bytes;
   }
+}
+
+function copyOf(bytes: Uint8Array): Uint8Array {
+  const copy = transientBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
 }
 
 function tooLarge(callBytesMax: number): string {

@@ -21,16 +21,18 @@ export interface Outgoing {
 
 /** A record on its way to the channel. */
 export interface Ticket {
-  readonly record: Outgoing;
+  /** Undefined once it is sent. A small body would keep the whole buffer that it shares with others. */
+  record: Outgoing | undefined;
   readonly lane: Lane;
   place: Place<Ticket> | undefined;
-  state: "waiting" | "begun" | "sent" | "withdrawn";
+  state: "waiting" | "next" | "begun" | "sent" | "withdrawn";
   sentBytes: number;
 }
 
 interface Lane {
   readonly waiting: CallQueue<Ticket>;
-  begun: Ticket | undefined;
+  /** It has left the queue, and is not sent whole yet. */
+  next: Ticket | undefined;
 }
 
 /** Writes records into batches. They wait here and not in the channel, where they could not be overtaken or withdrawn. */
@@ -45,7 +47,7 @@ export class RecordOutbox {
   private turn = 0;
 
   constructor(deps: CallDeps) {
-    const createLane = (): Lane => ({ waiting: new CallQueue(deps.clock), begun: undefined });
+    const createLane = (): Lane => ({ waiting: new CallQueue(deps.clock), next: undefined });
     this.deps = deps;
     this.notices = createLane();
     this.lanes = [createLane(), ...laneBytesMax.map(createLane)];
@@ -73,7 +75,7 @@ export class RecordOutbox {
   /** Sends no more of the record. */
   withdraw(ticket: Ticket): void {
     if (ticket.state === "waiting") ticket.lane.waiting.giveUp(ticket.place!);
-    else if (ticket.state === "begun") ticket.lane.begun = undefined;
+    else if (ticket.lane.next === ticket) ticket.lane.next = undefined;
     ticket.state = "withdrawn";
   }
 
@@ -113,20 +115,30 @@ export class RecordOutbox {
 function fill(batch: Uint8Array, start: number, lane: Lane): number {
   let at = start;
   while (at + recordHeadBytes < batch.length) {
-    const ticket = lane.begun ?? lane.waiting.take();
+    const ticket = lane.next ?? lane.waiting.take();
     if (ticket === undefined) break;
-    const { kind, id, body, sent } = ticket.record;
+    const { kind, id, body, sent } = ticket.record!;
     const { sentBytes } = ticket;
+    // The receiver has to copy a body that comes in parts.
+    const recordBytes = recordHeadBytes + body.length;
+    if (sentBytes === 0 && recordBytes > batch.length - at && recordBytes <= batch.length) {
+      lane.next = ticket;
+      ticket.state = "next";
+      break;
+    }
     writeRecordHead(batch, at, ticket.state === "begun" ? "more" : kind, id, body.length - sentBytes);
     at += recordHeadBytes;
     const pieceBytes = Math.min(body.length - sentBytes, batch.length - at);
     batch.set(pieceBytes === body.length ? body : viewBytes(body, sentBytes, sentBytes + pieceBytes), at);
     at += pieceBytes;
     ticket.sentBytes += pieceBytes;
-    const isWhole = ticket.sentBytes === body.length;
-    ticket.state = isWhole ? "sent" : "begun";
-    lane.begun = isWhole ? undefined : ticket;
-    if (isWhole) sent?.();
+    ticket.state = "begun";
+    lane.next = ticket;
+    if (ticket.sentBytes < body.length) break;
+    ticket.state = "sent";
+    ticket.record = undefined;
+    lane.next = undefined;
+    sent?.();
   }
   return at;
 }

@@ -64,6 +64,16 @@ const pluginsApart = {
   },
 };
 
+/** Only programs can make or serve calls, so the agent of the command carries none of that code. */
+const callsLeftOut = {
+  name: "calls-left-out",
+  setup(bundle) {
+    bundle.onLoad({ filter: /[/\\]embed[/\\]calls[/\\]calls\.ts$/ }, () => ({
+      contents: 'export class Calls { constructor() { throw new Error("serf-ts bug: the command has no calls"); } }',
+    }));
+  },
+};
+
 /**
  * Functions that the agent's bundle loads on the first call. Many agents run no handlers or plugins, write no files and
  * receive no regular expressions. Each of these modules costs 0.1 to 1 MB of memory. For instance, re2js contains
@@ -152,7 +162,7 @@ process.once("exit", () => {
 // saves about 2 MB of memory.
 await bundle(undefined, "serf-agent", {
   stdin: { contents: 'module.exports = require("./src/cli/commands/agent-bundle.ts");', resolveDir: root },
-  plugins: [...plugins, loadedLate(lateModules)],
+  plugins: [...plugins, callsLeftOut, loadedLate(lateModules)],
 });
 // V8 keeps the source text of loaded modules in memory. These modules are large, and few agents need them.
 for (const name of ["re2js", "dns-packet"])

@@ -12,6 +12,8 @@
  * ```
  */
 
+import type { ListedService, ServiceHealth, ServiceInstance, ServiceVerdict } from "./service-instance.ts";
+
 type Tags = Readonly<Record<string, string>>;
 
 /** The properties of a member that its services depend on. */
@@ -20,21 +22,6 @@ export interface ServiceProvider {
   readonly address: string;
   readonly status: string;
   readonly tags: Tags;
-}
-
-/** The verdict of a service's own check. It is "starting" until the first result. */
-export type ServiceVerdict = "unchecked" | "starting" | "up" | "down";
-
-/** The verdict of the check, unless the member is in maintenance, is leaving or has failed. */
-export type ServiceHealth = ServiceVerdict | "maintenance" | "leaving" | "failed";
-
-/** One service on one member. */
-export interface ServiceInstance {
-  readonly service: string;
-  readonly node: string;
-  readonly address: string;
-  readonly port: number;
-  readonly health: ServiceHealth;
 }
 
 /** The tag of the plugin `check`: "up" or "down", for the whole node. */
@@ -113,14 +100,6 @@ export function servicesOf(member: ServiceProvider): ServiceInstance[] {
 /** Returns the services of all members, sorted by service and node. */
 export function listServices(members: readonly ServiceProvider[]): ServiceInstance[] {
   return sorted(members.flatMap(servicesOf));
-}
-
-/** An instance as `serf services -format=json` shows it. */
-export interface ListedService extends ServiceInstance {
-  /** Whether it belongs in pools and DNS. */
-  readonly available: boolean;
-  /** The reason of its member's maintenance. Empty otherwise. */
-  readonly reason: string;
 }
 
 /** Returns the instances of one service, whose name can have any case, or of all. */

@@ -15,7 +15,7 @@ export function connectSerf(options: ConnectOptions = {}): Promise<SerfClient> {
   return connectBy(dial, options);
 }
 
-/** Does the same as `connectSerf` with a given dialer. Tests also pass their own timers and random numbers. */
+/** @internal Does the same as `connectSerf` with a given dialer. Tests also pass their own timers and random numbers. */
 export async function connectBy(
   dialAgent: Dial,
   options: ConnectOptions,

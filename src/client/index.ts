@@ -5,7 +5,7 @@ export type { Payload } from "../async/payload.ts";
 export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
-export type { ListedService, ServiceHealth } from "../base/services.ts";
+export type { ListedService, ServiceHealth } from "../base/service-instance.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
 export type { CheckView } from "../rpc/checks.ts";
 export type {

@@ -5,7 +5,8 @@ import { type MissedEvents, Subscription } from "../async/subscription.ts";
 import type { Host, Logger } from "../base/host.ts";
 import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
-import { describeServices, type ListedService } from "../base/services.ts";
+import type { ListedService } from "../base/service-instance.ts";
+import { describeServices } from "../base/services.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
@@ -183,6 +184,7 @@ export abstract class ClusterNode extends CallingNode {
     return { ...Object.fromEntries(Object.entries(tags).filter(([name]) => !remove.includes(name))), ...set };
   }
 
+  /** @internal */
   protected knownMembers(): readonly SerfMember[] {
     return this.serf.members();
   }

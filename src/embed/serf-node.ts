@@ -274,6 +274,7 @@ export class SerfNode extends ClusterNode {
     return results;
   }
 
+  /** @internal */
   protected override knownMembers(): readonly SerfMember[] {
     return this.members();
   }

@@ -1,7 +1,8 @@
 /** The tags that other members see: those that were set, with services and maintenance on top. */
 
 import { SerfError } from "../../base/errors.ts";
-import { healthTag, maintenanceOf, maintenanceTag, type ServiceVerdict, serviceTag } from "../../base/services.ts";
+import type { ServiceVerdict } from "../../base/service-instance.ts";
+import { healthTag, maintenanceOf, maintenanceTag, serviceTag } from "../../base/services.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/tags.ts";
 import type { ServiceDeclaration } from "./declaration.ts";

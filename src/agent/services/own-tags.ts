@@ -2,14 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import { completed } from "../../async/completed.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
-import {
-  drainReason,
-  maintenanceOf,
-  maintenanceTag,
-  restartTag,
-  type ServiceVerdict,
-  serviceNamesIn,
-} from "../../base/services.ts";
+import type { ServiceVerdict } from "../../base/service-instance.ts";
+import { drainReason, maintenanceOf, maintenanceTag, restartTag, serviceNamesIn } from "../../base/services.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { explainResult } from "../../checks/status.ts";
 import type { Tags } from "../../serf/members/member.ts";

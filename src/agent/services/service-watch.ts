@@ -1,5 +1,5 @@
 import type { RunOptions } from "../../base/program-options.ts";
-import type { ServiceVerdict } from "../../base/services.ts";
+import type { ServiceVerdict } from "../../base/service-instance.ts";
 import { CheckLoop } from "../../checks/check-loop.ts";
 import { HealthCheck } from "../../checks/health-check.ts";
 import type { CheckOptions } from "../../checks/options.ts";

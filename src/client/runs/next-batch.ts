@@ -1,12 +1,12 @@
 /** Which targets of a rolling run can go next without taking a service down. Pure. */
 
+import type { ServiceInstance } from "../../base/service-instance.ts";
 import {
   drainReason,
   healthTag,
   isAvailable,
   isServing,
   maintenanceOf,
-  type ServiceInstance,
   type ServiceProvider,
   serviceOf,
   servicesOf,

@@ -1,4 +1,5 @@
-import { isAvailable, listServices, type ServiceHealth, type ServiceInstance } from "../../base/services.ts";
+import type { ServiceHealth, ServiceInstance } from "../../base/service-instance.ts";
+import { isAvailable, listServices } from "../../base/services.ts";
 import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */

@@ -2,7 +2,8 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import { nearestWord } from "../../base/nearest-word.ts";
-import { type ServiceInstance, type ServiceProvider, servicesOf } from "../../base/services.ts";
+import type { ServiceInstance } from "../../base/service-instance.ts";
+import { type ServiceProvider, servicesOf } from "../../base/services.ts";
 import type { PluginMember, PluginMembers } from "../plugin.ts";
 
 /** A template uses a name that does not exist. */

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { formatEndpoint } from "../../../base/address.ts";
-import type { ServiceInstance } from "../../../base/services.ts";
+import type { ServiceInstance } from "../../../base/service-instance.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
 import { MemberLink } from "./member-link.tsx";

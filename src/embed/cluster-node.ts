@@ -184,7 +184,7 @@ export abstract class ClusterNode extends CallingNode {
     return { ...Object.fromEntries(Object.entries(tags).filter(([name]) => !remove.includes(name))), ...set };
   }
 
-  /** @internal */
+  /** The members whose services it lists. */
   protected knownMembers(): readonly SerfMember[] {
     return this.serf.members();
   }

@@ -274,7 +274,7 @@ export class SerfNode extends ClusterNode {
     return results;
   }
 
-  /** @internal */
+  /** The same as `members`. */
   protected override knownMembers(): readonly SerfMember[] {
     return this.members();
   }

@@ -147,6 +147,7 @@ function asClientsGetIt(given: unknown): unknown {
   if (given instanceof ArrayBuffer) return Buffer.from(given);
   if (ArrayBuffer.isView(given)) return Buffer.from(given.buffer, given.byteOffset, given.byteLength);
   const value: unknown = "toJSON" in given && typeof given.toJSON === "function" ? given.toJSON() : given;
+  if (value instanceof String || value instanceof Number || value instanceof Boolean) return value.valueOf();
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
   if (Array.isArray(value)) return value.map(asClientsGetIt);
   return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, asClientsGetIt(entry)]));

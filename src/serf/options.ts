@@ -61,7 +61,7 @@ export const serfOptions = {
     100_000,
     "Calls that this node has under way. Further ones fail as not sent. One member gets at most 15/16 of each limit.",
   ),
-  callsBytesMax: option(integer(4_096, 2 ** 40), 512 * 1024 * 1024, "Bytes in the requests of those calls."),
+  callsBytesMax: option(integer(4_096, 2 ** 40), 2 * 1024 ** 3, "Bytes in the requests of those calls."),
   servedCallsMax: option(
     integer(1, 10_000_000),
     100_000,

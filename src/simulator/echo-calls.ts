@@ -4,7 +4,6 @@ import type { ChannelFailure } from "../memberlist/channels/channel.ts";
 import { CallClient } from "../serf/calls/call-client.ts";
 import { CallServer } from "../serf/calls/call-server.ts";
 import type { Failure } from "../serf/calls/failures.ts";
-import { encodeCallRequest } from "../wire/call-messages.ts";
 import type { Checker, MadeCall } from "./checkers/checker.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 
@@ -66,7 +65,7 @@ export class EchoCalls {
     };
     this.notify((checker) => checker.callMade?.(call));
     const limit = giveUpMs === undefined ? undefined : caller.host.timers.after(giveUpMs, endWait);
-    const giveUp = this.clients.get(caller)!.send(callee.name, encodeCallRequest({ name, payload }), done);
+    const giveUp = this.clients.get(caller)!.send(callee.name, { name, payload }, done);
   }
 }
 

@@ -12,7 +12,17 @@ export const callsService = "calls";
 export const recordHeadBytes = 9;
 
 /** The wire value is the index. docs/dev/PROTOCOL.md has the meanings. */
-export const recordKinds = ["ok", "failed", "no-handler", "refused", "request", "cancel", "more", "retire"] as const;
+export const recordKinds = [
+  "ok",
+  "failed",
+  "no-handler",
+  "refused",
+  "request",
+  "cancel",
+  "more",
+  "retire",
+  "ping",
+] as const;
 export type RecordKind = (typeof recordKinds)[number];
 
 export interface CallRecord {

@@ -103,7 +103,7 @@ function batchesWith(kind: RecordKind): Uint8Array {
     return concatBytes(Uint8Array.of(head.length + piece.length), head, piece);
   };
   const first = kind === "ok" || kind === "failed" ? kind : "request";
-  const last = kind === "cancel" ? new Uint8Array(0) : body;
+  const last = kind === "cancel" || kind === "ping" ? new Uint8Array(0) : body;
   return concatBytes(
     batch(first, 1, body.length, body),
     batch(first, 2, body.length, body.subarray(0, 4)),
@@ -143,9 +143,13 @@ function actOnRecords(input: Uint8Array): boolean {
   dispatcher.add("echo", (job) => due.push(() => dispatcher.finish(job, job.payload)));
   const served = new ServedLink(callDeps, dispatcher, channelOf(ends[0]!), ignore);
   ends[0]!.handler = served.handler;
-  const link = new CallLink(callDeps, { name: "peer", address: "", port: 1 }, { fallBack: ignore, closed: ignore });
+  const link = new CallLink(callDeps, { name: "peer", address: "", port: 1 }, false, {
+    fallBack: ignore,
+    noteLargeAnswer: ignore,
+    closed: ignore,
+  });
   const outcomes = [0, 0, 0];
-  for (const at of outcomes.keys()) link.send({ request: key, done: () => outcomes[at]!++, giveUp: ignore });
+  for (const at of outcomes.keys()) link.send({ request: key, name: "", done: () => outcomes[at]!++, giveUp: ignore });
   ends[1]!.handler!.opened!();
 
   for (let start = 0; start < input.length; start += 1 + input[start]!) {

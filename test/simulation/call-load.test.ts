@@ -3,6 +3,8 @@
 import { expect, test } from "vitest";
 import type { Metrics } from "../../src/index.ts";
 import { CallQueue } from "../../src/serf/calls/call-queue.ts";
+import { StartPace } from "../../src/serf/calls/start-pace.ts";
+import type { SimulatedStream } from "../../src/simulator/simulated-stream.ts";
 import { outcome, serveHang, setUp, times } from "./call-cluster.ts";
 
 function countOf(results: readonly string[]): Record<string, number> {
@@ -166,6 +168,47 @@ test("more callers than a member has channels all get their turn", async () => {
   const late = await times(3, (at) => outcome(cluster.nodes[3 + at]!.call("b", "work")).finally(() => lateOnes--));
   await busy;
   expect(late).toEqual(["done", "done", "done"]);
+});
+
+test("calls take a new connection soon after the old one has fallen silent", async () => {
+  const { cluster, a, b } = await setUp();
+  b.serve("ping", () => "pong");
+  await a.call("b", "ping");
+  for (const end of a["serf"].memberlist.channels["ends"]) (end["stream"] as SimulatedStream).silence();
+  const lost = outcome(a.call("b", "ping"));
+  await cluster.advance(2_000);
+  const beganMs = cluster.network.nowMs;
+  expect([await outcome(a.call("b", "ping")), cluster.network.nowMs - beganMs < 1_000]).toEqual(["pong", true]);
+  expect(await lost).toBe("CALL_RESULT_UNKNOWN");
+});
+
+test("slow handlers need one connection, and large calls a second one", async () => {
+  const { a, b, sleep } = await setUp();
+  b.serve("slow", () => sleep(20_000));
+  b.serve("read", () => new Uint8Array(100_000));
+  const connections = () => a["serf"].memberlist.channels["ends"].size;
+  const slow = times(5, (index) => sleep(2_000 * index).then(() => a.call("b", "slow")));
+  await sleep(10_000);
+  expect(connections()).toBe(1);
+  for (const name of ["read", "read", "none", "read"]) await outcome(a.call("b", name));
+  expect(connections()).toBe(2);
+  await slow;
+});
+
+test("handlers that block the process after an await start a few at a time", () => {
+  const [due, clock] = [[] as (() => void)[], { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => 0 }];
+  const pace = new StartPace(
+    { clock, timers: { after: (_, fire) => ({ cancel: () => {}, at: due.push(fire) }) } },
+    () => {},
+  );
+  const startsOfTurn = (workMs: number) => {
+    let starts = 0;
+    for (; pace.allowsStart(); starts++) pace.noteStart();
+    clock.nowMs += 2 + starts * workMs;
+    due.shift()!();
+    return starts;
+  };
+  expect([0, 0, 0, 5, 5, 5].map(startsOfTurn)).toEqual([32, 64, 96, 128, 32, 32]);
 });
 
 test("the metrics count each outcome, and nothing stays open", async () => {

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { Agent, createServer, get } from "node:http";
 import { Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -148,4 +149,46 @@ test("a handler that has answered and returned can still begin to read", async (
   );
   await pipeline(["the file"], await a.openStream("b", "file"));
   expect(await stored).toBe("the file");
+});
+
+test("bytes that were written before a destroy are read, and then the stream fails", async () => {
+  const { cluster, a, b } = await setUp();
+  b.serveStream("file", ({ stream }) => void stream.write(Buffer.alloc(400_000), () => stream.destroy()));
+  const stream = await a.openStream("b", "file");
+  await cluster.advance(10_000);
+  let bytes = 0;
+  const [error] = await once(
+    stream.on("data", ({ length }) => (bytes += length)),
+    "error",
+  );
+  expect([bytes, error.code]).toEqual([400_000, "CALL_FAILED"]);
+});
+
+test("an echo ends although its writes can never leave", async () => {
+  const { cluster, a, b } = await setUp();
+  const echoed = new Promise((resolve) =>
+    b.serveStream("echo", ({ stream }) => resolve(outcome(pipeline(stream, stream)))),
+  );
+  const stream = await a.openStream("b", "echo");
+  stream.write(Buffer.alloc(1_600_000));
+  await cluster.advance(1_000);
+  stream.destroy();
+  expect(await echoed).toBe("CALL_FAILED");
+});
+
+test("a slow reader gets a whole HTTP response after the server has closed the idle connection", async () => {
+  const { cluster, a, b } = await setUp();
+  const server = createServer((_, response) => response.end(Buffer.alloc(600_000)));
+  b.serveStream("http", ({ stream }) => server.emit("connection", stream));
+  const [agent, stream] = [new Agent({ keepAlive: true }), await a.openStream("b", "http")];
+  agent.createConnection = () => stream;
+  const errors: Error[] = [];
+  const [response] = await once(
+    get({ agent }).on("error", (error) => errors.push(error)),
+    "response",
+  );
+  await cluster.advance(20_000);
+  expect((await buffer(response)).length).toBe(600_000);
+  await cluster.until(() => stream.destroyed);
+  expect(errors).toEqual([]);
 });

@@ -8,7 +8,7 @@ import type { Channel } from "../../memberlist/channels/channel.ts";
 import { CallClient } from "../../serf/calls/call-client.ts";
 import { CallServer } from "../../serf/calls/call-server.ts";
 import { type Failure, findPeer, toError } from "../../serf/calls/failures.ts";
-import { callNameBytesMax, encodeCallRequest } from "../../wire/call-messages.ts";
+import { callNameBytesMax } from "../../wire/call-messages.ts";
 import { ChannelDuplex } from "./channel-duplex.ts";
 import type { CallingDeps } from "./deps.ts";
 import { runHandler } from "./run-handler.ts";
@@ -64,7 +64,7 @@ export class Calls {
       const outcome =
         this.client.refuse(member, payload.length) ??
         (await new Promise<Uint8Array | Failure>((done, reject) => {
-          const giveUp = this.client.send(member, encodeCallRequest({ name, payload }), done);
+          const giveUp = this.client.send(member, { name, payload }, done);
           stopListening =
             signal &&
             onAbort(signal, () => {

@@ -15,6 +15,9 @@ const highWaterMark = 256 * 1024;
 /** How long a stream that was ended and then destroyed goes on sending its last bytes. */
 const lingerMs = 60_000;
 
+/** After a failure, a write fails if the program reads nothing for this time. The reader may be waiting for it. */
+const stuckMs = 1_000;
+
 /** The reasons of an abort after which nothing is wrong with the bytes that were written and ended. */
 const destroyed = "the stream was destroyed";
 const unread = "the handler has answered without reading everything";
@@ -46,7 +49,7 @@ export class ChannelDuplex extends SocketLike {
   private hasWriteCallback = false;
   private hasSentEnd = false;
   private hasPeerEnded = false;
-  /** The channel has closed early, but after the peer's end. The program can still read up to that. */
+  /** The channel has closed early, after the peer's end or by its plain `destroy`. The program can still read. */
   private lateFailure: { readonly error: Error; readonly isOrderly: boolean } | undefined;
   private mayLinger = true;
 
@@ -105,6 +108,12 @@ export class ChannelDuplex extends SocketLike {
   override end(chunk?: unknown, ...rest: unknown[]): this {
     this.hasWriteCallback ||= typeof (rest.at(-1) ?? chunk) === "function";
     return super.end(this.toKeep(chunk), ...(rest as []));
+  }
+
+  override read(size?: number): unknown {
+    const chunk: unknown = super.read(size);
+    if (this.lateFailure !== undefined && chunk !== null) this.later(() => this.settle());
+    return chunk;
   }
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
@@ -260,13 +269,25 @@ export class ChannelDuplex extends SocketLike {
   /** As with a socket, the reader gets all bytes first. A program that only waits for its writes learns of it at once. */
   private settleFailure({ error, isOrderly }: NonNullable<ChannelDuplex["lateFailure"]>): void {
     const isOpener = this.own.role === "opener";
-    if (!this.readableEnded) {
-      const isAwaited = this.hasWriteCallback || this.listenerCount("finish") > 1 || this.listenerCount("drain") > 0;
-      if ((this.afterDrain ?? this.afterReceipt) && isAwaited && !this.hasReader) this.destroy(error);
-    } else if (!isOrderly) this.destroy(isOpener && !this.hasWritten && !this.writableEnded ? undefined : error);
+    // HTTP knows where its messages end, and takes an error after a whole one for a failure of the request.
+    if (!this.hasPeerEnded && this.readableLength === 0) this.destroy(this.carriesHttp ? undefined : error);
+    else if (!this.readableEnded) this.failAwaitedWrites(error);
+    else if (!isOrderly) this.destroy(isOpener && !this.hasWritten && !this.writableEnded ? undefined : error);
     else if (this.hasWritten) this.destroy(this.writableEnded || this.writableLength > 0 ? error : undefined);
     else if (!isOpener) this.destroy();
     else this.end().continueAfter("afterReceipt");
+  }
+
+  private failAwaitedWrites(error: Error): void {
+    const isAwaited = this.hasWriteCallback || this.listenerCount("finish") > 1 || this.listenerCount("drain") > 0;
+    if (!isAwaited || (this.afterDrain ?? this.afterReceipt) === undefined) return;
+    if (!this.hasReader) return void this.destroy(error);
+    if (this.afterDrain === undefined) return;
+    const unreadBytes = this.readableLength;
+    this.graceTimer ??= this.deps.timers.after(stuckMs, () => {
+      this.graceTimer = undefined;
+      this.later(() => (this.readableLength < unreadBytes ? this.settle() : this.destroy(error)));
+    });
   }
 
   private close(failure: ChannelFailure | undefined): void {
@@ -276,8 +297,11 @@ export class ChannelDuplex extends SocketLike {
     if (failure === undefined || this.destroyed) return;
     const { kind, detail: reason } = failure;
     const error = toError(this.own.subject, kind === "aborted" ? { code: "CALL_FAILED", reason } : failureOf(failure));
-    if (!this.hasPeerEnded) return void this.destroy(error);
-    this.lateFailure = { error, isOrderly: kind === "aborted" && [destroyed, unread].includes(reason) };
+    const isOrderly = kind === "aborted" && [destroyed, unread].includes(reason);
+    if (!this.hasPeerEnded && !isOrderly) return void this.destroy(error);
+    this.graceTimer?.cancel();
+    this.graceTimer = undefined;
+    this.lateFailure = { error, isOrderly };
     this.on("newListener", () => this.later(() => this.settle()));
     this.settle();
   }

@@ -74,6 +74,11 @@ export class SocketLike extends Duplex {
     return this;
   }
 
+  protected get carriesHttp(): boolean {
+    const { _httpMessage, parser } = this as { readonly _httpMessage?: unknown; readonly parser?: unknown };
+    return Boolean(_httpMessage ?? parser);
+  }
+
   protected noteActivity(): void {
     if (!this.timeout || this.destroyed) return;
     this.activeMs = this.deps.clock.monotonicMs();

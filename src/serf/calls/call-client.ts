@@ -1,13 +1,18 @@
 import { mark } from "../../base/marks.ts";
 import type { ChannelPeer } from "../../memberlist/channels/channel.ts";
+import { type CallRequest, encodeCallRequest } from "../../wire/call-messages.ts";
 import { Allowance } from "./allowance.ts";
-import { type Call, CallLink } from "./call-link.ts";
+import { bulkBytes, type Call, CallLink } from "./call-link.ts";
 import type { CallDeps } from "./deps.ts";
 import { type Failure, findPeer } from "./failures.ts";
 import { LineClient } from "./line-client.ts";
 
 /** For this time, calls to a member of 0.3.0 take its way at once. Then it may have been upgraded. */
 const fallBackMs = 5_000;
+
+/** For one member and one size of calls, while links stall. */
+const linksMax = 8;
+const bulkNamesMax = 1_024;
 
 const noEffect = (): void => undefined;
 
@@ -16,8 +21,10 @@ export class CallClient {
   private readonly deps: CallDeps;
   private readonly allowance: Allowance;
   private readonly lines: LineClient;
-  private readonly links = new Set<CallLink>();
-  private readonly newestLinks = new Map<string, CallLink>();
+  /** By member, oldest first. */
+  private readonly links = new Map<string, readonly CallLink[]>();
+  /** The calls that have had a large answer. */
+  private readonly bulkNames = new Set<string>();
   /** In the order of their times. */
   private readonly fallBackUntilMs = new Map<string, number>();
 
@@ -42,12 +49,13 @@ export class CallClient {
   }
 
   /**
-   * Owns `request`, for which `refuse` has had no reason. `done` may be called synchronously. Returns a function that
+   * Copies a request for which `refuse` has had no reason. `done` may be called synchronously. Returns a function that
    * gives the call up, without `done`.
    */
-  send(member: string, request: Uint8Array, done: (outcome: Uint8Array | Failure) => void): () => void {
+  send(member: string, given: CallRequest, done: (outcome: Uint8Array | Failure) => void): () => void {
     const { clock, metrics, serf } = this.deps;
     const beganMs = clock.monotonicMs();
+    const request = encodeCallRequest(given);
     const bytes = request.length;
     let isOver = false;
     const end = (outcome: Uint8Array | Failure | undefined): void => {
@@ -61,7 +69,7 @@ export class CallClient {
       else metrics.increment("serf.calls.notSent");
       if (outcome !== undefined) done(outcome);
     };
-    const call: Call = { request, done: end, giveUp: noEffect };
+    const call: Call = { request, name: given.name, done: end, giveUp: noEffect };
     metrics.increment("serf.calls.made");
     this.allowance.add(member, 1, bytes);
     // A node that has just started does not know the members yet.
@@ -75,7 +83,8 @@ export class CallClient {
 
   /** Ends the calls that the shutdown of the node has not ended: those that wait for a channel. */
   stop(): void {
-    for (const link of [...this.links]) link.fail({ code: "CALL_NOT_SENT", reason: "this node was shut down" });
+    for (const link of [...this.links.values()].flat())
+      link.fail({ code: "CALL_NOT_SENT", reason: "this node was shut down" });
     this.lines.stop();
     this.allowance.stop();
   }
@@ -84,28 +93,37 @@ export class CallClient {
     const peer = findPeer(this.deps.serf, member);
     if ("code" in peer) call.done(peer);
     else if (this.fallsBack(member)) this.sendByLine(member, call);
-    else {
-      const known = this.newestLinks.get(member);
-      (known?.takesCallsFor(peer) ? known : this.openLink(peer)).send(call);
-    }
+    else this.chooseLink(peer, call.request.length > bulkBytes || this.bulkNames.has(call.name)).send(call);
   }
 
-  private openLink(peer: ChannelPeer): CallLink {
+  private chooseLink(peer: ChannelPeer, isBulk: boolean): CallLink {
+    let stalled = 0;
+    for (const link of this.links.get(peer.name) ?? [])
+      if (link.isBulk === isBulk && link.takesCallsFor(peer) && (!link.isStalled || ++stalled === linksMax))
+        return link;
+    return this.openLink(peer, isBulk);
+  }
+
+  private openLink(peer: ChannelPeer, isBulk: boolean): CallLink {
     const member = peer.name;
-    const link: CallLink = new CallLink(this.deps, peer, {
+    const link: CallLink = new CallLink(this.deps, peer, isBulk, {
       fallBack: (calls) => {
         mark("a member has no service for many calls on one channel");
         this.fallBackUntilMs.delete(member);
         this.fallBackUntilMs.set(member, this.deps.clock.monotonicMs() + fallBackMs);
         for (const call of calls) this.sendByLine(member, call);
       },
+      noteLargeAnswer: (name) => {
+        if (this.bulkNames.size >= bulkNamesMax) this.bulkNames.clear();
+        this.bulkNames.add(name);
+      },
       closed: () => {
-        this.links.delete(link);
-        if (this.newestLinks.get(member) === link) this.newestLinks.delete(member);
+        const others = this.links.get(member)?.filter((other) => other !== link) ?? [];
+        if (others.length > 0) this.links.set(member, others);
+        else this.links.delete(member);
       },
     });
-    this.links.add(link);
-    this.newestLinks.set(member, link);
+    this.links.set(member, [...(this.links.get(member) ?? []), link]);
     return link;
   }
 

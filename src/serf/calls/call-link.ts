@@ -15,6 +15,12 @@ import { RecordOutbox, type Ticket } from "./record-outbox.ts";
 const idleMs = 5_000;
 /** How long a link waits for a member that has no channel left. Its calls may hold those that others wait for. */
 const busyMsMax = 30_000;
+/** After this much silence with calls under way, a link asks for a sign of life. Handlers may only be slow. */
+const pingMs = 300;
+/** Without one after this further time, new calls prefer another link. A firewall may have forgotten this one. */
+const stalledMs = 900;
+/** On a slow network, more than this in a socket's buffer would delay the calls behind it. */
+export const bulkBytes = 16 * 1024;
 const idMax = 2 ** 30;
 /** Of an answer that is no payload. */
 const reasonBytesMax = 8 * 1024;
@@ -23,6 +29,7 @@ const reasonBytesMax = 8 * 1024;
 export interface Call {
   /** Empty once it is sent. */
   request: Uint8Array;
+  readonly name: string;
   done(outcome: Uint8Array | Failure): void;
   /** Set by whoever carries the call. It ends the call without `done`. */
   giveUp: () => void;
@@ -31,12 +38,16 @@ export interface Call {
 export interface LinkOwner {
   /** The member has no such service. None of the calls was sent. */
   fallBack(calls: readonly Call[]): void;
+  noteLargeAnswer(name: string): void;
   closed(): void;
 }
 
 /** One channel to a member, with any number of calls. A call that a handler may have seen is never sent again. */
 export class CallLink implements RecordListener {
   readonly peer: ChannelPeer;
+  /** It carries large calls, so quick ones avoid it. */
+  isBulk: boolean;
+  isStalled = false;
   private readonly deps: CallDeps;
   private readonly owner: LinkOwner;
   private readonly outbox: RecordOutbox;
@@ -46,11 +57,14 @@ export class CallLink implements RecordListener {
   private readonly busyUntilMs: number;
   private channel: Channel | undefined;
   private timer: Timer | undefined;
+  private silenceTimer: Timer | undefined;
+  private hasHeard = false;
   private lastId = 0;
   /** It takes no more calls, and closes after the last answer. */
   private isRetired = false;
 
-  constructor(deps: CallDeps, peer: ChannelPeer, owner: LinkOwner) {
+  constructor(deps: CallDeps, peer: ChannelPeer, isBulk: boolean, owner: LinkOwner) {
+    this.isBulk = isBulk;
     this.deps = deps;
     this.peer = peer;
     this.owner = owner;
@@ -71,6 +85,7 @@ export class CallLink implements RecordListener {
     const ticket = this.outbox.add({ kind: "request", id, body: call.request, sent });
     this.calls.set(id, { call, ticket });
     call.giveUp = () => this.cancel(id);
+    if (this.silenceTimer === undefined) this.watchSilence(false);
   }
 
   /** Ends all calls. Those that were not sent whole have not run. */
@@ -82,11 +97,17 @@ export class CallLink implements RecordListener {
   admits(kind: RecordKind, id: number, length: number): boolean | Rejected {
     if (kind === "request" || kind === "cancel") return rejected("malformed", `a caller got a record "${kind}"`);
     if (kind !== "ok" && length > reasonBytesMax) return rejected("too-large", `a reason of ${length} bytes`);
+    if (kind === "retire" || kind === "ping") return true;
     const { callBytesMax } = this.deps.serf.options;
-    if (kind === "retire" || length <= callBytesMax || kind !== "ok") return kind === "retire" || this.calls.has(id);
     const { call } = this.calls.get(id) ?? {};
+    if (call === undefined) return false;
+    if (length > bulkBytes) {
+      this.isBulk = true;
+      this.owner.noteLargeAnswer(call.name);
+    }
+    if (kind !== "ok" || length <= callBytesMax) return true;
     this.cancel(id);
-    call?.done({
+    call.done({
       code: "CALL_RESULT_UNKNOWN",
       reason: `the answer has ${length} bytes, and callBytesMax is ${callBytesMax}`,
     });
@@ -95,17 +116,19 @@ export class CallLink implements RecordListener {
 
   received(kind: RecordKind, id: number, body: Uint8Array): void {
     if (kind === "retire") this.isRetired = true;
-    else this.remove(id)?.done(outcomeOf(kind, body));
+    else if (kind !== "ping") this.remove(id)?.done(outcomeOf(kind, body));
   }
 
   private open(): void {
     const channel = this.deps.serf.memberlist.channels.open(this.peer, callsService, {
       opened: () => {
+        this.hear();
         this.watchIdle(this.lastId);
         this.outbox.sendTo(channel);
       },
       drained: () => this.outbox.sendTo(channel),
       received: (batch) => {
+        this.hear();
         const problem = this.inbox.push(batch);
         if (problem !== undefined) this.fail({ code: "CALL_RESULT_UNKNOWN", reason: problem.detail });
         else if (this.isRetired && this.calls.size === 0) this.close();
@@ -118,7 +141,27 @@ export class CallLink implements RecordListener {
     this.channel = channel;
   }
 
+  private hear(): void {
+    this.hasHeard = true;
+    this.isStalled = false;
+  }
+
+  private watchSilence(hasPinged: boolean): void {
+    const seenId = this.lastId;
+    this.hasHeard = false;
+    this.silenceTimer = this.deps.timers.after(hasPinged ? stalledMs : pingMs, () => {
+      this.silenceTimer = undefined;
+      if (this.hasHeard && this.lastId !== seenId && this.calls.size > 0) return this.watchSilence(false);
+      if (this.hasHeard || (this.calls.size === 0 && !hasPinged)) return;
+      this.isStalled = hasPinged;
+      if (hasPinged) return mark("a link of calls stalls");
+      this.outbox.addNotice({ kind: "ping", id: 0, body: emptyBytes });
+      this.watchSilence(true);
+    });
+  }
+
   private lose(failure: ChannelFailure): void {
+    this.hear();
     if (failure.kind === "no-service") this.owner.fallBack(this.close().map(({ call }) => call));
     else if (failure.kind !== "busy" || this.deps.clock.monotonicMs() > this.busyUntilMs) this.fail(failureOf(failure));
     else this.timer = this.deps.timers.after(this.backoff.nextMs(), () => this.reopen());
@@ -142,7 +185,7 @@ export class CallLink implements RecordListener {
     const state = this.calls.get(id)?.ticket.state;
     this.remove(id);
     if (state === "begun") mark("a caller gives up a call that it has sent in part");
-    if (this.isRetired && this.calls.size === 0) this.close();
+    if ((this.isRetired || this.isStalled) && this.calls.size === 0) this.close();
     else if (state === "begun" || state === "sent") this.outbox.addNotice({ kind: "cancel", id, body: emptyBytes });
   }
 
@@ -161,6 +204,7 @@ export class CallLink implements RecordListener {
     this.calls.clear();
     this.isRetired = true;
     this.timer?.cancel();
+    this.silenceTimer?.cancel();
     this.outbox.stop();
     this.channel?.abort(reason);
     this.owner.closed();

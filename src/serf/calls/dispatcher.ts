@@ -7,6 +7,7 @@ import type { HandlerError } from "../../wire/call-records.ts";
 import { Allowance } from "./allowance.ts";
 import { CallQueue, type Place } from "./call-queue.ts";
 import type { CallDeps } from "./deps.ts";
+import { StartPace } from "./start-pace.ts";
 
 /** After this many starts or this time, their answers leave, and the node reads its packets. */
 const groupCallsMax = 16;
@@ -70,6 +71,7 @@ export class Dispatcher {
   private readonly allowance: Allowance;
   private readonly handlers = new Map<string, JobHandler>();
   private readonly turns: CallQueue<Lane>;
+  private readonly pace: StartPace;
   private timer: Timer | undefined;
 
   constructor(deps: CallDeps) {
@@ -78,6 +80,7 @@ export class Dispatcher {
     this.deps = deps;
     this.allowance = new Allowance({ calls, bytes }, deps.timers, report);
     this.turns = new CallQueue(deps.clock);
+    this.pace = new StartPace(deps, () => this.planGroup());
   }
 
   /** Returns a function that removes the handler. Throws INVALID_OPTION. */
@@ -120,6 +123,7 @@ export class Dispatcher {
   finish(job: Job, result: Uint8Array | HandlerError): void {
     assert(job.state === "running", "a handler returns once");
     this.deps.metrics.increment("serf.calls.served");
+    this.pace.noteReturn();
     if (job.givenUp !== undefined) this.release(job);
     else if ("message" in result) this.answer(job, failure(result));
     else {
@@ -150,6 +154,7 @@ export class Dispatcher {
 
   stop(): void {
     this.timer?.cancel();
+    this.pace.stop();
     this.allowance.stop();
   }
 
@@ -178,14 +183,19 @@ export class Dispatcher {
     if (lane.hasTurn || lane.waiting.size === 0 || lane.unsentBytes > unsentBytesMax) return;
     lane.hasTurn = true;
     this.turns.add(lane);
-    this.timer ??= this.deps.timers.after(0, () => this.startGroup());
+    this.planGroup();
+  }
+
+  private planGroup(): void {
+    if (this.turns.size > 0 && this.deps.serf.state !== "shutdown" && this.timer === undefined && !this.pace.isResting)
+      this.timer = this.deps.timers.after(0, () => this.startGroup());
   }
 
   /** A timer calls it, so a handler can use any method of the node. */
   private startGroup(): void {
-    const { clock, serf, timers } = this.deps;
+    const { clock } = this.deps;
     const endMs = clock.monotonicMs() + groupMsMax;
-    for (let count = 0; count < groupCallsMax && this.turns.size > 0; count++) {
+    for (let count = 0; count < groupCallsMax && this.turns.size > 0 && this.pace.allowsStart(); count++) {
       const lane = this.turns.take()!;
       const job = lane.waiting.take();
       if (job !== undefined) this.start(job, this.handlers.get(lane.name));
@@ -193,14 +203,19 @@ export class Dispatcher {
       this.offerTurn(lane);
       if (clock.monotonicMs() > endMs) break;
     }
-    const goesOn = this.turns.size > 0 && serf.state !== "shutdown";
-    this.timer = goesOn ? timers.after(0, () => this.startGroup()) : undefined;
+    if (this.turns.size === 0) this.pace.noteIdle();
+    // Handlers that return in a microtask must not count as running, so the pace is asked only in the next turn.
+    const goesOn = this.turns.size > 0 && this.deps.serf.state !== "shutdown" && !this.pace.isResting;
+    this.timer = goesOn ? this.deps.timers.after(0, () => this.startGroup()) : undefined;
   }
 
   private start(job: Job, handler: JobHandler | undefined): void {
     job.state = "running";
     if (handler === undefined) this.answer(job, { status: "no-handler", payload: emptyBytes });
-    else handler(job);
+    else {
+      this.pace.noteStart();
+      handler(job);
+    }
     // It would keep its whole batch in memory.
     job.payload = emptyBytes;
   }

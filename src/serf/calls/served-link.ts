@@ -28,6 +28,7 @@ export class ServedLink implements Origin {
       admits: (kind, id, length) => this.admits(kind, id, length),
       received: (kind, id, body) => {
         if (kind === "request") dispatcher.submit(this.jobs.get(id)!.job, body);
+        else if (kind === "ping") this.outbox.addNotice({ kind, id, body: emptyBytes });
         else this.cancel(id, "the caller gave up");
       },
     };
@@ -73,7 +74,7 @@ export class ServedLink implements Origin {
   }
 
   private admits(kind: RecordKind, id: number, length: number): boolean | Rejected {
-    if (kind === "cancel" && length === 0) return true;
+    if ((kind === "cancel" || kind === "ping") && length === 0) return true;
     if (kind !== "request" || this.jobs.has(id)) return rejected("malformed", `an unexpected record "${kind}"`);
     const job = this.dispatcher.admit(this, id, length);
     if (typeof job === "string") this.outbox.addNotice({ kind: "refused", id, body: utf8Encode(job) });

@@ -1,0 +1,62 @@
+import type { Host, Timer } from "../../base/host.ts";
+
+const quotaMin = 32;
+const restMs = 2;
+/** A rest that takes longer shows that the process is short of time. */
+const lagMsMax = 40;
+
+/**
+ * Limits how fast the number of running handlers grows. A handler may do its work after an `await`. Thousands that start
+ * together would then block the process, and with it the answers to pings.
+ */
+export class StartPace {
+  private readonly host: Pick<Host, "clock" | "timers">;
+  private readonly rested: () => void;
+  private quota = quotaMin;
+  private growth = 0;
+  private rest: Timer | undefined;
+
+  constructor(host: Pick<Host, "clock" | "timers">, rested: () => void) {
+    this.host = host;
+    this.rested = rested;
+  }
+
+  get isResting(): boolean {
+    return this.rest !== undefined;
+  }
+
+  /** If it returns false, `rested` follows. */
+  allowsStart(): boolean {
+    if (this.growth >= this.quota) this.rest ??= this.beginRest();
+    return this.rest === undefined;
+  }
+
+  noteStart(): void {
+    this.growth += 1;
+  }
+
+  noteReturn(): void {
+    if (this.growth > 0) this.growth -= 1;
+  }
+
+  /** No call waits. The next burst may be of another kind. */
+  noteIdle(): void {
+    this.quota = quotaMin;
+  }
+
+  stop(): void {
+    this.rest?.cancel();
+  }
+
+  private beginRest(): Timer {
+    const { clock, timers } = this.host;
+    const beganMs = clock.monotonicMs();
+    return timers.after(restMs, () => {
+      const tookMs = clock.monotonicMs() - beganMs;
+      this.quota = tookMs < lagMsMax ? this.quota + quotaMin : Math.max(quotaMin, (this.quota * lagMsMax) / tookMs / 2);
+      this.growth = 0;
+      this.rest = undefined;
+      this.rested();
+    });
+  }
+}

@@ -154,13 +154,10 @@ test("a handler that has answered and returned can still begin to read", async (
 test("bytes that were written before a destroy are read, and then the stream fails", async () => {
   const { cluster, a, b } = await setUp();
   b.serveStream("file", ({ stream }) => void stream.write(Buffer.alloc(400_000), () => stream.destroy()));
-  const stream = await a.openStream("b", "file");
-  await cluster.advance(10_000);
   let bytes = 0;
-  const [error] = await once(
-    stream.on("data", ({ length }) => (bytes += length)),
-    "error",
-  );
+  const stream = (await a.openStream("b", "file")).on("data", ({ length }) => (bytes += length)).pause();
+  await cluster.advance(10_000);
+  const [error] = await once(stream.resume(), "error");
   expect([bytes, error.code]).toEqual([400_000, "CALL_FAILED"]);
 });
 
@@ -191,4 +188,23 @@ test("a slow reader gets a whole HTTP response after the server has closed the i
   expect((await buffer(response)).length).toBe(600_000);
   await cluster.until(() => stream.destroyed);
   expect(errors).toEqual([]);
+});
+
+test.each([
+  ["write", "writes", 2_000],
+  ["end", "writes", 2_000],
+  ["write", "is idle", 2_000],
+  ["end", "is idle", 70_000],
+] as const)("after the opener's %s and destroy, a feed that reads nothing and %s closes", async (method, feed, ms) => {
+  const { cluster, a, b, sleep } = await setUp();
+  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("feed", ({ stream }) => resolve(stream)));
+  const opened = await a.openStream("b", "feed");
+  opened[method]("subscribe");
+  await sleep(100);
+  opened.destroy();
+  const stream = (await accepted).on("error", () => {});
+  await sleep(100);
+  if (feed === "writes") stream.write("news");
+  await cluster.advance(ms);
+  expect(stream.destroyed).toBe(true);
 });

@@ -12,7 +12,7 @@ const types = { data: 0, end: 1, receipt: 2 } as const;
 /** With the type, this fills one frame. */
 const dataBytesMax = 64 * 1024 - 1;
 const highWaterMark = 256 * 1024;
-/** How long a stream that was ended and then destroyed goes on sending its last bytes. */
+/** How long the last bytes of a stream that was ended and then destroyed wait for a reader. */
 const lingerMs = 60_000;
 
 /** After a failure, a write fails if the program reads nothing for this time. The reader may be waiting for it. */
@@ -270,17 +270,19 @@ export class ChannelDuplex extends SocketLike {
   private settleFailure({ error, isOrderly }: NonNullable<ChannelDuplex["lateFailure"]>): void {
     const isOpener = this.own.role === "opener";
     // HTTP knows where its messages end, and takes an error after a whole one for a failure of the request.
-    if (!this.hasPeerEnded && this.readableLength === 0) this.destroy(this.carriesHttp ? undefined : error);
-    else if (!this.readableEnded) this.failAwaitedWrites(error);
+    if (!this.hasPeerEnded && (this.readableLength === 0 || !this.hasReader))
+      this.destroy(this.carriesHttp ? undefined : error);
+    else if (!this.readableEnded) this.failWrites(error);
     else if (!isOrderly) this.destroy(isOpener && !this.hasWritten && !this.writableEnded ? undefined : error);
     else if (this.hasWritten) this.destroy(this.writableEnded || this.writableLength > 0 ? error : undefined);
     else if (!isOpener) this.destroy();
     else this.end().continueAfter("afterReceipt");
   }
 
-  private failAwaitedWrites(error: Error): void {
+  private failWrites(error: Error): void {
     const isAwaited = this.hasWriteCallback || this.listenerCount("finish") > 1 || this.listenerCount("drain") > 0;
-    if (!isAwaited || (this.afterDrain ?? this.afterReceipt) === undefined) return;
+    // A program that has ended, and does not wait for that, may read the answer later.
+    if ((this.writableEnded && !isAwaited) || (this.afterDrain ?? this.afterReceipt) === undefined) return;
     if (!this.hasReader) return void this.destroy(error);
     if (this.afterDrain === undefined) return;
     const unreadBytes = this.readableLength;
@@ -303,6 +305,11 @@ export class ChannelDuplex extends SocketLike {
     this.graceTimer = undefined;
     this.lateFailure = { error, isOrderly };
     this.on("newListener", () => this.later(() => this.settle()));
+    // A handler that only sends must learn of the close, also if it has nothing to send.
+    if (this.own.role === "acceptor") {
+      const limit = this.deps.timers.after(lingerMs, () => this.later(() => this.hasReader || this.destroy(error)));
+      this.once("close", () => limit.cancel());
+    }
     this.settle();
   }
 }

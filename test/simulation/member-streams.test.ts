@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { Agent, createServer, get } from "node:http";
-import { Readable } from "node:stream";
+import { Readable, Writable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { expect, test } from "vitest";
@@ -207,4 +207,16 @@ test.each([
   if (feed === "writes") stream.write("news");
   await cluster.advance(ms);
   expect(stream.destroyed).toBe(true);
+});
+
+test("an aborted upload to a destination that is stuck fails within two minutes", async () => {
+  const { cluster, a, b } = await setUp();
+  let result = "open";
+  b.serveStream("file", async ({ stream }) => {
+    result = await outcome(pipeline(stream, new Writable({ write() {} })));
+  });
+  const stream = await a.openStream("b", "file");
+  stream.write(Buffer.alloc(200_000), () => stream.destroy());
+  await cluster.advance(125_000);
+  expect(result).toBe("CALL_FAILED");
 });

@@ -45,6 +45,7 @@ export class ChannelDuplex extends SocketLike {
   private handlerError: unknown;
   private hasHandlerReturned = false;
   private graceTimer: Timer | undefined;
+  private readingTimer: Timer | undefined;
   private hasWritten = false;
   private hasWriteCallback = false;
   private hasSentEnd = false;
@@ -147,6 +148,7 @@ export class ChannelDuplex extends SocketLike {
     this.continueAfter("afterDrain", failure);
     if (!this.isComplete) this.abortSoon(error, lingers && this.channel.pendingBytes > 0);
     this.graceTimer?.cancel();
+    this.readingTimer?.cancel();
     this.releaseSocket();
     this.own.released?.();
     this.deps.used();
@@ -305,11 +307,16 @@ export class ChannelDuplex extends SocketLike {
     this.graceTimer = undefined;
     this.lateFailure = { error, isOrderly };
     this.on("newListener", () => this.later(() => this.settle()));
-    // A handler that only sends must learn of the close, also if it has nothing to send.
-    if (this.own.role === "acceptor") {
-      const limit = this.deps.timers.after(lingerMs, () => this.later(() => this.hasReader || this.destroy(error)));
-      this.once("close", () => limit.cancel());
-    }
+    if (this.own.role === "acceptor") this.watchReading(error);
     this.settle();
+  }
+
+  /** Members can open any number of streams, so one whose handler has stopped reading must not stay for good. */
+  private watchReading(error: Error): void {
+    const unreadBytes = this.readableLength;
+    this.readingTimer = this.deps.timers.after(lingerMs, () => {
+      if (this.readableLength < unreadBytes) this.watchReading(error);
+      else this.later(() => this.destroy(error));
+    });
   }
 }

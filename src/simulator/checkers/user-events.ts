@@ -58,6 +58,13 @@ class UserEvents implements Checker {
       if (delivery.event.sender === change.observer)
         delivery.isDirect &&= listsAsAlive(change.observer, delivery.receiver);
     }
+    // On a slow processor, that turn takes time. The event has not left yet if no other node has it.
+    if (!change.observer.host.process.processor.isSlowed) return;
+    for (const delivery of this.missing) {
+      const { event, receiver } = delivery;
+      if (event.sender === change.observer && this.reporters.get(event.name)!.size <= 1)
+        delivery.isDirect &&= listsAsAlive(change.observer, receiver);
+    }
   }
 
   /** A kept event is for the members of the cluster that its sender has joined. */

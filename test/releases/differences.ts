@@ -28,8 +28,14 @@ export const differences: readonly Difference[] = [
     reason: "a corrected wrong result",
     what: "Calls beyond 32 to a member waited, which made nested calls hang. They run at once.",
     failures: [
-      ["test/simulation/calls.test.ts > the error of a call says whether", "signals.length === 32"],
-      ["test/simulation/calls.test.ts > a signal ends running and waiting calls", "signals.length === 32"],
+      [
+        "test/simulation/calls.test.ts > the error of a call says whether",
+        '-   "CALL_NOT_SENT",\n+   "CALL_RESULT_UNKNOWN",',
+      ],
+      [
+        "test/simulation/calls.test.ts > a signal ends running and waiting calls",
+        "expected [ 34, 1 ] to deeply equal [ 33, 1 ]",
+      ],
       ["test/simulation/calls.test.ts > calls beyond the limit of a member wait", "-   128,\n+   600,"],
     ],
   },

@@ -220,3 +220,17 @@ test("an aborted upload to a destination that is stuck fails within two minutes"
   await cluster.advance(125_000);
   expect(result).toBe("CALL_FAILED");
 });
+
+test("a handler that pauses for minutes gets all bytes that were written and ended", async () => {
+  const { a, b, sleep } = await setUp();
+  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
+  const opened = (await a.openStream("b", "file")).end(Buffer.alloc(200_000));
+  let bytes = 0;
+  const stream = (await accepted).on("data", ({ length }) => (bytes += length)).pause();
+  await sleep(1_000);
+  opened.destroy();
+  await sleep(300_000);
+  expect(stream.destroyed).toBe(false);
+  await once(stream.resume(), "end");
+  expect(bytes).toBe(200_000);
+});

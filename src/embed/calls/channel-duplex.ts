@@ -315,7 +315,8 @@ export class ChannelDuplex extends SocketLike {
   private watchReading(error: Error): void {
     const unreadBytes = this.readableLength;
     this.readingTimer = this.deps.timers.after(lingerMs, () => {
-      if (this.readableLength < unreadBytes) this.watchReading(error);
+      // A reader such as `readline` can pause for long while it works. Bytes that were ended wait for it, as in a socket.
+      if (this.readableLength < unreadBytes || (this.hasPeerEnded && this.hasReader)) this.watchReading(error);
       else this.later(() => this.destroy(error));
     });
   }

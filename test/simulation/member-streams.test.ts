@@ -128,7 +128,7 @@ test("early answers leak no stream, also if they are read late", async () => {
   b.serveStream("file", ({ stream }) => void stream.end("quota exceeded"));
   const streams: MemberStream[] = [];
   for (let count = 0; count < 300; count++) streams.push((await a.openStream("b", "file")).end("a small file"));
-  await cluster.advance(10_000);
+  await cluster.advance(35_000);
   const answers = await Promise.all(streams.map((stream) => text(stream)));
   expect([...new Set(answers), streams.every(({ destroyed }) => destroyed)]).toEqual(["quota exceeded", true]);
 });
@@ -139,16 +139,33 @@ test.each([1, 3_000_000])("an upload of %i bytes fails if its handler answers wi
   await expect(pipeline([Buffer.alloc(size)], await a.openStream("b", "file"))).rejects.toThrow("without reading");
 });
 
-test("a handler that has answered and returned can still begin to read", async () => {
+test.each([1, 128])("%i handlers that have answered and returned can begin to read 25 s later", async (count) => {
   const { a, b, sleep } = await setUp();
-  const stored = new Promise((resolve) =>
-    b.serveStream("file", ({ stream }) => {
-      stream.end("go on");
-      void sleep(1_000).then(() => resolve(text(stream)));
-    }),
-  );
-  await pipeline(["the file"], await a.openStream("b", "file"));
-  expect(await stored).toBe("the file");
+  const stored: Promise<string>[] = [];
+  b.serveStream("file", ({ stream }) => {
+    stream.end("go on");
+    stored.push(sleep(25_000).then(() => text(stream)));
+  });
+  const uploads: Promise<void>[] = [];
+  while (uploads.length < count) uploads.push(pipeline(["the file"], await a.openStream("b", "file")));
+  await Promise.all(uploads);
+  expect(await Promise.all(stored)).toEqual(Array(count).fill("the file"));
+});
+
+test("at the limit, a new stream takes the place of the oldest one that was answered and not read", async () => {
+  const { cluster, a, b } = await setUp();
+  const accepted: MemberStream[] = [];
+  b.serveStream("file", ({ stream }) => void accepted.push(accepted.length === 0 ? stream : stream.end("later")));
+  while (accepted.length < 129) (await a.openStream("b", "file")).on("error", () => {}).end("a small file");
+  await cluster.advance(100);
+  expect(accepted.flatMap(({ destroyed }, index) => (destroyed ? [index] : []))).toEqual([1]);
+});
+
+test("a node with 128 streams in use refuses another as not sent", async () => {
+  const { a, b } = await setUp();
+  b.serveStream("feed", () => {});
+  for (let count = 0; count < 128; count++) await a.openStream("b", "feed");
+  expect(await outcome(a.openStream("b", "feed"))).toBe("CALL_NOT_SENT");
 });
 
 test("bytes that were written before a destroy are read, and then the stream fails", async () => {

@@ -18,8 +18,8 @@ import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./ty
 const streamPrefix = "stream:";
 /** For all names together. */
 const acceptedStreamsMax = 128;
-/** While there is room, a handler that has answered and returned gets this time to begin reading. */
-const lateReaderMs = 2_000;
+/** The channel of a stream that has made room counts until its opener has closed it. */
+const channelsMax = 2 * acceptedStreamsMax;
 const drainCheckMs = 20;
 
 /** The calls and streams of one node, in both directions. `CallingNode` documents the methods. */
@@ -30,7 +30,7 @@ export class Calls {
   private server: CallServer | undefined;
   private readonly drainers: (() => void)[] = [];
   private pendingCalls = 0;
-  private readonly acceptedStreams = new Set<Channel>();
+  private readonly acceptedStreams = new Set<ChannelDuplex>();
 
   constructor(deps: CallingDeps) {
     this.deps = deps;
@@ -86,20 +86,19 @@ export class Calls {
     expectFunction("handler", handler);
     const { acceptedStreams: accepted, deps } = this;
     const accept = (channel: Channel) => {
-      if (accepted.size >= acceptedStreamsMax) return `the member already has ${acceptedStreamsMax} open streams`;
+      if (!this.makeRoom()) return `the member already has ${acceptedStreamsMax} open streams`;
       const sourceNode = channel.peer.name;
-      const stream = new ChannelDuplex(deps, channel, {
+      const stream: ChannelDuplex = new ChannelDuplex(deps, channel, {
         role: "acceptor",
         subject: `the stream "${name}" from ${sourceNode}`,
         context: deps.context,
-        graceMs: () => (accepted.size > acceptedStreamsMax / 4 ? 0 : lateReaderMs),
-        released: () => accepted.delete(channel),
+        released: () => accepted.delete(stream),
       });
-      accepted.add(channel);
+      accepted.add(stream);
       deps.context(() => void stream.serve(() => handler({ stream, sourceNode })));
       return ChannelDuplex.handlerOf(() => stream);
     };
-    return this.deps.serf.memberlist.channels.serve(streamPrefix + name, { channelsMax: acceptedStreamsMax, accept });
+    return this.deps.serf.memberlist.channels.serve(streamPrefix + name, { channelsMax, accept });
   }
 
   async openStream(member: string, name: string, options: CallOptions): Promise<MemberStream> {
@@ -143,6 +142,12 @@ export class Calls {
     this.client.stop();
     this.server?.dispatcher.stop();
     for (const wake of this.drainers) wake();
+  }
+
+  /** Returns whether one more stream can be accepted. At the limit, the oldest abandoned one closes for it. */
+  private makeRoom(): boolean {
+    const { acceptedStreams: accepted } = this;
+    return accepted.size < acceptedStreamsMax || [...accepted].some((stream) => stream.closeIfAbandoned());
   }
 
   private check(member: string, name: string, { signal, ...others }: CallOptions): AbortSignal | undefined {

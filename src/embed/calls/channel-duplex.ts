@@ -14,6 +14,8 @@ const dataBytesMax = 64 * 1024 - 1;
 const highWaterMark = 256 * 1024;
 /** How long the last bytes of a stream that was ended and then destroyed wait for a reader. */
 const lingerMs = 60_000;
+/** A handler that has answered and returned has this time to begin reading. */
+const lateReaderMs = 30_000;
 
 /** After a failure, a write fails if the program reads nothing for this time. The reader may be waiting for it. */
 const stuckMs = 1_000;
@@ -27,8 +29,6 @@ export interface StreamEnd {
   /** Names the stream in errors. */
   readonly subject: string;
   readonly context: Context;
-  /** How long a handler that has answered and returned can still begin to read. */
-  graceMs?(): number;
   /** The stream needs its channel no more. It can be called twice. */
   released?(): void;
 }
@@ -99,6 +99,15 @@ export class ChannelDuplex extends SocketLike {
   cancel(reason: Error): void {
     this.mayLinger = false;
     this.destroy(reason);
+  }
+
+  /** Returns whether it closes the stream. */
+  closeIfAbandoned(): boolean {
+    if (!this.isAbandoned) return false;
+    this.channel.abort(unread);
+    this.own.released?.();
+    this.later(() => this.destroy());
+    return true;
   }
 
   override write(chunk: unknown, ...rest: unknown[]): boolean {
@@ -257,15 +266,15 @@ export class ChannelDuplex extends SocketLike {
     if (this.receipt === "sent" && this.hasSentEnd) this.channel.end();
     if (this.isComplete) this.destroy();
     else if (this.lateFailure !== undefined) this.settleFailure(this.lateFailure);
-    else if (this.isAbandoned) this.graceTimer ??= this.deps.timers.after(this.own.graceMs!(), () => this.abandon());
+    else if (this.isAbandoned) this.awaitLateReader();
     this.deps.used();
   }
 
-  private abandon(): void {
-    this.graceTimer = undefined;
-    if (!this.isAbandoned) return;
-    this.channel.abort(unread);
-    this.later(() => this.destroy());
+  private awaitLateReader(): void {
+    this.graceTimer ??= this.deps.timers.after(lateReaderMs, () => {
+      this.graceTimer = undefined;
+      this.closeIfAbandoned();
+    });
   }
 
   /** As with a socket, the reader gets all bytes first. A program that only waits for its writes learns of it at once. */

@@ -1,6 +1,6 @@
 import { createCipheriv, createHmac } from "node:crypto";
 import { expect, test } from "vitest";
-import { hexEncode, utf8Encode } from "../base/bytes.ts";
+import { concatBytes, hexEncode, utf8Encode } from "../base/bytes.ts";
 import { type Frame, FrameCodec } from "./channel-frames.ts";
 import { createLabel } from "./label.ts";
 
@@ -11,7 +11,7 @@ const codecOf = (role: "opener" | "acceptor", salts = [1, 2], label = "blue") =>
   new FrameCodec(role, filled(salts[0]!), filled(salts[1]!), createLabel(label));
 const frame: Frame = { kind: "message", credit: 258, body: utf8Encode("hello") };
 const opener = codecOf("opener");
-const [first, second] = [opener.seal(frame, key), opener.seal(frame, key)];
+const [first, second] = [concatBytes(...opener.seal(frame, key)), concatBytes(...opener.seal(frame, key))];
 
 function read(codec: FrameCodec, ...chunks: Uint8Array[]) {
   return chunks.map((chunk) => {
@@ -46,7 +46,7 @@ test.each([
   ["replayed to a new acceptor", codecOf("acceptor", [1, 3]), [first]],
   ["from another opener", codecOf("acceptor", [3, 2]), [first]],
   ["from another cluster", codecOf("acceptor", [1, 2], "green"), [first]],
-  ["not encrypted", codecOf("acceptor"), [codecOf("opener").seal(frame, undefined)]],
+  ["not encrypted", codecOf("acceptor"), [...codecOf("opener").seal(frame, undefined)]],
   ["announced as too long", codecOf("acceptor"), [Uint8Array.of(0x86, 1, 0, 1, 0, 0, 0, 0)]],
 ])("a frame is rejected if it is %s", (_, codec, chunks) => {
   expect(read(codec, ...chunks).at(-1)?.kind).toBe("rejected");

@@ -58,13 +58,8 @@ export class FrameCodec {
     this.incoming = cipherOf(role === "opener" ? "acceptor" : "opener");
   }
 
-  /** Without `key`, the frame is plain text. */
-  seal(frame: Frame, key: Uint8Array | undefined): Uint8Array {
-    return concatBytes(...this.sealInParts(frame, key));
-  }
-
-  /** Does the same without joining the parts, none of which shares memory with the body. */
-  sealInParts({ kind, credit, body }: Frame, key: Uint8Array | undefined): readonly Uint8Array[] {
+  /** Returns the frame in parts, none of which shares memory with the body. Without `key`, it is plain text. */
+  seal({ kind, credit, body }: Frame, key: Uint8Array | undefined): readonly Uint8Array[] {
     const head = transientBytes(headBytes);
     writeUint32(head, 0, body.length);
     head[0] = frameKinds.indexOf(kind) + (key === undefined ? 0 : encryptedFlag);

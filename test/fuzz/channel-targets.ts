@@ -66,7 +66,7 @@ function conversation(middle: FrameKind, sealingKey: Uint8Array | undefined): Ui
   const codec = codecOf("opener");
   const kinds = ["open", "message", middle, "end", "credit"] as const;
   return concatBytes(
-    ...kinds.map((kind, at) => codec.seal({ kind, credit: at < 4 ? 0 : 257, body: utf8Encode("x") }, sealingKey)),
+    ...kinds.flatMap((kind, at) => codec.seal({ kind, credit: at < 4 ? 0 : 257, body: utf8Encode("x") }, sealingKey)),
   );
 }
 

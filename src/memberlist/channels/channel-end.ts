@@ -248,7 +248,7 @@ export class ChannelEnd implements Channel, StreamHandler {
 
   private write(kind: FrameKind, body = emptyBytes): void {
     const { envelopes, metrics } = this.deps;
-    const parts = this.codec!.sealInParts({ kind, credit: this.takenBytes, body }, envelopes.sealing().keys[0]);
+    const parts = this.codec!.seal({ kind, credit: this.takenBytes, body }, envelopes.sealing().keys[0]);
     this.receivedBytes -= this.takenBytes;
     this.takenBytes = 0;
     metrics.increment(

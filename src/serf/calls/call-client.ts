@@ -14,8 +14,6 @@ const fallBackMs = 5_000;
 const linksMax = 8;
 const bulkNamesMax = 1_024;
 
-const noEffect = (): void => undefined;
-
 /** The calls that a node makes: their limits, their metrics, and their way to each member. */
 export class CallClient {
   private readonly deps: CallDeps;
@@ -69,7 +67,7 @@ export class CallClient {
       else metrics.increment("serf.calls.notSent");
       if (outcome !== undefined) done(outcome);
     };
-    const call: Call = { request, name: given.name, done: end, giveUp: noEffect };
+    const call: Call = { request, name: given.name, done: end, giveUp: () => undefined };
     metrics.increment("serf.calls.made");
     this.allowance.add(member, 1, bytes);
     // A node that has just started does not know the members yet.

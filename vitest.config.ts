@@ -53,7 +53,7 @@ export default defineConfig({
           name: "simulation",
           ...sharedModules,
           setupFiles: "test/support/fixed-seed.ts",
-          include: ["test/simulation/**/*.test.ts"],
+          include: ["test/simulation/*.test.ts"],
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
         },
@@ -63,7 +63,7 @@ export default defineConfig({
         test: {
           name: "swarm",
           ...sharedModules,
-          include: ["test/swarm/**/*.test.ts"],
+          include: ["test/simulation/swarm/**/*.test.ts"],
           testTimeout: 600_000,
           sequence: { groupOrder: 0 },
         },
@@ -73,7 +73,7 @@ export default defineConfig({
         test: {
           name: "interop",
           ...sharedModules,
-          include: ["test/{interop,e2e}/**/*.test.ts"],
+          include: ["test/interop/**/*.test.ts"],
           testTimeout: 120_000,
           hookTimeout: 120_000,
           globalSetup: "test/support/global-setup.ts",

@@ -8,8 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type ContainerEngine, openEngine } from "../examples/shared/containers.ts";
-import { replaceSection } from "../test/experiments/section.ts";
 import { describeRun } from "./cluster/report.ts";
+import { replaceSection } from "./experiments/section.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const startsPerImage = 5;

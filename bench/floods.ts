@@ -4,11 +4,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../test/experiments/section.ts";
-import { type FloodResult, floods, formatFloods, runFlood } from "../test/floods/floods.ts";
-import { buildFlood } from "../test/floods/loader.ts";
+import { type FloodResult, floods, formatFloods, runFlood } from "../test/faults/floods/floods.ts";
+import { buildFlood } from "../test/faults/floods/loader.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
+import { replaceSection } from "./experiments/section.ts";
 
 const page = new URL("../docs/dev/SECURITY-TESTS.md", import.meta.url);
 const { values } = parseArgs({

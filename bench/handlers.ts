@@ -6,7 +6,6 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../test/experiments/section.ts";
 import { type Agent, waitForView } from "../test/support/agent.ts";
 import { type HostNetwork, whyNoNetworks } from "../test/support/netns.ts";
 import { requirePeer } from "../test/support/peers.ts";
@@ -14,6 +13,7 @@ import { Sandbox } from "../test/support/sandbox.ts";
 import type { Kind } from "../test/support/serf-command.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { describeRun } from "./cluster/report.ts";
+import { replaceSection } from "./experiments/section.ts";
 import { formatTable, type Row } from "./table.ts";
 
 const names = ["one", "two", "three", "four", "five"];

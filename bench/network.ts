@@ -3,12 +3,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../src/simulator/statistics.ts";
-import { replaceSection } from "../test/experiments/section.ts";
 import { whyNoNetworks } from "../test/support/netns.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { describeRun } from "./cluster/report.ts";
 import { measureBurst, measureEvents } from "./cluster/spread.ts";
+import { replaceSection } from "./experiments/section.ts";
 import { HostedCluster } from "./network/real.ts";
 import { SimulatedCluster } from "./network/simulated.ts";
 import { atLeast, atMost, formatTable, type Row } from "./table.ts";

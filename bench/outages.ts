@@ -3,11 +3,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../test/experiments/section.ts";
 import { whyNoPools } from "../test/faults/available.ts";
 import { Clients } from "../test/faults/pools/clients.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
+import { replaceSection } from "./experiments/section.ts";
 import { type Agent, type System, systems } from "./outages/systems.ts";
 
 const page = "docs/dev/PERFORMANCE.md";

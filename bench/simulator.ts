@@ -10,7 +10,7 @@ import type { MemberTable } from "../src/memberlist/members/member-table.ts";
 import type { SerfMembership } from "../src/serf/members/serf-membership.ts";
 import { Serf } from "../src/serf/serf.ts";
 import { SimulatedNetwork } from "../src/simulator/index.ts";
-import { replaceSection } from "../test/experiments/section.ts";
+import { replaceSection } from "./experiments/section.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

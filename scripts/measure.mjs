@@ -1,4 +1,4 @@
-// `npm run bench -- NAME` runs bench/NAME.ts, and `npm run experiment -- NAME` runs test/experiments/NAME.ts, after
+// `npm run bench -- NAME` runs bench/NAME.ts, and `npm run experiment -- NAME` runs bench/experiments/NAME.ts, after
 // building outdated files. The default name is `main`. Further arguments go to the program.
 
 import { readdirSync, readFileSync } from "node:fs";

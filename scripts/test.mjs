@@ -1,5 +1,5 @@
 // `npm test`: runs all tests, from any state of the clone. `npm test -- NAME` runs a project of vitest.config.ts, or one
-// of the long checks below. Other arguments go to the test runner: `npm test -- test/e2e/secrets.test.ts`.
+// of the long checks below. Other arguments go to the test runner: `npm test -- test/interop/secrets.test.ts`.
 
 import { spawnSync } from "node:child_process";
 import { fetchSerf, prepareClone, root } from "./clone.mjs";
@@ -7,13 +7,13 @@ import { runContained } from "./contained-run.mjs";
 
 const projects = ["unit", "simulation", "contracts", "interop", "swarm"];
 const checks = new Map([
-  ["campaign", "test/campaign/main.ts"],
-  ["deb", "scripts/test-package-deb.mjs"],
+  ["campaign", "test/simulation/campaign/main.ts"],
+  ["deb", "test/package/deb.mjs"],
   ["differential", "test/interop/differential/main.ts"],
   ["engines", "test/engines/main.ts"],
   ["faults", "test/faults/main.ts"],
   ["releases", "test/releases/main.ts"],
-  ["system", "test/systems/main.ts"],
+  ["system", "test/package/systems/main.ts"],
 ]);
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];
 
@@ -27,9 +27,7 @@ process.exitCode = await run();
 function run() {
   // This check downloads packages, so it needs the user's whole environment.
   if (name === "package")
-    return (
-      spawnSync(process.execPath, ["scripts/check-package.mjs", ...rest], { cwd: root, stdio: "inherit" }).status ?? 1
-    );
+    return spawnSync(process.execPath, ["test/package/main.mjs", ...rest], { cwd: root, stdio: "inherit" }).status ?? 1;
   if (name === "faults" && rest[0] === "pools")
     return runContained("--import", "tsx", "test/faults/pools/main.ts", ...rest);
   if (checks.has(name)) return runContained("--import", "tsx", checks.get(name), ...rest);

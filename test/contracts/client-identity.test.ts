@@ -1,4 +1,4 @@
-/** The user of an RPC client, with real sockets of this process. Other users are in test/e2e/plugin-access.test.ts. */
+/** The user of an RPC client, with real sockets of this process. Other users are in test/interop/plugin-access.test.ts. */
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";

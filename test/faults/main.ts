@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg } from "node:os";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../experiments/section.ts";
+import { replaceSection } from "../../bench/experiments/section.ts";
 import { Sandbox } from "../support/sandbox.ts";
 import { whyNoFaults } from "./available.ts";
 import { faults } from "./faults.ts";

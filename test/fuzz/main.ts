@@ -15,9 +15,9 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { replaceSection } from "../../bench/experiments/section.ts";
 import { hexDecode, hexEncode } from "../../src/base/bytes.ts";
 import { version } from "../../src/base/version.ts";
-import { replaceSection } from "../experiments/section.ts";
 import { type CampaignLog, describeCampaign, readCampaign, runCampaign } from "./campaign.ts";
 import { readCorpus, writeCorpus } from "./corpus.ts";
 import { Coverage, isFuzzed } from "./coverage.ts";

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { renderLog } from "../campaign/log.ts";
-import { listMarks } from "../campaign/marks.ts";
-import { CampaignRecord, sumOf } from "../campaign/record.ts";
-import { runSeed } from "../campaign/seed-run.ts";
+import { renderLog } from "./campaign/log.ts";
+import { listMarks } from "./campaign/marks.ts";
+import { CampaignRecord, sumOf } from "./campaign/record.ts";
+import { runSeed } from "./campaign/seed-run.ts";
 
 let folder: string;
 beforeEach(() => {

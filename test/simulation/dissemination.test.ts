@@ -1,8 +1,8 @@
-/** When news leaves: the eager policy beside the timer's, in virtual time. Short forms of test/experiments/dissemination.ts. */
+/** When news leaves: the eager policy beside the timer's, in virtual time. Short forms of bench/experiments/dissemination.ts. */
 
 import { describe, expect, test } from "vitest";
+import { measure } from "../../bench/experiments/dissemination-run.ts";
 import { utf8Encode } from "../../src/base/bytes.ts";
-import { measure } from "../experiments/dissemination-run.ts";
 import { countOf, SerfCluster, statusOf, told } from "../support/serf-cluster.ts";
 
 const noPayload = new Uint8Array(0);

@@ -1,9 +1,9 @@
-/** Short forms of the experiments in test/experiments. */
+/** Short forms of the experiments in bench/experiments. */
 
 import { expect, test } from "vitest";
-import { runCell } from "../experiments/lifeguard-run.ts";
-import { MemberlistCluster } from "../experiments/memberlist-cluster.ts";
-import { replaceSection } from "../experiments/section.ts";
+import { runCell } from "../../bench/experiments/lifeguard-run.ts";
+import { MemberlistCluster } from "../../bench/experiments/memberlist-cluster.ts";
+import { replaceSection } from "../../bench/experiments/section.ts";
 
 test("Lifeguard has fifty times fewer false positives than SWIM without it", () => {
   const cell = { nodes: 64, slow: 8, pauseMs: 16_384, runMs: 64, forMs: 50_000, seed: 3 } as const;

@@ -1,7 +1,7 @@
 /** Many that join at one moment. */
 
 import { expect, it } from "vitest";
-import { MemberlistCluster } from "../experiments/memberlist-cluster.ts";
+import { MemberlistCluster } from "../../bench/experiments/memberlist-cluster.ts";
 import { Cluster } from "./cluster.ts";
 
 it.each([20, 100])("%i nodes that join one within a tenth of a second know all at once", (nodes) => {

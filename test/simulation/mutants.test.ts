@@ -30,7 +30,7 @@ import { Snapshot } from "../../src/serf/snapshots/snapshot.ts";
 import { SnapshotWriter } from "../../src/serf/snapshots/snapshot-writer.ts";
 import { Upkeep } from "../../src/serf/upkeep.ts";
 import { drawScenario, runScenario, type Scenario, type Step } from "../../src/simulator/index.ts";
-import { fixedSeeds } from "../swarm/fixed-seeds.ts";
+import { fixedSeeds } from "./swarm/fixed-seeds.ts";
 
 /** A day on which everything happens to five nodes, and nothing that the protocol does not get over. */
 const eventful: Scenario = {

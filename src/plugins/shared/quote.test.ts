@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { quoteForHaproxy, quoteForNginx } from "./quote.ts";
 
-// That both programs read them back is shown with the programs themselves, in test/e2e/balancer-quoting.test.ts.
+// That both programs read them back is shown with the programs themselves, in test/interop/balancer-quoting.test.ts.
 test("plain values stay readable, others are quoted", () => {
   expect([quoteForHaproxy("/run/a.sock"), quoteForHaproxy("admin:a #1")]).toEqual(["/run/a.sock", "admin:a\\ \\#1"]);
   expect([quoteForNginx("www-data"), quoteForNginx('a "b";')]).toEqual(["www-data", '"a \\"b\\";"']);

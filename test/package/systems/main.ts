@@ -29,7 +29,7 @@ const run = (program: string, ...args: string[]) => {
 };
 
 try {
-  cpSync(join(import.meta.dirname, "../../dist"), join(folder, "dist"), { recursive: true });
+  cpSync(join(import.meta.dirname, "../../../dist"), join(folder, "dist"), { recursive: true });
   const entryPoints = [join(import.meta.dirname, "check.ts")];
   buildSync({ entryPoints, outfile: join(folder, "check.cjs"), bundle: true, platform: "node" });
   const args = ["--test-reporter=spec", "check.cjs"];

@@ -1,11 +1,11 @@
 /** Floods of valid requests: channels and runs from holders of the key, and RPC clients whose user must be found. */
 
-import { connectSerf } from "../../src/client/index.ts";
-import { createSerf } from "../../src/index.ts";
-import type { Serf } from "../../src/serf/serf.ts";
-import type { Agent } from "../support/agent.ts";
-import { leasePort } from "../support/ports.ts";
-import { sleep } from "../support/wait-for.ts";
+import { connectSerf } from "../../../src/client/index.ts";
+import { createSerf } from "../../../src/index.ts";
+import type { Serf } from "../../../src/serf/serf.ts";
+import type { Agent } from "../../support/agent.ts";
+import { leasePort } from "../../support/ports.ts";
+import { sleep } from "../../support/wait-for.ts";
 
 export interface Offered {
   readonly offered: number;

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 /** The names of all coverage marks in the source of the core. */
 export function listMarks(): string[] {
   return ["memberlist", "serf"].flatMap((layer) => {
-    const folder = fileURLToPath(new URL(`../../src/${layer}`, import.meta.url));
+    const folder = fileURLToPath(new URL(`../../../src/${layer}`, import.meta.url));
     return readdirSync(folder, { recursive: true, encoding: "utf8" })
       .filter((file) => file.endsWith(".ts"))
       .sort()

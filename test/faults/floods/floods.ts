@@ -3,17 +3,17 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { cpuMs, residentMiB } from "../../bench/process-figures.ts";
-import { connectSerf } from "../../src/client/index.ts";
-import { NodeRandom } from "../../src/host/node-random.ts";
-import { SeededRandom } from "../../src/simulator/seeded-random.ts";
-import { encodeMessage } from "../../src/wire/codecs.ts";
-import { createLabel } from "../../src/wire/label.ts";
-import { type Sealing, sealPacket } from "../../src/wire/packet-envelope.ts";
-import { type Agent, waitForView } from "../support/agent.ts";
-import type { Sandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
-import { sleep } from "../support/wait-for.ts";
+import { cpuMs, residentMiB } from "../../../bench/process-figures.ts";
+import { connectSerf } from "../../../src/client/index.ts";
+import { NodeRandom } from "../../../src/host/node-random.ts";
+import { SeededRandom } from "../../../src/simulator/seeded-random.ts";
+import { encodeMessage } from "../../../src/wire/codecs.ts";
+import { createLabel } from "../../../src/wire/label.ts";
+import { type Sealing, sealPacket } from "../../../src/wire/packet-envelope.ts";
+import { type Agent, waitForView } from "../../support/agent.ts";
+import type { Sandbox } from "../../support/sandbox.ts";
+import type { Kind } from "../../support/serf-command.ts";
+import { sleep } from "../../support/wait-for.ts";
 import { SlowConnections, sendPackets } from "./loader.ts";
 import { floodChannels, floodHandler, floodOwnerChecks, floodRuns, type Offered } from "./requests.ts";
 

@@ -15,11 +15,11 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { undocumentedOptions } from "./api-pages/editor-view.mjs";
-import { checkInstalls } from "./check-installs.mjs";
-import { checkJest } from "./check-jest.mjs";
+import { undocumentedOptions } from "../../scripts/api-pages/editor-view.mjs";
+import { checkInstalls } from "./installs.mjs";
+import { checkJest } from "./jest.mjs";
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
+const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const folder = mkdtempSync(join(tmpdir(), "serf-ts-package-"));
 const shell = { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] };

@@ -5,7 +5,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "./release.mjs";
+import { root } from "../../scripts/release.mjs";
 
 const suite = "trixie"; // the oldest whose Node is new enough
 const packages = "nodejs,adduser,serf,init-system-helpers,systemd,procps,bash-completion";
@@ -28,9 +28,13 @@ if (!existsSync(join(lower, "usr/bin/node"))) {
   mkdirSync(out, { recursive: true });
   run("mmdebstrap", ["--mode=root", "--variant=apt", `--include=${packages}`, suite, lower]);
 }
-run(process.execPath, [join(root, "node_modules/vitest/vitest.mjs"), "run", "--project=interop", "test/e2e/debian-"], {
-  SERF_TS_SPARE_SYSTEM: lower,
-});
+run(
+  process.execPath,
+  [join(root, "node_modules/vitest/vitest.mjs"), "run", "--project=interop", "test/interop/debian-"],
+  {
+    SERF_TS_SPARE_SYSTEM: lower,
+  },
+);
 
 function run(command, parameters, environment = {}) {
   const { status } = spawnSync(command, parameters, {

@@ -3,7 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { drawScenario, runScenario, type Scenario } from "../../src/simulator/index.ts";
+import { drawScenario, runScenario, type Scenario } from "../../../src/simulator/index.ts";
 
 const { values } = parseArgs({
   options: {

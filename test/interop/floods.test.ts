@@ -1,8 +1,8 @@
 /** The short form of `npm run bench -- floods`: a cluster stays whole while one of its agents is flooded. */
 
 import { beforeAll, describe, expect, test } from "vitest";
-import { runFlood } from "../floods/floods.ts";
-import { buildFlood } from "../floods/loader.ts";
+import { runFlood } from "../faults/floods/floods.ts";
+import { buildFlood } from "../faults/floods/loader.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { fastest } from "./ask-agent.ts";

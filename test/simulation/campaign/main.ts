@@ -88,7 +88,7 @@ function keep(folder: string, seed: number, scenario: unknown): void {
 function version(): string {
   const git = (...args: string[]) => execFileSync("git", args, { encoding: "utf8" }).trim();
   try {
-    const isChanged = git("status", "--porcelain", "--", "src", "test/campaign") !== "";
+    const isChanged = git("status", "--porcelain", "--", "src", "test/simulation/campaign") !== "";
     return `${git("rev-parse", "--short=8", "HEAD")}${isChanged ? "+" : ""}`;
   } catch {
     return "unknown";

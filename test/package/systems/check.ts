@@ -9,8 +9,8 @@ import { get } from "node:http";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
-import { createNodeHost, createSerf } from "../../src/index.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { createNodeHost, createSerf } from "../../../src/index.ts";
+import { waitFor } from "../../support/wait-for.ts";
 
 const isWindows = process.platform === "win32";
 const quoted = (file: string) => `"${resolve(file)}"`;

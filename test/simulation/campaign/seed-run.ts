@@ -1,7 +1,13 @@
 /** One seed of a campaign: the scenario drawn from it, run, and made smaller if it failed. */
 
-import { watchMarks } from "../../src/base/marks.ts";
-import { drawScenario, type RunReport, runScenario, type Scenario, shrinkScenario } from "../../src/simulator/index.ts";
+import { watchMarks } from "../../../src/base/marks.ts";
+import {
+  drawScenario,
+  type RunReport,
+  runScenario,
+  type Scenario,
+  shrinkScenario,
+} from "../../../src/simulator/index.ts";
 
 /** A scenario with many events takes minutes for each attempt. */
 const shrinkingMs = 5 * 60_000;

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
+const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
 const nodeVersions = ["20.19.0", "22.12.0", "24"];
 const use = `const { createSerf } = require("serf-ts"), { createAgent } = require("serf-ts/agent");
   import("serf-ts/client").then(({ connectSerf }) => {

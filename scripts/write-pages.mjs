@@ -1,4 +1,4 @@
-// `npm run docs`: writes docs/ERRORS.md, docs/CONFIG.md, docs/COMMANDS.md, docs/HTTP.md and docs/plugins from the
+// `npm run docs`: writes docs/reference/ERRORS.md, docs/reference/CONFIG.md, docs/reference/COMMANDS.md, docs/reference/HTTP.md and docs/plugins from the
 // declarations in the code. Tests fail if a page is outdated.
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ const root = new URL("../", import.meta.url);
 const { errorCodes } = await loadSource("src/base/errors.ts");
 const rows = Object.entries(errorCodes).map(([code, meaning]) => `| \`${code}\` | ${meaning} |`);
 writeFileSync(
-  new URL("docs/ERRORS.md", root),
+  new URL("docs/reference/ERRORS.md", root),
   `# Errors
 
 Mistakes of a caller or an operator are of the class \`SerfError\`. Check its \`code\`, which is stable. The message names
@@ -22,13 +22,13 @@ ${rows.join("\n")}
 );
 
 const { renderConfigPage } = await loadSource("src/cli/pages/config-page.ts");
-writeFileSync(new URL("docs/CONFIG.md", root), renderConfigPage());
+writeFileSync(new URL("docs/reference/CONFIG.md", root), renderConfigPage());
 
 const { renderCommandsPage } = await loadSource("src/cli/pages/commands-page.ts");
-writeFileSync(new URL("docs/COMMANDS.md", root), await renderCommandsPage());
+writeFileSync(new URL("docs/reference/COMMANDS.md", root), await renderCommandsPage());
 
 const { renderHttpPage } = await loadSource("src/dashboard/http-page.ts");
-writeFileSync(new URL("docs/HTTP.md", root), renderHttpPage());
+writeFileSync(new URL("docs/reference/HTTP.md", root), renderHttpPage());
 
 const { renderPluginPage } = await loadSource("src/plugins/runtime/plugin-page.ts");
 const { builtInPlugins } = await loadSource("src/plugins/built-in.ts");

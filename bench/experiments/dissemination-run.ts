@@ -157,8 +157,7 @@ export function measure(task: ClusterTask) {
       network.run(100);
       copies += rumours.reduce((total, one) => total + one.copies, 0) - before;
     }
-    const last = distributionOf(lastMs)!;
-    const each = distributionOf(eachMs)!;
+    const [last, each] = [distributionOf(lastMs)!, distributionOf(eachMs)!];
     return {
       policy,
       loss,

@@ -1,4 +1,4 @@
-// `npm run experiment -- timing`: the gain and the price of the timing settings in docs/SIMULATE.md, for five members.
+// `npm run experiment -- timing`: the gain and the price of the timing settings in docs/guides/SIMULATE.md, for five members.
 
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
 import { SerfCluster, statusOf, told } from "../../test/support/serf-cluster.ts";

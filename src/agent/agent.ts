@@ -281,7 +281,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     return this.telemetry.render();
   }
 
-  /** Returns the metrics since the start, by the names of docs/TELEMETRY.md. */
+  /** Returns the metrics since the start, by the names of docs/reference/TELEMETRY.md. */
   metrics(): readonly AgentMetric[] {
     return this.telemetry.totals();
   }

@@ -3,7 +3,7 @@
  * peer are reported as `Rejected`. RPC errors have exactly HashiCorp Serf's texts, because clients match them.
  */
 
-/** Every error code with its meaning and what to do about it. A test keeps `docs/ERRORS.md` equal to this table. */
+/** Every error code with its meaning and what to do about it. A test keeps `docs/reference/ERRORS.md` equal to this table. */
 export const errorCodes = {
   INVALID_OPTION: "An option is unknown, has the wrong type or is out of range.",
   INVALID_CONFIG_FILE:

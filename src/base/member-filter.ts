@@ -1,6 +1,6 @@
 /**
  * Selects members by regular expressions. They are RE2, as in HashiCorp Serf, and take linear time whoever wrote them.
- * docs/AGENT.md lists the mode of each filter.
+ * docs/reference/AGENT.md lists the mode of each filter.
  */
 
 import { RE2JS } from "re2js";

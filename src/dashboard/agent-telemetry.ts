@@ -31,7 +31,7 @@ const units: Readonly<Record<string, string>> = {
 /** One metric of the agent. Several can have the same name, with different labels. */
 export function telemetryFamily(metric: AgentMetric): Family {
   const { source, labels, name, perUnit } = translate(metric);
-  const help = `${source} of the agent's telemetry, see docs/TELEMETRY.md.`;
+  const help = `${source} of the agent's telemetry, see docs/reference/TELEMETRY.md.`;
   const value = metric.value / perUnit;
   if (metric.kind !== "sample") return { name, type: metric.kind, help, values: [{ labels, value }] };
   const values = [

@@ -1,4 +1,4 @@
-/** docs/HTTP.md, made from the declarations of the routes. */
+/** docs/reference/HTTP.md, made from the declarations of the routes. */
 
 import type * as v from "valibot";
 import { limitsDefault } from "./limits.ts";
@@ -20,7 +20,7 @@ export function renderHttpPage(): string {
 const introduction = `# HTTP API
 
 \`serf dashboard\` serves a page, an HTTP API and metrics for any cluster of serf-ts or HashiCorp Serf agents. To run the
-same server inside an agent, use the plugin [dashboard](plugins/dashboard.md).
+same server inside an agent, use the plugin [dashboard](../plugins/dashboard.md).
 
 \`\`\`console
 $ serf dashboard -rpc-addr=127.0.0.1:7373    # prints ${address}

@@ -1,5 +1,5 @@
 /**
- * `serf-ts/plugins`: the parts to write a plugin with, and a bench to test it on. See docs/PLUGINS.md.
+ * `serf-ts/plugins`: the parts to write a plugin with, and a bench to test it on. See docs/guides/PLUGINS.md.
  *
  * ```ts
  * import { definePlugin, text } from "serf-ts/plugins";

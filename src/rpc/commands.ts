@@ -257,7 +257,7 @@ export const commands = {
   },
   respond: { request: body(v.object({ ID: unsigned, Payload: bytes })) },
   "remove-key": keyChange,
-  /** Only serf-ts has this command and the next. docs/RPC.md explains the fields. */
+  /** Only serf-ts has this command and the next. docs/reference/RPC.md explains the fields. */
   run: {
     request: body(
       v.object({

@@ -42,7 +42,7 @@ export type MetricKind = "gauge" | "counter" | "sample";
 
 /** One metric of an agent's telemetry since its start. */
 export interface AgentMetric {
-  /** A name of docs/TELEMETRY.md, without "serf-agent.". */
+  /** A name of docs/reference/TELEMETRY.md, without "serf-agent.". */
   readonly name: string;
   readonly kind: MetricKind;
   /** The number of measurements. */

@@ -79,9 +79,9 @@ test("counts members, events and round trip times for Prometheus", async () => {
 
 const serfTsStats = { agent: { name: "one" }, event_handlers: {}, runtime: { version: "node v20.0.0" } };
 
-/** A metric for every row of docs/TELEMETRY.md. */
+/** A metric for every row of docs/reference/TELEMETRY.md. */
 function everyMetric(): readonly AgentMetric[] {
-  const page = readFileSync(new URL("../../docs/TELEMETRY.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/reference/TELEMETRY.md", import.meta.url), "utf8");
   const kinds = { c: "counter", g: "gauge", ms: "sample" } as const;
   return [...page.matchAll(/^\| `([a-z]+\.[^`]+)` \| (c|g|ms) \|/gm)].map(([, name = "", kind]) => ({
     name,

@@ -1,4 +1,4 @@
-/** The examples of docs/HANDLERS.md do what the page says. */
+/** The examples of docs/guides/HANDLERS.md do what the page says. */
 
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { startScript } from "../../src/agent/scripts/script-run.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 import { serfMember } from "../support/members.ts";
 
-const page = readFileSync(new URL("../../docs/HANDLERS.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/guides/HANDLERS.md", import.meta.url), "utf8");
 const self = serfMember("web-1", { tags: { role: "web" } });
 
 let folder = "";
@@ -40,7 +40,7 @@ function named(kind: "user" | "query", name: string, payload: string): SerfEvent
   return { kind, ...common, from: "web-2", deadlineMs: 0, respond: () => undefined } as unknown as SerfEvent;
 }
 
-describe.skipIf(process.platform !== "linux")("the handler scripts in docs/HANDLERS.md", () => {
+describe.skipIf(process.platform !== "linux")("the handler scripts in docs/guides/HANDLERS.md", () => {
   test("members.sh says who came", async () => {
     const members = [serfMember("a", { address: "10.0.0.5" }), serfMember("b", { address: "10.0.0.6" })];
     expect(await run(example("members.sh"), { kind: "member-join", members })).toEqual({
@@ -63,7 +63,7 @@ describe.skipIf(process.platform !== "linux")("the handler scripts in docs/HANDL
   });
 });
 
-describe("the configurations in docs/HANDLERS.md", () => {
+describe("the configurations in docs/guides/HANDLERS.md", () => {
   test("are configurations", () => {
     const [, json = ""] = /```json\n([\s\S]*?)```/.exec(page) ?? [];
     const path = join(folder, "agent.json");

@@ -1,4 +1,4 @@
-/** An agent in the LAN pool of a Consul server, as docs/MIGRATING.md starts it. */
+/** An agent in the LAN pool of a Consul server, as docs/guides/MIGRATING.md starts it. */
 
 import { tmpdir } from "node:os";
 import { afterAll, expect, test } from "vitest";

@@ -61,7 +61,7 @@ test("a container that a handler has started keeps running, with its monitor, wh
   expect(run("systemctl is-enabled podman-restart")).toBe("enabled");
 });
 
-test("the hardened service answers DNS on port 53 with the capability that docs/INSTALL.md names", async () => {
+test("the hardened service answers DNS on port 53 with the capability that docs/guides/INSTALL.md names", async () => {
   run(`systemctl disable --now serf; rm -r /etc/systemd/system/serf.service /etc/serf /var/lib/serf
     id serf || useradd --system serf
     cd /opt/serf-ts/deploy

@@ -1,4 +1,4 @@
-/** An operator's day in a real browser: real agents and handlers, behind nginx with TLS as docs/HTTP.md sets it up. */
+/** An operator's day in a real browser: real agents and handlers, behind nginx with TLS as docs/reference/HTTP.md sets it up. */
 
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -16,7 +16,7 @@ const sandbox = useSandbox();
 const [executablePath, nginx] = [requirePeer("chromium"), requirePeer("nginx")];
 const withPeers = test.skipIf(executablePath === undefined || nginx === undefined);
 const [, snippet = ""] = /```nginx\n(.*?)```/s.exec(
-  readFileSync(new URL("../../docs/HTTP.md", import.meta.url), "utf8"),
+  readFileSync(new URL("../../docs/reference/HTTP.md", import.meta.url), "utf8"),
 )!;
 
 const documented = (path: string, url: string) => snippet.replace("/serf/", path).replace("http://127.0.0.1:7380", url);

@@ -194,7 +194,7 @@ describe("alert rules and the Grafana dashboard", () => {
     const server = readFileSync(`${root}/src/dashboard/metrics.ts`, "utf8");
     const names = new Set(readFileSync(`${root}/${path}`, "utf8").match(/\bserf_[a-z_]+/g));
     expect(names.size).toBeGreaterThan(2);
-    const gauges = readFileSync(`${root}/docs/TELEMETRY.md`, "utf8").matchAll(/^\| `(\S+)` \| g \|/gm);
+    const gauges = readFileSync(`${root}/docs/reference/TELEMETRY.md`, "utf8").matchAll(/^\| `(\S+)` \| g \|/gm);
     for (const [, name = ""] of gauges) names.delete(telemetryFamily({ kind: "gauge", name, value: 0, count: 0 }).name);
     for (const name of names) expect(server).toContain(`"${name.replace(/_bucket$/, "")}"`);
   });

@@ -1,6 +1,6 @@
 /**
  * A member comes back under its old name at another address, while the others still remember the old one. Debian's results are the reference's, but that
- * ours do not wait until a member that failed is forgotten: see docs/DIFFERENCES.md.
+ * ours do not wait until a member that failed is forgotten: see docs/reference/DIFFERENCES.md.
  */
 
 import { writeFile } from "node:fs/promises";
@@ -64,7 +64,7 @@ function tellOfDebian(stayingKind: Kind): void {
   });
 }
 
-/** Faster than the reference as long as the others do not know of the death, or are ours: see docs/DIFFERENCES.md. */
+/** Faster than the reference as long as the others do not know of the death, or are ours: see docs/reference/DIFFERENCES.md. */
 function tellOfOurs(stayingKind: Kind): void {
   const sandbox = useSandbox();
   let staying: readonly Agent[];

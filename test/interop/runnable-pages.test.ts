@@ -23,12 +23,12 @@ const sandbox = useSandbox();
 
 const pages = [
   { page: "README.md", stepsMin: 6 },
-  { page: "docs/GETTING-STARTED.md", stepsMin: 6 },
-  { page: "docs/HANDLERS.md", stepsMin: 4 },
-  { page: "docs/ENCRYPTION.md", stepsMin: 4 },
-  { page: "docs/PLUGINS.md", stepsMin: 2 },
-  { page: "docs/RECIPES.md", stepsMin: 7 },
-  { page: "docs/MIGRATING.md", stepsMin: 6 },
+  { page: "docs/guides/GETTING-STARTED.md", stepsMin: 6 },
+  { page: "docs/guides/HANDLERS.md", stepsMin: 4 },
+  { page: "docs/guides/ENCRYPTION.md", stepsMin: 4 },
+  { page: "docs/guides/PLUGINS.md", stepsMin: 2 },
+  { page: "docs/guides/RECIPES.md", stepsMin: 7 },
+  { page: "docs/guides/MIGRATING.md", stepsMin: 6 },
 ];
 
 // One page after another, because each starts several agents.

@@ -24,10 +24,10 @@ test("shows a chart and figures, and the same for the same seed", async () => {
   expect((await run([...small, "-seed=7"])).stdout).toBe(stdout);
 });
 
-test("prints what docs/SIMULATE.md shows", async () => {
-  const page = readFileSync("docs/SIMULATE.md", "utf8");
+test("prints what docs/guides/SIMULATE.md shows", async () => {
+  const page = readFileSync("docs/guides/SIMULATE.md", "utf8");
   const [, words = "", shown] = /^```\n\$ serf (simulate .*)\n([^`]*)```/m.exec(page) ?? [];
-  expect((await run(words.split(" "))).stdout, "copy the output into docs/SIMULATE.md").toBe(shown);
+  expect((await run(words.split(" "))).stdout, "copy the output into docs/guides/SIMULATE.md").toBe(shown);
 });
 
 test("prints JSON, and writes a page that needs nothing from elsewhere", async () => {

@@ -51,7 +51,7 @@ const names = [
   "serf.snapshot.appendLine ms",
 ];
 
-/** Go's own, see docs/DIFFERENCES.md. */
+/** Go's own, see docs/reference/DIFFERENCES.md. */
 const debianOnly = ["runtime.free_count g", "runtime.heap_objects g", "runtime.malloc_count g"];
 /** Newer than Debian's version. */
 const oursOnly = [

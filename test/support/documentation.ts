@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 
 export interface DocumentedProgram {
-  /** "docs/LIBRARY.md:12" */
+  /** "docs/guides/LIBRARY.md:12" */
   readonly place: string;
   /** A whole module; a fragment has been given the node that it speaks of. */
   readonly code: string;

@@ -4,13 +4,13 @@ import { commandLoaders } from "../../src/cli/commands/index.ts";
 import { renderCommandsPage } from "../../src/cli/pages/commands-page.ts";
 import { rpcOptions } from "../../src/cli/rpc-options.ts";
 
-const page = readFileSync(new URL("../../docs/COMMANDS.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/reference/COMMANDS.md", import.meta.url), "utf8");
 
-test("docs/COMMANDS.md is up to date", async () => {
+test("docs/reference/COMMANDS.md is up to date", async () => {
   expect(page, "run: npm run docs").toBe(await renderCommandsPage());
 });
 
-test("docs/COMMANDS.md has every command and its flags. Those of the agent are in docs/CONFIG.md", async () => {
+test("docs/reference/COMMANDS.md has every command and its flags. Those of the agent are in docs/reference/CONFIG.md", async () => {
   for (const load of Object.values(commandLoaders)) {
     const { name, example, options } = await load();
     expect(page).toContain(`serf ${example}`);

@@ -6,8 +6,8 @@ import { loadConfig } from "../../src/agent/config/config.ts";
 import { agentOptions, agentOptionThemes } from "../../src/agent/options/agent-options.ts";
 import { exampleConfig, renderConfigPage } from "../../src/cli/pages/config-page.ts";
 
-test("docs/CONFIG.md is what the declarations of the options make of it", () => {
-  const page = readFileSync(new URL("../../docs/CONFIG.md", import.meta.url), "utf8");
+test("docs/reference/CONFIG.md is what the declarations of the options make of it", () => {
+  const page = readFileSync(new URL("../../docs/reference/CONFIG.md", import.meta.url), "utf8");
   expect(page, "run: npm run docs").toBe(renderConfigPage());
 });
 

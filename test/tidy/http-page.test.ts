@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { renderHttpPage } from "../../src/dashboard/http-page.ts";
 
-test("docs/HTTP.md is what the declarations of the routes make of it", () => {
-  const page = readFileSync(new URL("../../docs/HTTP.md", import.meta.url), "utf8");
+test("docs/reference/HTTP.md is what the declarations of the routes make of it", () => {
+  const page = readFileSync(new URL("../../docs/reference/HTTP.md", import.meta.url), "utf8");
   expect(page, "run: npm run docs").toBe(renderHttpPage());
 });

@@ -2,7 +2,17 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, it } from "vitest";
 
-const folders = [".", "docs", "docs/dev", "docs/plugins", "test", "examples", ...listFolders("examples")];
+const folders = [
+  ".",
+  "docs",
+  "docs/guides",
+  "docs/reference",
+  "docs/dev",
+  "docs/plugins",
+  "test",
+  "examples",
+  ...listFolders("examples"),
+];
 const pages = folders.flatMap((folder) => listPages(folder));
 
 describe("the pages", () => {

@@ -18,8 +18,8 @@ function emittedNames(): Set<string> {
   return names;
 }
 
-test("docs/TELEMETRY.md has a row for every name that is measured, and for no other", () => {
-  const page = readFileSync(new URL("../../docs/TELEMETRY.md", import.meta.url), "utf8");
+test("docs/reference/TELEMETRY.md has a row for every name that is measured, and for no other", () => {
+  const page = readFileSync(new URL("../../docs/reference/TELEMETRY.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(/^\| `([a-z]+\.[^`]+)` \| (?:c|g|ms) \|/gm)].map(([, name = ""]) => name);
   const patterns = rows.map((row) => row.replace(/[A-Z]{4,}$/, "*"));
   const emitted = [...emittedNames()];

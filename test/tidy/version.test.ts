@@ -6,7 +6,7 @@ const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta
 test.each([
   "Dockerfile",
   "test/engines/programs.ts",
-  "docs/INSTALL.md",
+  "docs/guides/INSTALL.md",
   "deploy/kubernetes/serf.yaml",
   "deploy/nomad/serf.nomad.hcl",
 ])("%s names the version that package.json has; `npm version` writes both", (path) => {

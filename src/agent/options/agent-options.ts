@@ -1,6 +1,6 @@
 /**
  * All options of an agent. To add an option, add one declaration to a group. Flags, environment variables,
- * configuration files, `--help`, docs/CONFIG.md and the typed configuration follow from it.
+ * configuration files, `--help`, docs/reference/CONFIG.md and the typed configuration follow from it.
  */
 
 import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
@@ -11,7 +11,7 @@ import { networkOptions } from "./network.ts";
 import { operationOptions } from "./operation.ts";
 import { timingOptions } from "./timing.ts";
 
-/** The declarations in groups, for `serf agent -h` and docs/CONFIG.md. */
+/** The declarations in groups, for `serf agent -h` and docs/reference/CONFIG.md. */
 export const agentOptionThemes: readonly { readonly title: string; readonly options: OptionDeclarations }[] = [
   { title: "Node", options: memberOptions },
   { title: "Network and encryption", options: { ...networkOptions, ...timingOptions } },

@@ -10,7 +10,7 @@ export interface ConnectionLimits {
   readonly streams: number;
 }
 
-/** The upper limits, if the number of open files allows them. HashiCorp Serf has no limits: see docs/DIFFERENCES.md. */
+/** The upper limits, if the number of open files allows them. HashiCorp Serf has no limits: see docs/reference/DIFFERENCES.md. */
 const upperLimits: ConnectionLimits = { clients: 4_096, unauthenticated: 64, streams: 1_024 };
 /** Files for the runtime, listening sockets and the log. */
 const ownFiles = 32;

@@ -23,7 +23,7 @@ export interface RpcServerOptions {
   readonly grew?: () => void;
 }
 
-/** Limits the resources that clients can use. HashiCorp Serf has no such limits: see docs/DIFFERENCES.md. */
+/** Limits the resources that clients can use. HashiCorp Serf has no such limits: see docs/reference/DIFFERENCES.md. */
 export interface RpcLimits {
   /** The limit on authenticated connections. Further ones get an error and are closed. */
   readonly clientsMax: number;

@@ -1,4 +1,4 @@
-/** Renders docs/COMMANDS.md from the declarations of the commands. */
+/** Renders docs/reference/COMMANDS.md from the declarations of the commands. */
 
 import type { Option } from "../../base/options.ts";
 import type { Command } from "../command.ts";
@@ -12,13 +12,13 @@ const width = 120;
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
   dashboard: "HTTP.md",
-  doctor: "TROUBLESHOOTING.md",
-  keys: "ENCRYPTION.md",
-  maint: "SERVICES.md#maintenance",
-  plugin: "PLUGINS.md",
-  run: "RUN.md",
-  services: "SERVICES.md",
-  simulate: "SIMULATE.md",
+  doctor: "../guides/TROUBLESHOOTING.md",
+  keys: "../guides/ENCRYPTION.md",
+  maint: "../guides/SERVICES.md#maintenance",
+  plugin: "../guides/PLUGINS.md",
+  run: "../guides/RUN.md",
+  services: "../guides/SERVICES.md",
+  simulate: "../guides/SIMULATE.md",
 };
 
 export async function renderCommandsPage(): Promise<string> {

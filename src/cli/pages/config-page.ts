@@ -1,4 +1,4 @@
-/** Renders docs/CONFIG.md from the declarations of the agent's options. */
+/** Renders docs/reference/CONFIG.md from the declarations of the agent's options. */
 
 import { agentOptionThemes } from "../../agent/options/agent-options.ts";
 import { formatDuration } from "../../base/duration.ts";

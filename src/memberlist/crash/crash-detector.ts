@@ -20,7 +20,7 @@ const livingMin = 3;
  * Each node watches its neighbours on a ring: see `WatchedPeer`. If one of them refuses a connection, or a member that
  * did not answer an ordinary probe does, a `CrashProbe` finds out whether it has crashed. The ordinary probes do not
  * depend on any of this. HashiCorp's agents take part without knowing it: they relay pings, and believe a death that is
- * gossiped. A deviation: see docs/DIFFERENCES.md; off with `fastFailure: false`.
+ * gossiped. A deviation: see docs/reference/DIFFERENCES.md; off with `fastFailure: false`.
  */
 export class CrashDetector {
   private readonly deps: MemberDeps;

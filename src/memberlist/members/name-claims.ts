@@ -12,7 +12,7 @@ const againAfterMs = 5_000;
  * memberlist ignores the newcomer until the member has failed and is forgotten.
  *
  * Here the name of a failed member is free if the member is not found at its address once more. If it was only behind a
- * partition, the two nodes have a conflict later. A deviation: see docs/DIFFERENCES.md; off with `nameTakeover: false`.
+ * partition, the two nodes have a conflict later. A deviation: see docs/reference/DIFFERENCES.md; off with `nameTakeover: false`.
  */
 export class NameClaims {
   /** Handles the claims to this node's own name. */

@@ -17,7 +17,7 @@ export function renderPluginPage(
 ): string {
   const parts = [
     `# ${name}`,
-    `${description}. See also [Plugins](../PLUGINS.md).`,
+    `${description}. See also [Plugins](../guides/PLUGINS.md).`,
     ...(guide.includes(`serf plugin install ${name}`) ? [] : [`\`\`\`sh\nserf plugin install ${name}\n\`\`\``]),
     ...(buildsOn.length === 0
       ? []

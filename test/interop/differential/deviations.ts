@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 
-const page = readFileSync(new URL("../../../docs/DIFFERENCES.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/reference/DIFFERENCES.md", import.meta.url), "utf8");
 
 /** The first cell of each row of its tables. */
 export const documentedDifferences: ReadonlySet<string> = new Set(

@@ -1,5 +1,5 @@
 /**
- * The scenario by all four combinations of command line and agent: what Debian's two do together, the others do, or docs/DIFFERENCES.md
+ * The scenario by all four combinations of command line and agent: what Debian's two do together, the others do, or docs/reference/DIFFERENCES.md
  * says why not. `npm test -- differential` prints the same as a table.
  */
 
@@ -14,7 +14,7 @@ import { combinations, compareAll, type Row, wasPlayed } from "./table.ts";
 
 const skip = requirePeer("serf") === undefined;
 
-test("every deviation that the scenario allows is a row of docs/DIFFERENCES.md", () => {
+test("every deviation that the scenario allows is a row of docs/reference/DIFFERENCES.md", () => {
   const allowed = stages.flatMap(({ steps }) => steps.flatMap(({ deviation }) => deviation?.row ?? []));
   expect([...new Set(allowed)].filter((row) => !documentedDifferences.has(row))).toEqual([]);
 });

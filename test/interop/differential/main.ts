@@ -51,7 +51,7 @@ function printTable(all: readonly Row[]): void {
     `\n${all.length} steps by 3 combinations, ${all.filter(isWrong).length} with a difference that is not meant`,
   );
   const meant = new Set(all.flatMap((row) => row.comparisons.flatMap(({ deviation }) => deviation?.row ?? [])));
-  for (const row of meant) console.log(`meant, see docs/DIFFERENCES.md: ${row}`);
+  for (const row of meant) console.log(`meant, see docs/reference/DIFFERENCES.md: ${row}`);
 }
 
 function shown(outcome: unknown): string {

@@ -26,7 +26,7 @@ const here = fileURLToPath(new URL(".", import.meta.url));
 const key = "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=";
 const run = promisify(execFile);
 
-/** Calls that return something else from our agent, and the row of docs/DIFFERENCES.md that says why. */
+/** Calls that return something else from our agent, and the row of docs/reference/DIFFERENCES.md that says why. */
 const deviations: Readonly<Record<string, string>> = {
   "MembersFiltered: a wrong expression: tags": "An invalid regular expression returns an error",
   "MembersFiltered: a wrong expression: status": "An invalid regular expression returns an error",
@@ -112,7 +112,7 @@ describe.skipIf(skip)("the Go client", () => {
     expect(calls.get("ours")?.length).toBeGreaterThan(80);
   });
 
-  test("gets the same from our agent as from Debian's, but for what docs/DIFFERENCES.md says", () => {
+  test("gets the same from our agent as from Debian's, but for what docs/reference/DIFFERENCES.md says", () => {
     const same = (kind: Kind) => calls.get(kind)?.filter((call) => !(title(call) in deviations));
     expect(same("ours")).toEqual(same("debian"));
   });

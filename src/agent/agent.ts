@@ -21,9 +21,9 @@ import { Serf } from "../serf/serf.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { FormerCluster } from "./data-dir/former-cluster.ts";
-import { Examiner } from "./examination/examiner.ts";
-import type { Discovery } from "./joining/mdns.ts";
-import { logJoined, logJoining } from "./joining/retry-join.ts";
+import type { Discovery } from "./discovery/mdns.ts";
+import { logJoined, logJoining } from "./discovery/retry-join.ts";
+import { Examiner } from "./doctor/examiner.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
 import { describeEvent, keyInitiations } from "./messages.ts";
 import { prefixErrors } from "./prefix-errors.ts";
@@ -341,7 +341,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { config, host, logger } = this;
     const advertised = () => this.advertised;
     if (config.discover === "") return undefined;
-    const { createDiscovery } = await import("./joining/discovery.ts");
+    const { createDiscovery } = await import("./discovery/discovery.ts");
     const join = (addresses: readonly string[]) => this.join(addresses, config.replay);
     return createDiscovery(config, { host, logger, advertised, join, members: () => this.serf.members() });
   }

@@ -7,7 +7,7 @@ import { resolveNetwork } from "./addresses.ts";
 import type { Agent } from "./agent.ts";
 import { type AgentConfig, loadConfig } from "./config/config.ts";
 import { claimDataDir } from "./data-dir/claim.ts";
-import { retryJoinPlan } from "./joining/retry-join.ts";
+import { retryJoinPlan } from "./discovery/retry-join.ts";
 import { openAgentLog } from "./log/agent-log.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
 import { asText } from "./options/events.ts";

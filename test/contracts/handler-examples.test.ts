@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { loadConfig } from "../../src/agent/config/config.ts";
-import { startScript } from "../../src/agent/scripts/script-run.ts";
+import { startScript } from "../../src/agent/scripts/script-process.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 import { serfMember } from "../support/members.ts";
 

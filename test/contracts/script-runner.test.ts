@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
-import { startScript } from "../../src/agent/scripts/script-run.ts";
+import { startScript } from "../../src/agent/scripts/script-process.ts";
 import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
 import type { LogLevel } from "../../src/base/host.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";

@@ -1,7 +1,7 @@
 /** Fuzzing of what agents send each other on channels: both ends of a run, and the messages of the doctor. */
 
 import { ValiError } from "valibot";
-import { decodeAnswer, decodeRequest } from "../../src/agent/examination/messages.ts";
+import { decodeAnswer, decodeRequest } from "../../src/agent/doctor/messages.ts";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
 import { parseNotes } from "../../src/agent/scripts/lasting-script.ts";
 import { concatBytes, emptyBytes, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";

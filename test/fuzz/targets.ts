@@ -9,7 +9,7 @@ import {
   endpointsIn,
   ServiceRecords,
   serviceNameOf,
-} from "../../src/agent/joining/mdns-records.ts";
+} from "../../src/agent/discovery/mdns-records.ts";
 import { hexDecode, utf8Encode } from "../../src/base/bytes.ts";
 import { isRejected } from "../../src/base/rejected.ts";
 import { Problem } from "../../src/dashboard/problem.ts";

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { endSession, isRunning, type ProcessFacts } from "../../host/processes.ts";
 import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
-import { describeExit, type ScriptRun, stopGraceMsDefault } from "../scripts/script-run.ts";
+import { describeExit, type ScriptRun, stopGraceMsDefault } from "../scripts/script-process.ts";
 
 const pollMs = 100;
 /** The keeper writes its file when the script's output has closed. */

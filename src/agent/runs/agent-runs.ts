@@ -6,7 +6,7 @@ import type { NodeHost } from "../../host/node-host.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { startScript } from "../scripts/script-run.ts";
+import { startScript } from "../scripts/script-process.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { ClientHolds } from "./client-holds.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";

@@ -14,7 +14,7 @@ import { bootIdentity } from "../../host/processes.ts";
 import { type RunRecord, type RunStatus, runHealthTimeoutMsDefault, runRecord } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { readNotes } from "../scripts/lasting-script.ts";
-import { type startScript, survivorsText } from "../scripts/script-run.ts";
+import { type startScript, survivorsText } from "../scripts/script-process.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { adoptScript, type FollowedScript, type ScriptEnding } from "./adopted-script.ts";
 import { factsOf } from "./run-answers.ts";

@@ -10,8 +10,14 @@ import { respondTo } from "../messages.ts";
 import { matchesEvent } from "./event-filter.ts";
 import type { EventScript } from "./event-handler.ts";
 import { FirstAnswer } from "./first-answer.ts";
+import {
+  loggedOutputBytesMax,
+  type ScriptRun,
+  type StartedScript,
+  startScript,
+  survivorsText,
+} from "./script-process.ts";
 import { ScriptQueue, type WaitingRun } from "./script-queue.ts";
-import { loggedOutputBytesMax, type ScriptRun, type StartedScript, startScript, survivorsText } from "./script-run.ts";
 
 export interface ScriptRunnerOptions {
   readonly scripts: readonly EventScript[];

@@ -3,7 +3,7 @@ import { resolveNetwork } from "../../agent/addresses.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { type AgentConfig, loadConfig, needsRestart } from "../../agent/config/config.ts";
 import { claimDataDir, withoutClosedDataDir } from "../../agent/data-dir/claim.ts";
-import { retryJoinPlan } from "../../agent/joining/retry-join.ts";
+import { retryJoinPlan } from "../../agent/discovery/retry-join.ts";
 import { type AgentLog, openAgentLog } from "../../agent/log/agent-log.ts";
 import { joinErrorText } from "../../agent/messages.ts";
 import { agentOptions, agentOptionThemes } from "../../agent/options/agent-options.ts";

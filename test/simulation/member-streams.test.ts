@@ -6,7 +6,9 @@ import { Agent, createServer, get } from "node:http";
 import { Readable, Writable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { collectGarbage } from "../../src/host/process-limits.ts";
 import type { MemberStream } from "../../src/index.ts";
 import { outcome, setUp } from "./call-cluster.ts";
 
@@ -152,13 +154,36 @@ test.each([1, 128])("%i handlers that have answered and returned can begin to re
   expect(await Promise.all(stored)).toEqual(Array(count).fill("the file"));
 });
 
-test("at the limit, a new stream takes the place of the oldest one that was answered and not read", async () => {
+test("small uploads that were acknowledged can be read after minutes, also beyond the limit", async () => {
   const { cluster, a, b } = await setUp();
-  const accepted: MemberStream[] = [];
-  b.serveStream("file", ({ stream }) => void accepted.push(accepted.length === 0 ? stream : stream.end("later")));
-  while (accepted.length < 129) (await a.openStream("b", "file")).on("error", () => {}).end("a small file");
-  await cluster.advance(100);
-  expect(accepted.flatMap(({ destroyed }, index) => (destroyed ? [index] : []))).toEqual([1]);
+  const queue: MemberStream[] = [];
+  b.serveStream("file", ({ stream }) => void queue.push(stream.end("queued")));
+  while (queue.length < 200) await text((await a.openStream("b", "file")).on("error", () => {}).end("a small file"));
+  await cluster.advance(300_000);
+  expect(await Promise.all(queue.map((stream) => text(stream)))).toEqual(Array(200).fill("a small file"));
+  await cluster.until(() => queue.every(({ destroyed }) => destroyed));
+});
+
+test("an upload that is still arriving keeps its place, and its handler learns when the time is over", async () => {
+  const { cluster, a, b } = await setUp();
+  const errors: string[] = [];
+  b.serveStream("file", ({ stream }) => void stream.end("queued").on("error", ({ message }) => errors.push(message)));
+  for (let count = 0; count < 128; count++) (await a.openStream("b", "file")).on("error", () => {}).write("a part");
+  await cluster.advance(1_000);
+  expect([await outcome(a.openStream("b", "file")), errors]).toEqual(["CALL_NOT_SENT", []]);
+  await cluster.advance(30_000);
+  expect(errors).toEqual(Array(128).fill(expect.stringContaining("without reading everything")));
+});
+
+test("a stream that its handler has read in part and dropped is collected", async () => {
+  const { cluster, a, b } = await setUp();
+  const dropped: WeakRef<MemberStream>[] = [];
+  b.serveStream("log", ({ stream }) => void dropped.push(new WeakRef(stream.on("data", () => {}).pause())));
+  (await a.openStream("b", "log")).end("lines").destroy();
+  await cluster.advance(1_000);
+  await setImmediate();
+  collectGarbage();
+  expect(dropped.map((stream) => stream.deref() === undefined)).toEqual([true]);
 });
 
 test("a node with 128 streams in use refuses another as not sent", async () => {
@@ -250,4 +275,15 @@ test("a handler that pauses for minutes gets all bytes that were written and end
   expect(stream.destroyed).toBe(false);
   await once(stream.resume(), "end");
   expect(bytes).toBe(200_000);
+});
+
+test("a handler that has read a header gets the rest minutes after the writer's destroy", async () => {
+  const { a, b, sleep } = await setUp();
+  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
+  const opened = (await a.openStream("b", "file")).end("headbody");
+  await sleep(1_000);
+  const header = `${(await accepted).read(4)}`;
+  opened.destroy();
+  await sleep(300_000);
+  expect([header, await text(await accepted)]).toEqual(["head", "body"]);
 });

@@ -144,10 +144,10 @@ export class Calls {
     for (const wake of this.drainers) wake();
   }
 
-  /** Returns whether one more stream can be accepted. At the limit, the oldest abandoned one closes for it. */
+  /** Returns whether one more stream can be accepted. At the limit, an abandoned one makes room. */
   private makeRoom(): boolean {
     const { acceptedStreams: accepted } = this;
-    return accepted.size < acceptedStreamsMax || [...accepted].some((stream) => stream.closeIfAbandoned());
+    return accepted.size < acceptedStreamsMax || [...accepted].some((stream) => stream.yieldChannel());
   }
 
   private check(member: string, name: string, { signal, ...others }: CallOptions): AbortSignal | undefined {

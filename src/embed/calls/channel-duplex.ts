@@ -101,12 +101,10 @@ export class ChannelDuplex extends SocketLike {
     this.destroy(reason);
   }
 
-  /** Returns whether it closes the stream. */
-  closeIfAbandoned(): boolean {
-    if (!this.isAbandoned) return false;
-    this.channel.abort(unread);
-    this.own.released?.();
-    this.later(() => this.destroy());
+  /** Gives up the channel if the stream is abandoned, and no byte is lost by that. Returns whether it does. */
+  yieldChannel(): boolean {
+    if (!this.isAbandoned || !this.hasPeerEnded) return false;
+    this.abandon();
     return true;
   }
 
@@ -176,6 +174,14 @@ export class ChannelDuplex extends SocketLike {
   private get isAbandoned(): boolean {
     const hasAnswered = this.hasHandlerReturned && this.hasSentEnd && this.channel.pendingBytes === 0;
     return hasAnswered && this.readableLength > 0 && !this.hasReader;
+  }
+
+  /**
+   * As in a socket, bytes that were ended wait for a reader that pauses, or for a handler that has acknowledged them.
+   * No timer holds such a stream, so it is collected if the program drops it.
+   */
+  private get keepsBytes(): boolean {
+    return this.hasPeerEnded && (this.hasReader || this.readableDidRead || this.hasSentEnd);
   }
 
   private later(action: () => void): void {
@@ -273,8 +279,15 @@ export class ChannelDuplex extends SocketLike {
   private awaitLateReader(): void {
     this.graceTimer ??= this.deps.timers.after(lateReaderMs, () => {
       this.graceTimer = undefined;
-      this.closeIfAbandoned();
+      if (this.isAbandoned) this.abandon();
     });
+  }
+
+  /** If all bytes have arrived, the handler can still read them. */
+  private abandon(): void {
+    this.channel.abort(unread);
+    this.own.released?.();
+    this.later(() => this.close({ kind: "aborted", detail: unread }));
   }
 
   /** As with a socket, the reader gets all bytes first. A program that only waits for its writes learns of it at once. */
@@ -320,12 +333,12 @@ export class ChannelDuplex extends SocketLike {
     this.settle();
   }
 
-  /** Members can open any number of streams, so one whose handler has stopped reading must not stay for good. */
+  /** A handler that reads nothing, such as that of a feed, would never learn that the opener has closed. */
   private watchReading(error: Error): void {
+    if (this.keepsBytes) return;
     const unreadBytes = this.readableLength;
     this.readingTimer = this.deps.timers.after(lingerMs, () => {
-      // A reader such as `readline` can pause for long while it works. Bytes that were ended wait for it, as in a socket.
-      if (this.readableLength < unreadBytes || (this.hasPeerEnded && this.hasReader)) this.watchReading(error);
+      if (this.readableLength < unreadBytes || this.keepsBytes) this.watchReading(error);
       else this.later(() => this.destroy(error));
     });
   }

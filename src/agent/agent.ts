@@ -23,6 +23,7 @@ import type { AgentConfig } from "./config/config.ts";
 import { FormerCluster } from "./data-dir/former-cluster.ts";
 import type { Discovery } from "./discovery/mdns.ts";
 import { logJoined, logJoining } from "./discovery/retry-join.ts";
+import { withSeedCommands } from "./discovery/seed-commands.ts";
 import { Examiner } from "./doctor/examiner.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
 import { describeEvent, keyInitiations } from "./messages.ts";
@@ -78,7 +79,8 @@ export class Agent extends ClusterNode implements ServedAgent {
 
   /** Use `startAgent` instead. Throws the same errors as `Serf`. */
   constructor(config: AgentConfig, restored: RestoredState, advertised: Endpoint, deps: AgentDeps) {
-    const { host, logs, telemetry, shared } = deps;
+    const { logs, telemetry, shared } = deps;
+    const host = withSeedCommands(deps.host, () => this.config.retryJoin);
     super(logs, host);
     this.config = config;
     this.ownTags = new OwnTags(config, restored.tags, { serf: () => this.serf, log: this.log.bind(this) });

@@ -147,6 +147,12 @@ export interface Resolver {
    * each with all its addresses. `done` is called once, never synchronously. `error` is a message.
    */
   resolveService(service: string, done: (result: { endpoints: readonly Endpoint[] } | { error: string }) => void): void;
+  /**
+   * Runs the command of a seed `exec=COMMAND`, unless its last result is younger than `ageMsMax`. Returns false, and
+   * does nothing, if the agent's configuration does not have this seed.
+   * @internal
+   */
+  resolveCommand?(seed: string, ageMsMax: number, done: Parameters<Resolver["resolveService"]>[1]): boolean;
 }
 
 /** Files on this machine that outlive the process. */

@@ -7,6 +7,7 @@ import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
 import type { ListedService } from "../base/service-instance.ts";
 import { describeServices } from "../base/services.ts";
+import { commandRefusal, isSeedCommand } from "../memberlist/sync/join-address.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
@@ -157,6 +158,8 @@ export abstract class ClusterNode extends CallingNode {
   /** Resolves even if no address was reached. */
   protected async tryJoin(addresses: readonly string[], { replay = false, signal }: JoinOptions): Promise<JoinResult> {
     expectList("addresses", addresses);
+    const failures = addresses.filter(isSeedCommand).map((address) => ({ address, reason: commandRefusal }));
+    if (failures.length > 0) return { joined: 0, failures };
     return untilAborted(signal, () => new Promise((resolve) => this.serf.join(addresses, replay, resolve)));
   }
 

@@ -20,7 +20,7 @@ export interface ProgramListener {
 
 /** Programs that may run at once. Further ones are refused. */
 const programsMax = 64;
-const outputBytesMax = 64 * 1024;
+export const outputBytesMax = 64 * 1024;
 const timeoutMsDefault = 30_000;
 /** The time from SIGTERM to SIGKILL. */
 const graceMsDefault = 5_000;

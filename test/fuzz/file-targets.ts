@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type AgentConfig, loadConfig } from "../../src/agent/config/config.ts";
+import { parseSeedList } from "../../src/agent/discovery/seed-commands.ts";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
 import { splitHandlers } from "../../src/agent/scripts/handler-list.ts";
 import { readService } from "../../src/agent/services/declaration.ts";
@@ -144,6 +145,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: (input) => parseEventHandler(utf8Decode(input)),
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 20_000 + 400 * bytes,
+  },
+  "seed-list": {
+    ...shortText,
+    seeds: asSaved("10.0.0.1\t10.0.0.2:7946\r\n[fe80::1%eth0]:7946,seed.example\n"),
+    decode: (input) => parseSeedList(utf8Decode(input)),
+    isRefusal: isProblem,
+    resultBytesMax: (bytes) => 4_000 + 100 * bytes,
   },
   "handler-list": {
     ...shortText,

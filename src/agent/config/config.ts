@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
 import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options.ts";
+import { isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, hasCommand, parseEventHandler } from "../scripts/event-handler.ts";
@@ -60,6 +61,7 @@ export function completeConfig(given: AgentOptions, hostName: string): LoadedCon
   const rejoinsBlindly = options.rejoinAfterLeave && options.snapshotPath === "";
   if (rejoinsBlindly) notices.push("Warning: 'RejoinAfterLeave' enabled without snapshot file");
   const hints = rejoinsBlindly ? ["-rejoin has no effect without -snapshot."] : [];
+  notices.push(...options.retryJoin.flatMap(reviewSeed));
   const eventScripts = options.eventHandlers.flatMap(readEventScript);
   for (const { filter } of eventScripts.filter((handler) => handler.filter.event === "run" && !hasCommand(handler)))
     notices.push(`Warning: The handler run:${filter.name} has no script, and refuses its runs`);
@@ -81,6 +83,13 @@ export function needsRestart(started: AgentConfig, wanted: AgentConfig): readonl
     if (reloads || isDeepStrictEqual(before, after)) return [];
     return [flag === undefined ? (key ?? name) : `-${flag}`];
   });
+}
+
+/** Only a warning, because the other seeds may work. */
+function reviewSeed(seed: string): string[] {
+  const parsed = parseJoinAddress(seed, 0);
+  if (isSeedCommand(seed) || !("problem" in parsed)) return [];
+  return [`Warning: An address of -retry-join cannot be used: ${parsed.problem}`];
 }
 
 function checkDiscovery({ discover, mdnsInterface, mdnsDisableIpv4, mdnsDisableIpv6 }: AgentOptions): void {

@@ -1,6 +1,7 @@
 /** Tests an agent's seeds without joining them. Those that are live members have their own tests. */
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
+import { isSeedCommand } from "../../memberlist/sync/join-address.ts";
 import { type JoinTargets, lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 import { type Fault, namesMax, type SeedList, type Surroundings, type TcpResult } from "../../rpc/examination.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
@@ -14,6 +15,9 @@ export interface SeedFacts extends Pick<Surroundings, "outsideSeeds" | "hasMembe
 
 const seedFaults: Partial<Record<TcpResult, string>> = { closed: "seed-label", rejected: "seed-key" };
 const hangsUpText = "connections are closed at once. Either a proxy has no agent behind it, or the agent is overloaded";
+const stillRuns = "the command has not ended yet";
+/** So a second examination has the output of a slow command. */
+const outputAgeMsMax = 60_000;
 
 export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
   const { memberlist } = parts.agent.serf;
@@ -37,7 +41,10 @@ export async function testSeeds(parts: ExaminedParts): Promise<SeedFacts> {
   };
   const testSeed = async (seed: string): Promise<Fault[]> => {
     const found = await lookUp(parts, seed);
-    if ("problem" in found) return [{ kind: "seed-silent", detail: `${seed}: ${found.problem}` }];
+    if ("problem" in found)
+      return [
+        { kind: found.problem === stillRuns ? "seeds-skipped" : "seed-silent", detail: `${seed}: ${found.problem}` },
+      ];
     return (await Promise.all(found.endpoints.map((endpoint) => testEndpoint(seed, endpoint)))).flat();
   };
   const faults = (await Promise.all(seedsOf(parts).map(testSeed))).flat();
@@ -72,7 +79,8 @@ function seedsOf({ config }: ExaminedParts): string[] {
 
 function lookUp({ agent, host: { resolver, transport } }: ExaminedParts, seed: string) {
   return new Promise<JoinTargets | { readonly problem: string }>((done) => {
-    setTimeout(() => done({ problem: "DNS did not answer in time" }), stepLimitMs(agent.serf.memberlist)).unref();
-    lookUpJoinAddress(seed, { defaultPort: transport.bound.port, resolver }, done);
+    const problem = isSeedCommand(seed) ? stillRuns : "DNS did not answer in time";
+    setTimeout(() => done({ problem }), stepLimitMs(agent.serf.memberlist)).unref();
+    lookUpJoinAddress(seed, { defaultPort: transport.bound.port, resolver, outputAgeMsMax }, done);
   });
 }

@@ -1,7 +1,16 @@
 /** Options for joining, rejoining, and members that have failed or left. */
 
-import { boolean, durationMs, integer, type OptionDeclarations, text, texts } from "../../base/options.ts";
+import {
+  boolean,
+  durationMs,
+  integer,
+  type OptionDeclarations,
+  type OptionType,
+  text,
+  texts,
+} from "../../base/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
+import { commandPrefix } from "../../memberlist/sync/join-address.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { clamped, zeroAsDefault } from "./hashicorp-values.ts";
 
@@ -23,9 +32,9 @@ export const joiningOptions = {
     key: "start_join",
   },
   retryJoin: {
-    type: texts(),
+    type: seeds(),
     default: [],
-    doc: "Address of a member to join. The agent retries until one answers. Repeatable. A host name stands for all its addresses, and `srv:_serf._tcp.example.org` for all members in these SRV records. The agent joins again whenever no live member has any of these addresses.",
+    doc: "Address of a member to join. The agent retries until one answers. Repeatable. A host name stands for all its addresses, `srv:_serf._tcp.example.org` for all members in these SRV records, and `exec=COMMAND` for the addresses that a shell command prints. The agent joins again whenever no live member has any of these addresses.",
     flag: "retry-join",
     valueName: "address",
     key: "retry_join",
@@ -139,3 +148,15 @@ export const joiningOptions = {
     key: "tombstone_timeout",
   },
 } as const satisfies OptionDeclarations;
+
+/** In a variable, a command extends to the end of its line, because it may have commas. */
+function seeds(): OptionType<readonly string[]> {
+  const list = texts();
+  const command = new RegExp(`(^|,)\\s*(?=${commandPrefix})`);
+  const splitText = (text: string) => {
+    const start = text.includes("\n") ? -1 : text.search(command);
+    if (start < 0) return list.splitText!(text);
+    return [...list.splitText!(text.slice(0, start)), text.slice(start).replace(command, "").trim()];
+  };
+  return { ...list, splitText };
+}

@@ -171,11 +171,13 @@ async function runUntilEnd(
       const next = reloadConfig(config, given, banner);
       if (next === undefined) return;
       log.setLevel(next.logLevel);
-      agent.seeds.keep(retryJoinPlan(next, log, giveUp));
-      await agent.reload(next).catch((error: unknown) => {
+      // First, because the agent runs only the seed commands of its configuration.
+      const reloaded = agent.reload(next).catch((error: unknown) => {
         banner.announce(`Failed to update tags: ${explain(error)}`);
         printHint(error);
       });
+      agent.seeds.keep(retryJoinPlan(next, log, giveUp));
+      await reloaded;
       await plugins.reload();
     },
     prepareRestart: config.restartOnTerminate ? () => prepareRestart(agent, plugins.runsPrograms()) : undefined,

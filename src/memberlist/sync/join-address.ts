@@ -1,3 +1,5 @@
+import { canonicalIp } from "../../base/address.ts";
+
 export interface JoinAddress {
   /** Empty if none was given. */
   readonly nodeName: string;
@@ -12,6 +14,15 @@ export interface JoinService {
 }
 
 const servicePrefix = "srv:_";
+export const commandPrefix = "exec=";
+export const commandRefusal = "only -retry-join of the agent's own configuration can name a command";
+const providerAdvice =
+  "cloud providers are not built in. Use -retry-join 'exec=COMMAND' with a command that prints addresses";
+
+/** Whether a seed names a command that prints addresses. */
+export function isSeedCommand(seed: string): boolean {
+  return seed.startsWith(commandPrefix);
+}
 
 /**
  * Reads `srv:_service._protocol.name`, or `[name/]host[:port]`: "10.0.0.1", "web-1/10.0.0.1:7946",
@@ -29,6 +40,11 @@ export function parseJoinAddress(
   if (slash === 0) return { problem: "empty node name provided" };
   const nodeName = slash < 0 ? "" : text.slice(0, slash);
   const { host, port } = splitPort(text.slice(slash + 1));
+  // Members can have any name, and their addresses are literals.
+  if (canonicalIp(host) === undefined) {
+    if (isSeedCommand(text)) return { problem: commandRefusal };
+    if (/(^|\s)provider=/.test(text)) return { problem: providerAdvice };
+  }
   if (host === "") return { problem: `no host in "${text}"` };
   if (/[\s[\]/]/.test(host)) return { problem: `"${host}" is neither a host name nor an IP address` };
   if (port === undefined) return { nodeName, host, port: defaultPort };

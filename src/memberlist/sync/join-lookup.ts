@@ -9,21 +9,29 @@ export interface JoinTargets {
   readonly endpoints: readonly Endpoint[];
 }
 
+interface Lookup {
+  readonly defaultPort: number;
+  readonly resolver: Resolver;
+  /** How old the output of a seed's command may be. By default, the command runs again. */
+  readonly outputAgeMsMax?: number;
+}
+
 /** `done` is called once, and synchronously if there is no name to look up. */
 export function lookUpJoinAddress(
   text: string,
-  { defaultPort, resolver }: { readonly defaultPort: number; readonly resolver: Resolver },
+  { defaultPort, outputAgeMsMax = 0, resolver }: Lookup,
   done: (result: JoinTargets | { readonly problem: string }) => void,
 ): void {
+  const withoutName: Parameters<Resolver["resolveService"]>[1] = (result) =>
+    done("error" in result ? { problem: result.error } : { nodeName: "", endpoints: result.endpoints });
+  if (resolver.resolveCommand?.(text, outputAgeMsMax, withoutName)) return;
   const parsed = parseJoinAddress(text, defaultPort);
   if ("problem" in parsed) {
     done(parsed);
     return;
   }
   if ("service" in parsed) {
-    resolver.resolveService(parsed.service, (result) => {
-      done("error" in result ? { problem: result.error } : { nodeName: "", endpoints: result.endpoints });
-    });
+    resolver.resolveService(parsed.service, withoutName);
     return;
   }
   const { host, nodeName, port } = parsed;

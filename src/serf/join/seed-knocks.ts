@@ -11,6 +11,8 @@ const turnMs = 1_000;
 const knockersMax = 5;
 /** The limit on the endpoints of one address that get a knock over a stream in a turn. */
 const streamsMax = 3;
+/** Knocks are too frequent for the command of a seed, which may ask a cloud's API. */
+const outputAgeMsMax = 5 * 60_000;
 
 /**
  * Brings restarted seeds back. The only seed of a cluster knows no member after its start. So a few members knock at the
@@ -92,7 +94,7 @@ export class SeedKnocks {
       return;
     }
     const { resolver, transport } = this.host;
-    lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver }, (result) => {
+    lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver, outputAgeMsMax }, (result) => {
       if (found !== this.found || "problem" in result) return;
       found.set(address, result.endpoints);
       use(result.endpoints);

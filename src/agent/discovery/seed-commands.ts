@@ -1,0 +1,102 @@
+/** Takes seeds from the output of commands, for `-retry-join exec=COMMAND`. */
+
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { formatDuration } from "../../base/duration.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Resolver } from "../../base/host.ts";
+import type { ProcessResult } from "../../base/program-options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { NodeHost } from "../../host/node-host.ts";
+import { outputBytesMax, Programs } from "../../host/programs.ts";
+import { system } from "../../host/system.ts";
+import { shuffle } from "../../memberlist/members/random-choice.ts";
+import { commandPrefix, isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
+import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
+
+const timeoutMsDefault = 30_000;
+/** A join contacts every address, and a command may list a whole fleet. */
+const addressesMax = 16;
+const shownLengthMax = 200;
+
+type Found = { endpoints: readonly Endpoint[] } | { error: string };
+
+/** Returns a host whose resolver runs the commands among `seeds()`, and no others. */
+export function withSeedCommands(
+  host: NodeHost,
+  seeds: () => readonly string[],
+  timeoutMs = timeoutMsDefault,
+): NodeHost {
+  const programs = new Programs({ graceMs: 1_000 });
+  /** The last run of each command. Lookups share one that has not ended. */
+  const last = new Map<string, { readonly found: Promise<Found>; endedMs?: number }>();
+  const start = (seed: string) => {
+    const found = programs
+      .run(system.shell(seed.slice(commandPrefix.length)), { timeoutMs })
+      .then((result) => lookUpAll(readAddresses(result, timeoutMs), host))
+      .catch((error: unknown) => ({ error: messageOf(error) }));
+    const begun: { readonly found: Promise<Found>; endedMs?: number } = { found };
+    void found.then(() => (begun.endedMs = host.clock.monotonicMs()));
+    last.set(seed, begun);
+    return found;
+  };
+  const resolver: Resolver = {
+    resolve: (name, done) => host.resolver.resolve(name, done),
+    resolveService: (service, done) => host.resolver.resolveService(service, done),
+    resolveCommand(seed, ageMsMax, done) {
+      if (!isSeedCommand(seed) || !seeds().includes(seed)) return false;
+      const { found, endedMs = Number.POSITIVE_INFINITY } = last.get(seed) ?? {};
+      void (found !== undefined && host.clock.monotonicMs() - endedMs < ageMsMax ? found : start(seed)).then(done);
+      return true;
+    },
+  };
+  const close = () => {
+    programs.killAll();
+    return host.close();
+  };
+  return { ...host, resolver, close };
+}
+
+/** Throws unless the command has succeeded and printed something. A part of a list may hide the cluster. */
+function readAddresses(result: ProcessResult, timeoutMs: number): string[] {
+  const { exitCode, signal, stderr, stdout, timedOut } = result;
+  if (timedOut) throw new Error(`the command did not end in ${formatDuration(timeoutMs)}`);
+  if (exitCode !== 0) {
+    const how = exitCode === null ? `ended by ${signal}` : `exited with code ${exitCode}`;
+    const reason = stderr.trim().split("\n").at(-1);
+    throw new Error(`the command ${how}${reason ? `: ${shorten(reason)}` : ""}`);
+  }
+  if (Buffer.byteLength(stdout) >= outputBytesMax)
+    throw new Error(`the command printed ${outputBytesMax / 1024} KiB or more. Let it list fewer members`);
+  const parsed = parseSeedList(stdout);
+  if ("problem" in parsed) throw new Error(parsed.problem);
+  return parsed;
+}
+
+/** Addresses are separated by white space or commas. */
+export function parseSeedList(output: string): string[] | { readonly problem: string } {
+  const words = [...new Set(output.split(/[\s,]+/))].filter((word) => word !== "");
+  if (words.length === 0) return { problem: "the command printed no address" };
+  const wrong = words.find((word) => !/^[\w.:%[\]-]+$/.test(word) || "problem" in parseJoinAddress(word, 0));
+  if (wrong === undefined) return words;
+  return { problem: `the command printed "${shorten(wrong)}". Let it print only HOST or HOST:PORT for each seed` };
+}
+
+/** The plain resolver runs no commands. One address that can be resolved is enough. */
+async function lookUpAll(addresses: string[], { random, resolver, transport }: NodeHost): Promise<Found> {
+  shuffle(addresses, random);
+  const problems: string[] = [];
+  const lookUp = (address: string) =>
+    new Promise<readonly Endpoint[]>((resolve) =>
+      lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver }, (result) => {
+        if ("problem" in result) problems.push(`${address}: ${result.problem}`);
+        resolve("problem" in result ? [] : result.endpoints);
+      }),
+    );
+  const found = (await Promise.all(addresses.slice(0, addressesMax).map(lookUp))).flat();
+  const endpoints = [...new Map(found.map((endpoint) => [formatEndpoint(endpoint), endpoint])).values()];
+  return endpoints.length > 0 ? { endpoints } : { error: problems.sort()[0] ?? "no address was found" };
+}
+
+function shorten(text: string): string {
+  return escapeUnprintable(text.slice(0, shownLengthMax));
+}

@@ -92,16 +92,16 @@ export class InstanceFiles {
     return join(name === undefined ? this.home : this.folderOf(name), "packages");
   }
 
+  pathOf(name: string): string {
+    return join(this.folderOf(name), `${name}.json`);
+  }
+
   private folderOf(name: string): string {
     return this.folderWith(`${name}.json`);
   }
 
   private folderWith(entry: string): string {
     return this.folders.find((folder) => existsSync(join(folder, entry))) ?? this.home;
-  }
-
-  private pathOf(name: string): string {
-    return join(this.folderOf(name), `${name}.json`);
   }
 
   private listFiles(folder: string): readonly string[] {

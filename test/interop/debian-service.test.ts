@@ -53,6 +53,17 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     await waitFor(() => run("serf members").includes("role=web"), { what: "the tag of the changed file" });
   });
 
+  test("a reload fails if a file is broken, and the agent keeps its configuration", () => {
+    const before = show("MainPID");
+    for (const file of ["/etc/serf/typo.json", "/var/lib/serf/plugins/typo.json"]) {
+      run(`mkdir -p /var/lib/serf/plugins && echo '{"tag": 1}' >${file}`);
+      expect(system.run("systemctl reload serf").status).not.toBe(0);
+      expect([show("MainPID"), run("serf members")]).toEqual([before, expect.stringContaining("role=web")]);
+      run(`rm ${file} && systemctl reload serf`);
+    }
+    run("rmdir /var/lib/serf/plugins");
+  });
+
   test("is started again if the agent is killed, and stays away after a leave", async () => {
     const before = show("MainPID");
     run(`kill -9 ${before}`);

@@ -14,7 +14,7 @@ test("docs/reference/COMMANDS.md has every command and its flags. Those of the a
   for (const load of Object.values(commandLoaders)) {
     const { name, example, options } = await load();
     expect(page).toContain(`serf ${example}`);
-    if (name === "agent") continue;
+    if (name === "agent" || name === "validate") continue;
     for (const option of Object.values(options)) {
       const command = Object.values<unknown>(rpcOptions).includes(option) ? "" : `\\| (\\S+, )*${name}(, \\S+)* `;
       if (option.flag !== undefined) expect(page).toMatch(new RegExp(`\n${command}\\| \`-${option.flag}`));

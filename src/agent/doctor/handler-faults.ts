@@ -25,7 +25,7 @@ export async function findHandlerFaults(
   const nameOf = (script: string) => filesOf(script).join(" ") || "a shell command";
   const faults: Fault[] = [];
   for (const script of new Set(scripts)) {
-    const fault = await checkFiles(script);
+    const fault = await checkHandlerFiles(script);
     const failure = runner.failures.get(script);
     if (fault !== undefined) faults.push(fault);
     if (failure !== undefined && (fault === undefined || fault.kind === "handler-unexamined"))
@@ -46,7 +46,7 @@ function filesOf(script: string): readonly string[] {
   return files.slice(0, interpreter.test(files[0] ?? "") ? 2 : 1);
 }
 
-async function checkFiles(line: string): Promise<Fault | undefined> {
+export async function checkHandlerFiles(line: string): Promise<Fault | undefined> {
   const kind = "handler-unexamined";
   if (process.platform === "win32") return { kind, detail: "handlers are not looked up on Windows" };
   const [program, script] = filesOf(line);

@@ -30,7 +30,7 @@ export async function listenForClients(server: Server, address: string): Promise
 }
 
 /** Throws the message of HashiCorp Serf: "listen tcp: address nowhere: missing port in address". */
-function addressToListen(address: string): RpcAddress {
+export function addressToListen(address: string): RpcAddress {
   try {
     return parseRpcAddress(address);
   } catch (error) {

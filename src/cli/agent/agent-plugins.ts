@@ -11,7 +11,7 @@ import { PluginAdmin } from "../../plugin-host/plugin-admin.ts";
 import { PluginCommands } from "../../plugin-host/plugin-commands.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
 import { PluginHost } from "../../plugin-host/plugin-host.ts";
-import { workerThreads } from "../../plugin-host/worker-thread.ts";
+import { type SpawnThread, workerThreads } from "../../plugin-host/worker-thread.ts";
 import { builtInPlugins } from "../../plugins/built-in.ts";
 import { realTimers } from "../../plugins/runtime/scheduler.ts";
 
@@ -27,6 +27,11 @@ export interface AgentPluginsHandle {
   stop(): Promise<void>;
 }
 
+/** The bundle of the agent and that of the plugin thread are in the same folder. */
+export function pluginThreads(): SpawnThread {
+  return workerThreads(join(import.meta.dirname, "serf-plugin-thread.cjs"));
+}
+
 /**
  * Starts the plugins of the plugin directory. An invalid file only affects its own instance, whose state shows the
  * problem.
@@ -38,8 +43,7 @@ export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger):
   const host = new PluginHost({
     agent,
     rpcAccess: { address: agent.rpcAddress, authKey: config.rpcAuthKey },
-    // The bundle of the agent and that of the plugin thread are in the same folder.
-    spawn: workerThreads(join(import.meta.dirname, "serf-plugin-thread.cjs")),
+    spawn: pluginThreads(),
     timers: realTimers,
     logger,
     builtIn: builtInPlugins,

@@ -27,6 +27,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   services: async () => (await import("./services.ts")).servicesCommand,
   simulate: async () => (await import("./simulate.ts")).simulateCommand,
   tags: async () => (await import("./tags.ts")).tagsCommand,
+  validate: async () => (await import("./agent-bundle.ts")).validateCommand,
   version: async () => (await import("./version.ts")).versionCommand,
   wait: async () => (await import("./wait.ts")).waitCommand,
 };

@@ -35,7 +35,8 @@ ${table(["Command", "Purpose", "Example"], commands.map(commandRow))}
 
 ## Options
 
-Write options before other arguments. [Configuration](CONFIG.md) lists those of \`serf agent\`.
+Write options before other arguments. [Configuration](CONFIG.md) lists those of \`serf agent\` and
+\`serf validate\`.
 
 ${wrap(`All commands except ${local.slice(0, -1).join(", ")} and ${local.at(-1)} have these options, to connect to an agent:`, 0, width)}
 
@@ -63,7 +64,7 @@ function commandRow({ name, synopsis, example }: Command): readonly string[] {
 
 /** Returns the options that only this command has. Those of the agent have their own page. */
 function optionRows(command: Command): readonly (readonly string[])[] {
-  if (command.name === "agent") return [];
+  if (["agent", "validate"].includes(command.name)) return [];
   const groups = groupOptions(command).filter(({ options }) => options !== rpcOptions);
   const options = groups.flatMap((group) => Object.values(group.options));
   return options.filter((option) => !isPlainFormat(option)).map((option) => [command.name, ...optionCells(option)]);

@@ -1,0 +1,85 @@
+import { hostname } from "node:os";
+import { type AgentConfig, loadConfig } from "../../agent/config/config.ts";
+import { validateConfig } from "../../agent/config/validation.ts";
+import { withoutClosedDataDir } from "../../agent/data-dir/claim.ts";
+import { agentOptions, agentOptionThemes } from "../../agent/options/agent-options.ts";
+import { SerfError } from "../../base/errors.ts";
+import { InstanceFiles } from "../../plugin-host/instance-files.ts";
+import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
+import { validatePlugins } from "../../plugin-host/validate-plugins.ts";
+import { builtInPlugins } from "../../plugins/built-in.ts";
+import { pluginThreads } from "../agent/agent-plugins.ts";
+import { Banner } from "../agent/banner.ts";
+import { defineCommand } from "../command.ts";
+
+export const validateCommand = defineCommand({
+  name: "validate",
+  usage: "[options]",
+  synopsis: "Check an agent's configuration",
+  description: [
+    "Check a configuration, with its keys, tags and plugin files, and exit with code 1 if it has a mistake.",
+    "Give it the flags and variables of `serf agent`, and run it on the agent's machine as the agent's user. It starts and writes nothing, so the agent can be running. With -log-format=json, it prints JSON lines.",
+    "It does not try ports, seeds, or the programs and files that plugins use. `serf doctor` examines a running agent.",
+  ],
+  example: "validate -config-dir=/etc/serf",
+  options: agentOptions,
+  optionGroups: agentOptionThemes,
+  wordAdvice: (word) => `To check a directory or a file, use -config-dir=${word} or -config-file=${word}.`,
+  async run({ given }, terminal) {
+    const banner = new Banner(terminal);
+    if ((given["logFormat"] ?? terminal.environment["SERF_LOG_FORMAT"]) === "json") banner.useFormat("json");
+    let [isValid, isComplete] = [true, true];
+    const report: Report = {
+      warn: (text) => banner.announce(`Warning: ${text}`, "WARN"),
+      skip(text) {
+        isComplete = false;
+        report.warn(text);
+      },
+      refuse({ message, hint }) {
+        isValid = false;
+        banner.announce(message, "ERR");
+        if (hint !== undefined) terminal.printError(hint);
+      },
+    };
+    try {
+      const { config, notices, hints } = loadConfig(given, hostname(), terminal.environment);
+      banner.useFormat(config.logFormat);
+      for (const notice of notices) banner.announce(notice, "WARN");
+      for (const hint of hints) terminal.printError(hint);
+      if (config.configPaths.length === 0)
+        report.warn("No configuration file was read. Use -config-dir or -config-file");
+      await validate(withoutClosedDataDir(config, report.skip), report);
+    } catch (error) {
+      if (!(error instanceof SerfError)) throw error;
+      report.refuse(error);
+    }
+    if (!isValid) banner.announce("The configuration is not valid", "ERR");
+    else if (isComplete) banner.announce("The configuration is valid");
+    else
+      banner.announce(
+        "The checked part of the configuration is valid. To check all, run this as the agent's user",
+        "WARN",
+      );
+    return isValid ? 0 : 1;
+  },
+});
+
+interface Report {
+  warn(text: string): void;
+  /** A part could not be checked. */
+  skip(text: string): void;
+  refuse(problem: { readonly message: string; readonly hint?: string | undefined }): void;
+}
+
+async function validate(config: AgentConfig, report: Report): Promise<void> {
+  const { problems, warnings } = await validateConfig(config);
+  for (const warning of warnings) report.warn(warning);
+  for (const problem of problems) report.refuse(problem);
+  const folders = choosePluginFolders(config);
+  if (folders === undefined) return;
+  const unused = findUnusedPlugins(config, folders);
+  if (unused !== undefined) report.warn(unused);
+  const plugins = await validatePlugins(new InstanceFiles(folders), pluginThreads(), Object.keys(builtInPlugins));
+  for (const text of plugins.unchecked) report.skip(text);
+  for (const message of plugins.problems) report.refuse({ message });
+}

@@ -1,7 +1,7 @@
 // `npm run examples`: runs the `check` of every example and prints a table. It first builds outdated files.
 // Arguments select examples by name. `--all` also runs the
 // slow parts of the checks. Four examples run at once, because they mostly wait. A check that exits with 77 was skipped,
-// because this machine cannot run it. Its output gives the reason.
+// because this machine cannot run it. Its last line gives the reason.
 
 import { execFile } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
@@ -44,9 +44,8 @@ async function check(name, options) {
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
   const isSkipped = ended === skippedStatus;
   const verdict = isSkipped ? "skipped" : ended === 0 ? "ok" : "FAILED";
-  console.log(
-    `${name.padEnd(24)} ${verdict.padEnd(8)} ${seconds.padStart(6)} s${isSkipped ? `  ${stderr.trim()}` : ""}`,
-  );
+  const reason = isSkipped ? `  ${stderr.trim().split("\n").at(-1)}` : "";
+  console.log(`${name.padEnd(24)} ${verdict.padEnd(8)} ${seconds.padStart(6)} s${reason}`);
   if (isSkipped || ended === 0) return;
   failed += 1;
   console.log(`${stdout}${stderr}\nended with ${ended}`);

@@ -4,13 +4,13 @@
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { openEngine } from "../shared/containers.ts";
-import { eventually, skipUnless } from "../shared/hosts.ts";
+import { eventually, requireHosts } from "../shared/hosts.ts";
+import { namespacePrograms, openEngineOrHosts } from "./machines.ts";
 import { Pipeline, roles } from "./pipeline.ts";
 
 const hello = "git://git/hello.git";
-const engine = await openEngine();
-if (engine === undefined || process.argv.includes("--all")) await skipUnless("git", "tar", "curl", "openssl");
+if (process.argv.includes("--all")) await requireHosts(...namespacePrograms);
+const engine = await openEngineOrHosts();
 let pipeline = await Pipeline.create(engine);
 for (const signal of ["SIGINT", "SIGTERM"] as const)
   process.once(signal, () => void pipeline.close().finally(() => process.exit(1)));

@@ -8,8 +8,9 @@ import { once } from "node:events";
 import { symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { ContainerEngine } from "../shared/containers.ts";
-import { Hosts } from "../shared/hosts.ts";
+import { type ContainerEngine, openEngine } from "../shared/containers.ts";
+import { Hosts, requireHosts } from "../shared/hosts.ts";
+import { isInstalled, requirePrograms } from "../shared/programs.ts";
 
 const here = dirname(fileURLToPath(import.meta.url));
 export const root = join(here, "../..");
@@ -42,6 +43,22 @@ export interface Machines {
   /** Opens a shell in a machine for the user of this program, until it ends. */
   shell(machine: Machine): Promise<void>;
   close(): Promise<void>;
+}
+
+/** Containers bring these programs along. Network namespaces take them from this computer. */
+export const namespacePrograms = ["bash", "tar", "curl"];
+
+/** Returns the engine, or undefined for network namespaces. Ends the example as skipped if it can use neither. */
+export async function openEngineOrHosts(): Promise<ContainerEngine | undefined> {
+  requirePrograms("git", "openssl");
+  const engine = await openEngine();
+  if (engine === undefined) await requireHosts(...namespacePrograms);
+  // Podman needs catatonit for `--init`.
+  else if (engine.title.startsWith("Podman") && !isInstalled("catatonit")) {
+    await engine.close();
+    requirePrograms("catatonit");
+  }
+  return engine;
 }
 
 /** Without an engine, the machines are network namespaces. */

@@ -1,9 +1,9 @@
 /** Starts the pipeline, and opens a shell on its master. */
 
-import { openEngine } from "../shared/containers.ts";
+import { openEngineOrHosts } from "./machines.ts";
 import { Pipeline } from "./pipeline.ts";
 
-const pipeline = await Pipeline.create(await openEngine());
+const pipeline = await Pipeline.create(await openEngineOrHosts());
 let isShellOpen = false;
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
   process.on(signal, () => {

@@ -8,14 +8,19 @@ import { rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../shared/hosts.ts";
+import { requirePrograms, skip } from "../shared/programs.ts";
 import { type Machine, openMachine } from "./machine.ts";
 import { readSteps, Session, type Step } from "./session.ts";
 
-const skippedStatus = 77;
 const patienceMs = 150_000;
 const withCompose = process.argv.includes("--all");
 
-const machine = (await openMachine()) ?? process.exit(skippedStatus);
+if (withCompose) requirePrograms("docker-compose");
+const machine = await openMachine();
+if (withCompose && !machine.hasRegistry) {
+  await machine.close();
+  skip("The section about Compose needs Docker or Podman. Leave out --all.");
+}
 const session = new Session(machine);
 for (const signal of ["SIGINT", "SIGTERM"] as const)
   process.once(signal, () => void close().then(() => process.exit(1)));

@@ -6,6 +6,8 @@ import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type ContainerEngine, openEngine } from "../shared/containers.ts";
+import { requireHosts } from "../shared/hosts.ts";
+import { requirePrograms, skip } from "../shared/programs.ts";
 
 export interface Machine extends Pick<ContainerEngine, "title" | "run" | "shell" | "close"> {
   /** Network namespaces do not imitate a registry. */
@@ -14,13 +16,15 @@ export interface Machine extends Pick<ContainerEngine, "title" | "run" | "shell"
 
 const scripts = fileURLToPath(new URL("namespaces", import.meta.url));
 
-/** Undefined, with the reason on standard error, if this computer can do neither. */
-export async function openMachine(): Promise<Machine | undefined> {
+/** Ends the example as skipped if this computer can do neither. */
+export async function openMachine(): Promise<Machine> {
+  requirePrograms("bash", "curl", "awk", "xargs");
   const engine = await openEngine();
   return engine === undefined ? openNamespaces() : { ...engine, hasRegistry: true };
 }
 
-async function openNamespaces(): Promise<Machine | undefined> {
+async function openNamespaces(): Promise<Machine> {
+  await requireHosts("haproxy", "nginx", "socat", "pgrep", "setsid");
   // The namespaces and all that runs in them end with this program.
   const unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const holder = spawn("setpriv", ["--pdeathsig", "KILL", ...unshare, `${scripts}/start`], {
@@ -36,10 +40,7 @@ async function openNamespaces(): Promise<Machine | undefined> {
   });
   await Promise.race([once(holder.stdout, "data"), ended]);
   const children = await readFile(`/proc/${holder.pid}/task/${holder.pid}/children`, "utf8").catch(() => "");
-  if (children === "") {
-    console.error(`no container engine, and no network namespaces: ${complaint || "try as root"}`);
-    return undefined;
-  }
+  if (children === "") skip(`This machine cannot create network namespaces: ${complaint.trim()}`);
   const inside = ["--target", children.trim(), "--net", "--mount", "--pid", "--wd"];
   const env = { ...process.env, PATH: `${scripts}:${process.env["PATH"]}` };
   return {

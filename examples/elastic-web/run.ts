@@ -5,7 +5,6 @@ import { openMachine } from "./machine.ts";
 import { readSteps, Session } from "./session.ts";
 
 const machine = await openMachine();
-if (machine === undefined) process.exit(1);
 const session = new Session(machine);
 for (const signal of ["SIGINT", "SIGTERM"] as const)
   process.once(signal, () => void machine.close().finally(() => process.exit(1)));

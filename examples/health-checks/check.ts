@@ -6,6 +6,10 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { eventually } from "../shared/hosts.ts";
+import { requirePrograms, skip } from "../shared/programs.ts";
+
+if (process.platform !== "linux") skip("This example needs Linux, for its addresses.");
+requirePrograms("haproxy");
 
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));
 const example = spawn(fileURLToPath(new URL("run", import.meta.url)), { stdio: ["ignore", "pipe", "inherit"] });
@@ -17,10 +21,8 @@ example.stdout.on("data", (chunk) => {
 for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => example.kill("SIGTERM"));
 
 try {
-  await eventually("the example to be ready", () => {
-    assert.equal(example.exitCode, null, printed);
-    return printed.includes("Ready: ");
-  });
+  await eventually("the example to be ready", () => example.exitCode !== null || printed.includes("Ready: "));
+  assert.equal(example.exitCode, null, `./run has exited:\n${printed}`);
   const hanging = Number(/web1: process (\d+)/.exec(printed)?.[1]);
   await answersComeFrom("web1", "web2");
 

@@ -11,7 +11,7 @@ interface Told {
   readonly [field: string]: unknown;
 }
 
-const nodes = Number(process.argv[2] ?? 100);
+const nodes = Number(process.argv.slice(2).find((word) => word !== "--all") ?? 100);
 const limitMs = nodes > 200 ? 600_000 : 150_000;
 const serf = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));
 const flags = ["-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-format=json", "-event=deploy=v1", "-kill=5%"];

@@ -5,10 +5,9 @@ import { spawnSync } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { eventually, skipUnless } from "../shared/hosts.ts";
+import { eventually } from "../shared/hosts.ts";
 import { names, Registry } from "./registry.ts";
 
-await skipUnless("dig");
 const registry = await Registry.create();
 for (const signal of ["SIGINT", "SIGTERM"] as const)
   process.once(signal, () => void registry.close().finally(() => process.exit(1)));

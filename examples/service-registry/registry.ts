@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Host, Hosts } from "../shared/hosts.ts";
+import { type Host, Hosts, requireHosts } from "../shared/hosts.ts";
 
 const entryPoint = fileURLToPath(new URL("node.sh", import.meta.url));
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));
@@ -22,6 +22,7 @@ export class Registry {
   }
 
   static async create(): Promise<Registry> {
+    await requireHosts("dig");
     return new Registry(await Hosts.create("10.78.5"), await mkdtemp(join(tmpdir(), "serf-ts-registry-")));
   }
 

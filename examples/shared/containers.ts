@@ -13,10 +13,13 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { eventually } from "./hosts.ts";
+import { isInstalled } from "./programs.ts";
 
 const scripts = fileURLToPath(new URL("engine", import.meta.url));
 const images = fileURLToPath(new URL("../../out/cache/serf-ts/images", import.meta.url));
-const programs = ["podman", "runc", "netavark", "iptables", "apt-get", "unshare", "nsenter"];
+const programs = "podman runc netavark iptables apt-get npm bash tar awk ip mount flock nsenter setpriv unshare".split(
+  " ",
+);
 const outputBytesMax = 64 * 1024 * 1024;
 
 export interface ContainerEngine {
@@ -130,9 +133,4 @@ async function output([program = "", ...args]: readonly string[], env: NodeJS.Pr
 /** The environment of this program, with a folder whose programs come first. */
 function withPath(folder: string): NodeJS.ProcessEnv {
   return { ...process.env, PATH: [folder, process.env["PATH"]].join(delimiter) };
-}
-
-function isInstalled(program: string): boolean {
-  const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin", "/sbin", "/usr/lib/podman"];
-  return folders.some((folder) => existsSync(join(folder, program)));
 }

@@ -16,7 +16,7 @@ const KEY = randomBytes(32).toString("base64");
 
 /** Starts a copy, by default on free ports, and waits until it serves. It is killed when this program exits. */
 export function startCopy(name: string, settings: Readonly<Record<string, string>> = {}): Promise<Copy> {
-  const child = spawn(process.execPath, ["--import", "tsx", "service.ts"], {
+  const child = spawn(process.execPath, ["--import", "tsx", "--import", "../shared/plain-errors.ts", "service.ts"], {
     env: { ...process.env, NAME: name, PORT: "0", BIND: "127.0.0.1:0", JOIN: "", KEY, ...settings },
     stdio: ["ignore", "pipe", "inherit"],
   });

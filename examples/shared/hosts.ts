@@ -3,18 +3,18 @@
  * name, processes and an /etc/resolv.conf of its own. They share the files of this machine. A switch connects them, and
  * nothing else.
  *
- * Needs root, and `ip`, `unshare` and `setpriv` of Linux. All processes end with this program. If it was killed, the next
+ * `requireHosts` checks what they need. All processes end with this program. If it was killed, the next
  * one removes its network namespaces.
  */
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import { promisify } from "node:util";
+import { requirePrograms, skip } from "./programs.ts";
 
 const namePattern = /^serf-ts-(\d+)-/;
 const linesKept = 200;
@@ -27,33 +27,18 @@ export interface HostOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** `npm run examples` shows a check with this exit code as skipped. */
-const skippedStatus = 77;
-
-/**
- * Ends this program as skipped if the machine cannot run hosts, or lacks one of these programs. With
- * SERF_TS_REQUIRE_PEERS=1, a missing program is a failure. Missing rights are not, because they cannot be installed.
- */
-export async function skipUnless(...programs: readonly string[]): Promise<void> {
-  const missing = ["ip", "unshare", "setpriv", ...programs].filter((program) => !isInstalled(program));
-  if (missing.length > 0) skip(`missing: ${missing.join(", ")}`, process.env["SERF_TS_REQUIRE_PEERS"] === "1");
+/** Ends the example as skipped if the machine cannot run hosts, or lacks one of these programs. */
+export async function requireHosts(...programs: readonly string[]): Promise<void> {
+  if (process.platform !== "linux") skip("This example needs network namespaces, which only Linux has.");
+  requirePrograms("ip", "unshare", "setpriv", "nsenter", "mount", "hostname", ...programs);
+  if (process.getuid?.() !== 0) skip("This example needs root for its network namespaces. Run it with sudo.");
   try {
     const hosts = await Hosts.create("10.78.0");
     await (await hosts.start("trial", ["true"])).ended;
     await hosts.close();
   } catch (error) {
-    skip(error instanceof Error ? error.message : String(error), false);
+    skip(`This machine cannot create network namespaces: ${String(error).trim().split("\n").at(-1)}`);
   }
-}
-
-function skip(why: string, isFailure: boolean): never {
-  console.error(why);
-  process.exit(isFailure ? 1 : skippedStatus);
-}
-
-function isInstalled(program: string): boolean {
-  const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin", "/sbin"];
-  return folders.some((folder) => existsSync(join(folder, program)));
 }
 
 /** The hosts of one example. */
@@ -70,7 +55,6 @@ export class Hosts {
 
   /** `prefix` begins all addresses, such as "10.78.0". Other networks may use the same. */
   static async create(prefix: string): Promise<Hosts> {
-    if (process.getuid?.() !== 0) throw new Error("Network namespaces need root. Try sudo");
     await removeStale();
     const hosts = new Hosts(prefix);
     await hosts.addNamespace(hosts.switch);

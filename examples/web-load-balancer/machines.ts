@@ -2,6 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import { type ContainerEngine, openEngine } from "../shared/containers.ts";
+import { requirePrograms } from "../shared/programs.ts";
 import { openNamespaces } from "./namespaces.ts";
 
 export interface Machines {
@@ -26,6 +27,7 @@ export interface Machines {
 export const ports = { web: 80, statistics: 1936 } as const;
 
 export async function openMachines(): Promise<Machines> {
+  requirePrograms("curl");
   const engine = await openEngine();
   if (engine === undefined) return openNamespaces();
   const path = (relative: string) => fileURLToPath(new URL(relative, import.meta.url));

@@ -2,14 +2,14 @@
 
 import { delimiter } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Host, Hosts, skipUnless } from "../shared/hosts.ts";
+import { type Host, Hosts, requireHosts } from "../shared/hosts.ts";
 import type { Machines } from "./machines.ts";
 
 /** Each machine has a /srv of its own, as in the image. */
 const boot = 'mount -t tmpfs tmpfs /srv && cp -R srv/. /srv && cd /srv && exec "$@"';
 
 export async function openNamespaces(): Promise<Machines> {
-  await skipUnless("haproxy", "curl", "nsenter");
+  await requireHosts("haproxy", "curl");
   // The command `serf` is the one at the top of the clone.
   process.env["PATH"] = [fileURLToPath(new URL("../..", import.meta.url)), process.env["PATH"]].join(delimiter);
   const hosts = await Hosts.create("10.79.0");

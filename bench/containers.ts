@@ -4,10 +4,10 @@
  */
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type ContainerEngine, openEngine } from "../examples/shared/containers.ts";
+import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { describeRun } from "./cluster/report.ts";
 import { replaceSection } from "./experiments/section.ts";
 
@@ -44,7 +44,7 @@ async function compareImage(engine: ContainerEngine, title: string, options: rea
   for (let start = 0; start < startsPerImage; start++) {
     const beganMs = performance.now();
     await engine.docker("run", "-d", "--no-healthcheck", "--name", "one", "-h", "one", tag);
-    while (!(await answers(engine, "one"))) await sleep(10);
+    await waitFor(() => answers(engine, "one"), { what: "the first answer", intervalMs: 10 });
     times.push(performance.now() - beganMs);
     await sleep(2_000);
     memory = `${measureMemory().toFixed(0)} MB`;
@@ -63,7 +63,10 @@ async function measureMany(engine: ContainerEngine, count: number): Promise<stri
     await engine.docker("run", "-d", ...options, imageOf("Node.js"));
   }
   const startedMs = performance.now();
-  for (const name of names) while ((await countAlive(engine, name)) < count) await sleep(500);
+  for (const name of names) {
+    const isComplete = async () => (await countAlive(engine, name)) >= count;
+    await waitFor(isComplete, { what: `the member list of ${name}`, deadlineMs: 600_000, intervalMs: 500 });
+  }
   const completeMs = performance.now();
   const megabytes = measureMemory();
   const seconds = (ms: number) => `${(ms / 1000).toFixed(0)} s`;

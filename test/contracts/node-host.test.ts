@@ -8,6 +8,7 @@ import type { Endpoint } from "../../src/base/address.ts";
 import type { Stream, TransportReceiver } from "../../src/base/host.ts";
 import { createNodeHost, type NodeHost, type NodeHostOptions } from "../../src/host/node-host.ts";
 import { leasePort } from "../support/ports.ts";
+import { until as untilWithin } from "./worlds.ts";
 
 const loopback = "127.0.0.1";
 const hasIpv6 = Object.values(networkInterfaces()).some((addresses) =>
@@ -26,13 +27,7 @@ async function create(options: Partial<NodeHostOptions> = {}): Promise<NodeHost>
   return host;
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + 5_000;
-  while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`not within 5 s: ${condition}`);
-    await nextTurn();
-  }
-}
+const until = (condition: () => boolean) => untilWithin(condition, 5_000);
 
 /** Listens, reports the senders of packets, and stores the opened streams. */
 function listen(host: NodeHost) {

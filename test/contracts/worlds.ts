@@ -10,11 +10,11 @@ import type { TransportWorld } from "./transport-contract.ts";
 
 const deadlineMs = 10_000;
 
-/** Lets the event loop turn until the condition holds. */
-export async function until(condition: () => boolean): Promise<void> {
-  const endMs = performance.now() + deadlineMs;
+/** Lets the event loop turn until the condition holds. Unlike `waitFor`, it sets no timer, and fails if the condition throws. */
+export async function until(condition: () => boolean, limitMs = deadlineMs): Promise<void> {
+  const endMs = performance.now() + limitMs;
   while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`not within ${deadlineMs} ms: ${condition}`);
+    if (performance.now() > endMs) throw new Error(`not within ${limitMs} ms: ${condition}`);
     await nextTurn();
   }
 }

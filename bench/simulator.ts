@@ -1,6 +1,6 @@
-// `npm run bench -- simulator [NODES … [--seconds 20] [--given] [--layer memberlist|serf] [--json FILE] [--write]]`: what a simulated cluster with LAN settings costs: the time and memory
-// of a simulated second with nothing wrong, once all know all, and what it carries. Nodes of `serf-ts/memberlist` share one directory; so do Serf's. More than 500 nodes do not join, nor
-// any with `--given`: each is given the list of all. With `--json` rows are kept in that file beside those of earlier runs, and with `--write` all of them go into docs/dev/PERFORMANCE.md.
+// `npm run bench -- simulator [NODES …] [--seconds 20] [--given] [--layer memberlist|serf] [--json FILE]`: the time,
+// memory and traffic of one simulated second in an idle cluster with LAN settings. Up to 500 nodes join in waves. More
+// nodes, or all with `--given`, start with the complete member list. `--json` adds the rows to those of earlier runs.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
@@ -10,7 +10,7 @@ import type { MemberTable } from "../src/memberlist/members/member-table.ts";
 import type { SerfMembership } from "../src/serf/members/serf-membership.ts";
 import { Serf } from "../src/serf/serf.ts";
 import { SimulatedNetwork } from "../src/simulator/index.ts";
-import { replaceSection } from "./experiments/section.ts";
+import { markdownTable } from "./table.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -19,13 +19,11 @@ const { values, positionals } = parseArgs({
     given: { type: "boolean", default: false },
     layer: { type: "string" },
     json: { type: "string" },
-    write: { type: "boolean", default: false },
   },
 });
 /** More do not join here: a thousand nodes that join have a million pieces of news to tell, each some ten times over. */
 const joiningMax = 500;
 const bytesPerMegabyte = 1_000_000;
-const page = "docs/dev/PERFORMANCE.md";
 
 interface Node {
   readonly memberlist: Memberlist;
@@ -72,7 +70,7 @@ const layers: Readonly<Record<string, (name: string, network: SimulatedNetwork, 
 
 const kept: Figures[] =
   values.json !== undefined && existsSync(values.json) ? JSON.parse(readFileSync(values.json, "utf8")) : [];
-const sizes = positionals.length > 0 ? positionals.map(Number) : values.write ? [] : [100, 1_000];
+const sizes = positionals.length > 0 ? positionals.map(Number) : [100, 1_000];
 for (const nodes of sizes) {
   for (const layer of values.layer === undefined ? Object.keys(layers) : [values.layer]) {
     const figures = measure(layer, nodes, values.given || nodes > joiningMax);
@@ -86,7 +84,6 @@ for (const nodes of sizes) {
 }
 kept.sort((a, b) => a.nodes - b.nodes || Number(a.isGiven) - Number(b.isGiven));
 console.log(render(kept));
-if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "scale", render(kept)));
 
 function measure(layer: string, count: number, isGiven: boolean): Figures {
   const network = new SimulatedNetwork({ seed: 1, logLinesMax: 0 });
@@ -144,7 +141,7 @@ function render(all: readonly Figures[]): string {
     (one.heapBytes / bytesPerMegabyte).toFixed(0),
     (one.residentBytes / bytesPerMegabyte).toFixed(0),
   ]);
-  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
+  return markdownTable(head, rows);
 }
 
 /** Each wave joins members of the waves before. */

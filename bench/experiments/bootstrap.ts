@@ -1,12 +1,12 @@
-// `npm run experiment -- bootstrap [NODES …] [--json FILE] [--write]`: how long clusters of these sizes (100, 500 and 2000 by default) take from the start of all nodes at once, who
-// know only the first, until all know all. With memberlist alone and LAN settings; virtual time. Two thousand take some ten minutes of one core and more where it has other work.
-// With `--json` sizes that are in that file are not run again, and with `--write` all of them go into docs.
+// `npm run experiment -- bootstrap [NODES …] [--json FILE]`: all nodes start within one second, and know only the first.
+// It measures the virtual time until all member lists are complete, with memberlist alone and LAN settings. The default
+// sizes are 100, 500 and 2,000, which takes about ten minutes on one core. `--json` keeps results for the next run.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
+import { markdownTable } from "../table.ts";
 import { MemberlistCluster } from "./memberlist-cluster.ts";
-import { replaceSection } from "./section.ts";
 
 type Dissemination = MemberlistOptions["dissemination"];
 
@@ -23,11 +23,10 @@ interface Figures {
 /** Until when all have started. */
 const startMs = 1_000;
 const limitMs = 300_000;
-const page = "docs/dev/RELIABILITY.md";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { json: { type: "string" }, write: { type: "boolean", default: false } },
+  options: { json: { type: "string" } },
 });
 const results: Figures[] =
   values.json !== undefined && existsSync(values.json) ? JSON.parse(readFileSync(values.json, "utf8")) : [];
@@ -40,7 +39,6 @@ for (const nodes of positionals.length > 0 ? positionals.map(Number) : [100, 500
   }
 }
 console.log(render());
-if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "bootstrap", render()));
 
 function run(nodes: number, dissemination: Dissemination): Figures {
   const began = process.cpuUsage();
@@ -79,5 +77,5 @@ function render(): string {
     cpuSeconds.toFixed(0),
     (residentBytes / 1e6).toFixed(0),
   ]);
-  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
+  return markdownTable(head, rows);
 }

@@ -1,13 +1,12 @@
-// `npm run experiment -- detection [--nodes 20,100,1000] [--losses 0,5,25] [--kills 100] [--json FILE] [--write]`: how long it takes until the first, and until every node of a simulated cluster holds a process for
-// failed that is killed while its host lives: on the fast path, and by the timers alone as the reference; with loss of packets and segments. With `--write` the table goes into
-// docs/dev/PERFORMANCE.md. Takes some ten minutes of one core, nearly all of it for the thousand nodes, and as long again for a thousand with a quarter lost.
-// With `--json` rows that are in that file are not measured again, and `--write` writes all of it.
+// `npm run experiment -- detection [--nodes 20,100,1000] [--losses 0,5,25] [--kills 100] [--json FILE]`: kills processes
+// in a simulated cluster whose hosts stay up. It measures the time until the first node, and all nodes, have marked one
+// as failed: with crash detection ("fast path"), and with timers alone, as in HashiCorp Serf. `--json` keeps results for
+// the next run. It takes about twenty minutes on one core, nearly all for the 1,000 nodes.
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../../src/simulator/statistics.ts";
 import { MemberlistCluster } from "./memberlist-cluster.ts";
-import { replaceSection } from "./section.ts";
 
 const { values } = parseArgs({
   options: {
@@ -15,7 +14,6 @@ const { values } = parseArgs({
     losses: { type: "string", default: "0,5,25" },
     kills: { type: "string", default: "100" },
     json: { type: "string" },
-    write: { type: "boolean", default: false },
   },
 });
 
@@ -89,12 +87,7 @@ for (const nodes of values.nodes.split(",").map(Number))
       rows.sort((a, b) => keyOf(a.cell).localeCompare(keyOf(b.cell)));
       if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(rows, null, 1)}\n`);
     }
-const section = `\`npm run experiment -- detection --kills ${values.kills}\`, ${new Date().toISOString().slice(0, 10)}:\n\n${render()}`;
-console.log(section);
-if (values.write) {
-  const page = new URL("../../docs/dev/PERFORMANCE.md", import.meta.url);
-  writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "experiment:detection", section));
-}
+console.log(render());
 
 /** By which rows are sorted, too. */
 function keyOf({ nodes, loss, fastFailure }: Cell): string {

@@ -1,20 +1,18 @@
-// `npm run experiment -- dissemination [--quick] [--nodes 2,10,100,1000] [--workers 2] [--write]`: how long one message takes to the last node of a simulated cluster, and how often
-// it is sent: by the timer as the reference, and at once; with loss, encrypted, where nodes relay nothing, and where views differ. With `--write` tables and plot go into docs.
-// Takes some ten minutes of two cores with up to 1,000 nodes; 10,000 take 8 GB and half an hour more.
+// `npm run experiment -- dissemination [--quick] [--nodes 2,10,100,1000] [--workers 2]`: how long one message takes to
+// the last node of a simulated cluster, and how often each node sends it. "eager" is the default policy, and "timer" is
+// HashiCorp Serf's. There is no push/pull, so a missed message stays missed. Times are virtual milliseconds, median /
+// 99th percentile. It takes about ten minutes on two cores. 10,000 nodes need 8 GB and half an hour more.
 
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { renderPlot } from "../../src/cli/simulate/plots.ts";
+import { markdownTable } from "../table.ts";
 import type { ClusterResult, ClusterTask, Policy, RunResult } from "./dissemination-run.ts";
 import { runTasks } from "./pool.ts";
-import { replaceSection } from "./section.ts";
 
 const { values } = parseArgs({
   options: {
     quick: { type: "boolean", default: false },
     nodes: { type: "string", default: "2,10,100,1000" },
     workers: { type: "string", default: "2" },
-    write: { type: "boolean", default: false },
   },
 });
 const sizes = values.nodes.split(",").map(Number);
@@ -45,9 +43,7 @@ await runTasks<ClusterTask, ClusterResult>(
   },
 );
 
-const page = [bySize(), byKind()].join("\n\n");
-console.log(page);
-if (values.write) write();
+console.log([bySize(), byKind()].join("\n\n"));
 
 function runsOf(nodes: number, policies: readonly Policy[], share = 1): ClusterTask["runs"] {
   const events = share * (values.quick ? 0.1 : 1) * (nodes >= 10_000 ? 10 : nodes >= 1_000 ? 60 : 400);
@@ -74,7 +70,7 @@ function bySize(): string {
     }),
   );
   const head = ["nodes", "policy", ...losses.map((loss) => `last node, ${percent(loss)} lost`)];
-  return table([...head, ...losses.map((loss) => `sent, ${percent(loss)} lost`)], rows);
+  return markdownTable([...head, ...losses.map((loss) => `sent, ${percent(loss)} lost`)], rows);
 }
 
 function byKind(): string {
@@ -89,33 +85,12 @@ function byKind(): string {
     all[index]![0]!.transmissions.toFixed(1),
   ]);
   const head = [`${specialNodes} nodes, eager`, ...losses.map((loss) => `last node, ${percent(loss)} lost`)];
-  return table([...head, ...losses.map((loss) => `any node, ${percent(loss)} lost`), "sent"], rows);
+  return markdownTable([...head, ...losses.map((loss) => `any node, ${percent(loss)} lost`), "sent"], rows);
 }
 
 function timesOf({ medianMs, p99Ms, missed, events }: RunResult): string {
   const times = `${ms(medianMs)} / ${ms(p99Ms)}`;
   return missed === 0 ? times : `${times} (${missed} of ${events} missed a node)`;
-}
-
-function write(): void {
-  mkdirSync("docs/plots", { recursive: true });
-  const nodes = specialNodes;
-  const found = results.get(keyOf(plain.find((task) => task.nodes === nodes)!))!;
-  const lines = found.map(({ policy, loss, lastMs }) => ({
-    name: `${policy}, ${percent(loss)} lost`,
-    points: lastMs.flatMap((last, index): [number, number][] =>
-      Number.isFinite(last) ? [[(100 * (index + 1)) / lastMs.length, last]] : [],
-    ),
-  }));
-  const title = `How long a message takes to the last of ${nodes} nodes`;
-  const file = "plots/dissemination.svg";
-  const axes = { x: "% of the messages that are as fast, or faster", y: "ms", logarithmic: true } as const;
-  writeFileSync(`docs/${file}`, `${renderPlot(title, lines, axes)}\n`);
-  const command = `npm run experiment -- dissemination${values.quick ? " --quick" : ""} --nodes ${values.nodes}`;
-  const text = `\`${command}\`, ${new Date().toISOString().slice(0, 10)}:`;
-  const path = "docs/dev/PERFORMANCE.md";
-  const section = [text, page, `![${title}](../${file})`].join("\n\n");
-  writeFileSync(path, replaceSection(readFileSync(path, "utf8"), "experiment:dissemination", section));
 }
 
 function percent(share: number): string {
@@ -125,8 +100,4 @@ function percent(share: number): string {
 function ms(value: number): string {
   if (!Number.isFinite(value)) return "never";
   return value < 99 ? value.toPrecision(2) : value.toFixed(0);
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }

@@ -1,21 +1,20 @@
-// `npm run experiment -- lifeguard [--quick] [--workers 2] [--json FILE] [--write]`: Lifeguard's experiment on this implementation, for SWIM without it, with each of its parts
-// alone, with all, and with the default settings. Prints tables; with `--json` what is in that file is not run again, with `--write` tables and plots go into docs. Takes
-// ten minutes of two cores, the quick form some two.
+// `npm run experiment -- lifeguard [--quick] [--workers 2] [--json FILE]`: the experiment of Lifeguard's authors. Some of
+// 128 nodes stall in cycles for two minutes. It compares plain SWIM, each part of Lifeguard, all parts, and the defaults
+// of serf-ts. FP counts how often a node marked a healthy member as failed, and FP- how often a healthy node did.
+// `--json` keeps results for the next run. It takes ten minutes on two cores, or two with `--quick`.
 
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { renderPlot } from "../../src/cli/simulate/plots.ts";
 import { distributionOf } from "../../src/simulator/statistics.ts";
+import { markdownTable } from "../table.ts";
 import type { Cell, CellResult, DetectionTask, DetectionTimes, Variant } from "./lifeguard-run.ts";
 import { variants } from "./lifeguard-run.ts";
 import { runTasks } from "./pool.ts";
-import { replaceSection } from "./section.ts";
 
 const { values } = parseArgs({
   options: {
     quick: { type: "boolean", default: false },
     workers: { type: "string", default: "2" },
-    write: { type: "boolean", default: false },
     json: { type: "string" },
   },
 });
@@ -68,14 +67,12 @@ await runTasks<Cell | DetectionTask, CellResult | DetectionTimes>(
   },
 );
 
-const page = totals();
-console.log(`${page}\n\n${byCycle()}`);
+console.log(`${totals()}\n\n${byCycle()}`);
 const [swim, lifeguard] = [totalOf("SWIM"), totalOf("Lifeguard")];
 console.log(
   `\n${swim} false positives without Lifeguard, ${lifeguard} with all of it: ${(swim / Math.max(1, lifeguard)).toFixed(0)} times fewer`,
 );
 if (swim < 50 * lifeguard) process.exitCode = 1;
-if (values.write) write();
 
 function totals(): string {
   const rows = names.map((variant) => {
@@ -96,7 +93,7 @@ function totals(): string {
       (sum(({ bytes }) => bytes) / perSecond / 1000).toFixed(2),
     ];
   });
-  return table(
+  return markdownTable(
     [
       "",
       "FP",
@@ -122,38 +119,7 @@ function byCycle(): string {
       }),
     ]),
   );
-  return table(["stalled", "running", "slow members", ...names.map((name) => `${name}: FP / FP-`)], rows);
-}
-
-function write(): void {
-  mkdirSync("docs/plots", { recursive: true });
-  const lines = names.map((variant) => ({
-    name: variant,
-    // A logarithmic axis has no 0: it stands for "none" there.
-    points: slowCounts.map((slow): [number, number] => [
-      slow,
-      Math.max(
-        1,
-        results
-          .filter((one) => one.variant === variant && one.slow === slow)
-          .reduce((total, one) => total + one.falsePositives, 0),
-      ),
-    ]),
-  }));
-  const axes = { x: "slow members of 128", y: "false positives in all cycles", logarithmic: true } as const;
-  writeFileSync(
-    "docs/plots/lifeguard-false-positives.svg",
-    `${renderPlot("False positives by number of slow members", lines, axes)}\n`,
-  );
-  const path = "docs/dev/RELIABILITY.md";
-  writeFileSync(
-    path,
-    replaceSection(
-      readFileSync(path, "utf8"),
-      "lifeguard",
-      `${page}\n\n![False positives by number of slow members](../plots/lifeguard-false-positives.svg)`,
-    ),
-  );
+  return markdownTable(["stalled", "running", "slow members", ...names.map((name) => `${name}: FP / FP-`)], rows);
 }
 
 function totalOf(variant: Variant): number {
@@ -172,8 +138,4 @@ function percent(part: number, whole: number): string {
 
 function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
 }

@@ -1,5 +1,6 @@
 /** Results of trials as a table for the page, and as a line or two while they come in. */
 
+import { markdownTable } from "../../bench/table.ts";
 import type { Distribution } from "../../src/simulator/statistics.ts";
 import type { EventCount } from "./ledger.ts";
 import type { MeasuredResult } from "./results-file.ts";
@@ -17,12 +18,10 @@ const columns: readonly Column[] = [
 ];
 
 export function formatResults(results: readonly MeasuredResult[]): string {
-  const rows = [
+  return markdownTable(
     columns.map(([heading]) => heading),
-    columns.map(() => "---"),
-    ...results.map((result) => columns.map(([, cell]) => cell(result))),
-  ];
-  return rows.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+    results.map((result) => columns.map(([, cell]) => cell(result))),
+  );
 }
 
 export function describeResult(result: TrialResult): string {

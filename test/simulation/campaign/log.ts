@@ -1,3 +1,4 @@
+import { markdownTable } from "../../../bench/table.ts";
 import { listMarks } from "./marks.ts";
 import { type CampaignRecord, type CampaignRun, increase, sumOf } from "./record.ts";
 
@@ -25,7 +26,10 @@ export function renderLog(record: CampaignRecord): string {
   );
   if (runs.length > 1) rows.push(cells(total, "together", "", String(failures.length)));
   return [
-    table(["version", "seeds", "of them", "failed", "hours of clusters", "hours of nodes", "million events"], rows),
+    markdownTable(
+      ["version", "seeds", "of them", "failed", "hours of clusters", "hours of nodes", "million events"],
+      rows,
+    ),
     `Each seed is ${group(ticks)} ticks of 200 ms of faults, and the calm after them. ${faultsOf(runs)}`,
     deliveriesOf(runs),
     marksOf(runs),
@@ -70,7 +74,7 @@ function deliveriesOf(runs: readonly CampaignRun[]): string {
       const duty = reason === undefined ? "required" : `excused: ${reason}`;
       return [`\`${checker}\``, duty, group(count), reason === undefined ? "" : group(missing[key] ?? 0)];
     });
-  return table(["checker", "deliveries and other cases", "number", "excused and not met"], rows);
+  return markdownTable(["checker", "deliveries and other cases", "number", "excused and not met"], rows);
 }
 
 function marksOf(runs: readonly CampaignRun[]): string {
@@ -92,8 +96,4 @@ function sumUp(records: readonly Readonly<Record<string, number>>[]): Record<str
 /** 1234567: 1,234,567. */
 function group(count: number): string {
   return count.toLocaleString("en-US");
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
 }

@@ -5,8 +5,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
+import { Cluster } from "../../test/simulation/cluster.ts";
 import { markdownTable } from "../table.ts";
-import { MemberlistCluster } from "./memberlist-cluster.ts";
 
 type Dissemination = MemberlistOptions["dissemination"];
 
@@ -42,9 +42,9 @@ console.log(render());
 
 function run(nodes: number, dissemination: Dissemination): Figures {
   const began = process.cpuUsage();
-  const cluster = new MemberlistCluster(1, { dissemination });
+  const cluster = Cluster.large(1, { dissemination });
   for (let started = 0; started < nodes; started++) {
-    cluster.add();
+    cluster.addJoining();
     cluster.network.run(startMs / nodes);
   }
   const isComplete = cluster.complete(limitMs) !== undefined;

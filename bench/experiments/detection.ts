@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../../src/simulator/statistics.ts";
-import { MemberlistCluster } from "./memberlist-cluster.ts";
+import { Cluster } from "../../test/simulation/cluster.ts";
 
 const { values } = parseArgs({
   options: {
@@ -42,7 +42,7 @@ function measure(cell: Cell): Detected {
   const killsMax = killsMaxAt(cell);
   const found: Detected = { firstMs: [], allMs: [], falsePositives: 0, packetsPerNodeSecond: 0 };
   for (let seed = 1; found.allMs.length < killsMax; seed++) {
-    const cluster = new MemberlistCluster(seed, { fastFailure });
+    const cluster = Cluster.large(seed, { fastFailure });
     cluster.acquaint(nodes);
     const { network } = cluster;
     network.setConditions({ loss, streamLoss: loss });
@@ -54,7 +54,7 @@ function measure(cell: Cell): Detected {
       const victim = running.pop()!;
       const times: number[] = [];
       const beganMs = network.nowMs;
-      cluster.heldForDead = (_, member) => {
+      cluster.onFailure = (_, member) => {
         if (member === victim.host.name) times.push(network.nowMs - beganMs);
         else if (running.some(({ host }) => host.name === member)) found.falsePositives++;
       };

@@ -6,7 +6,7 @@ import type { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
 import { distributionOf } from "../../src/simulator/statistics.ts";
-import { MemberlistCluster } from "./memberlist-cluster.ts";
+import { Cluster } from "../../test/simulation/cluster.ts";
 
 export type Policy = MemberlistOptions["dissemination"];
 
@@ -107,18 +107,18 @@ const announcedBeforeMs = 100;
 export function measure(task: ClusterTask) {
   const { nodes, timerShare = 0, unknownShare = 0, encrypted = false, announcements = 0, runs } = task;
   const keys = encrypted ? { keys: [new Uint8Array(32).fill(7)] } : {};
-  const cluster = new MemberlistCluster(nodes, { pushPullIntervalMs: 0, fastFailure: false, ...keys });
+  const cluster = Cluster.large(nodes, { pushPullIntervalMs: 0, fastFailure: false, ...keys });
   const random = new SeededRandom(nodes, 7);
-  const rumours: Rumours[] = [];
   let heard: (id: number) => void = () => undefined;
-  cluster.prepare = () => {
-    const one = new Rumours(
-      () => nodes,
-      (id) => heard(id),
-    );
-    rumours.push(one);
-    return { userData: one };
-  };
+  const rumours = Array.from(
+    { length: nodes },
+    () =>
+      new Rumours(
+        () => nodes,
+        (id) => heard(id),
+      ),
+  );
+  for (const userData of rumours) cluster.add({}, { userData });
   cluster.acquaint(nodes);
   if (unknownShare > 0) forget(cluster, unknownShare, random);
   const isOld = cluster.nodes.map((_, index) => index < Math.round(nodes * timerShare));
@@ -175,7 +175,7 @@ export function measure(task: ClusterTask) {
 }
 
 /** Each node takes some of the others for gone. */
-function forget(cluster: MemberlistCluster, share: number, random: SeededRandom): void {
+function forget(cluster: Cluster, share: number, random: SeededRandom): void {
   for (const { memberlist } of cluster.nodes) {
     const table = memberlist.inspect().table as MemberTable;
     const self = table.find(memberlist.options.nodeName);

@@ -1,7 +1,7 @@
 /** One cell of Lifeguard's experiment: a cluster in which the messages of some members stand still again and again. */
 
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
-import { MemberlistCluster } from "./memberlist-cluster.ts";
+import { Cluster } from "../../test/simulation/cluster.ts";
 
 const asHashicorp = { dissemination: "timer", fastFailure: false } as const;
 const plain = { ...asHashicorp, awarenessMaxMultiplier: 1, suspicionMaxTimeoutMult: 1, tellSuspects: false } as const;
@@ -43,14 +43,14 @@ export interface CellResult extends Cell {
 
 export function runCell(cell: Cell): CellResult {
   const { variant, nodes, slow, pauseMs, runMs, forMs, seed } = cell;
-  const cluster = new MemberlistCluster(seed, variants[variant]);
+  const cluster = Cluster.large(seed, variants[variant]);
   const { network } = cluster;
   cluster.acquaint(nodes);
   const slowNodes = cluster.nodes.slice(-slow);
   const slowNames = new Set(slowNodes.map(({ host }) => host.name));
   let falsePositives = 0;
   let falsePositivesAtHealthy = 0;
-  cluster.heldForDead = (observer, member) => {
+  cluster.onFailure = (observer, member) => {
     if (slowNames.has(member)) return;
     falsePositives++;
     if (!slowNames.has(observer)) falsePositivesAtHealthy++;
@@ -91,13 +91,13 @@ export function runDetection({ variant, nodes, dead, seeds }: DetectionTask): De
   const firstMs: number[] = [];
   const allMs: number[] = [];
   for (const seed of seeds) {
-    const cluster = new MemberlistCluster(seed, variants[variant]);
+    const cluster = Cluster.large(seed, variants[variant]);
     cluster.acquaint(nodes);
     const { network } = cluster;
     const beganMs = network.nowMs;
     const doomed = cluster.nodes.slice(-dead);
     const times = new Map<string, number[]>(doomed.map(({ host }) => [host.name, []]));
-    cluster.heldForDead = (_, member) => void times.get(member)?.push(network.nowMs - beganMs);
+    cluster.onFailure = (_, member) => void times.get(member)?.push(network.nowMs - beganMs);
     for (const { host } of doomed) host.losePower();
     const areKnown = () => [...times.values()].every(({ length }) => length === nodes - dead);
     if (!network.runUntil(areKnown, 300_000)) throw new Error("not everybody came to know of the dead");

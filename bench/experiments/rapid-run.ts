@@ -1,13 +1,13 @@
 /** One cell of Rapid's experiment: a large cluster of which 1 % is at fault for minutes, in a way that is neither life nor death. */
 
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
-import { type ClusterNode, MemberlistCluster } from "./memberlist-cluster.ts";
+import { Cluster, type ClusterNode } from "../../test/simulation/cluster.ts";
 
 const flipMs = 20_000;
 const sampleMs = 1_000;
 
 /** Called once a second, with the time since the fault began. */
-type FaultStep = (cluster: MemberlistCluster, faulty: readonly ClusterNode[], sinceMs: number) => void;
+type FaultStep = (cluster: Cluster, faulty: readonly ClusterNode[], sinceMs: number) => void;
 
 export const faults = {
   "nothing reaches them, 20 s on and 20 s off": ({ network, nodes }, faulty, sinceMs) => {
@@ -59,7 +59,7 @@ export interface RapidResult extends RapidTask {
 }
 
 export function runRapid(task: RapidTask): RapidResult {
-  const cluster = new MemberlistCluster(task.seed, variants[task.variant]);
+  const cluster = Cluster.large(task.seed, variants[task.variant]);
   cluster.acquaint(task.nodes);
   const faultyCount = Math.max(1, Math.round(task.nodes / 100));
   const faulty = cluster.nodes.slice(-faultyCount);

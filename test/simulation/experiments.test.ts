@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import { runCell } from "../../bench/experiments/lifeguard-run.ts";
-import { MemberlistCluster } from "../../bench/experiments/memberlist-cluster.ts";
 import { replaceSection } from "../../bench/experiments/section.ts";
+import { Cluster } from "./cluster.ts";
 
 test("Lifeguard has fifty times fewer false positives than SWIM without it", () => {
   const cell = { nodes: 64, slow: 8, pauseMs: 16_384, runMs: 64, forMs: 50_000, seed: 3 } as const;
@@ -15,12 +15,12 @@ test("Lifeguard has fifty times fewer false positives than SWIM without it", () 
 }, 60_000);
 
 test("seventeen nodes that join while a tenth of all packets is lost hold together", () => {
-  const cluster = new MemberlistCluster(17);
+  const cluster = Cluster.large(17);
   cluster.network.setConditions({ loss: 0.1, streamLoss: 0.1 });
   const heldForDead: string[] = [];
-  cluster.heldForDead = (observer, member) => void heldForDead.push(`${observer}: ${member}`);
+  cluster.onFailure = (observer, member) => void heldForDead.push(`${observer}: ${member}`);
   for (let joined = 0; joined < 17; joined++) {
-    cluster.add();
+    cluster.addJoining();
     cluster.network.run(1_000);
   }
   expect(cluster.complete(60_000)).toBeLessThan(60_000);
@@ -32,9 +32,9 @@ test("seventeen nodes that join while a tenth of all packets is lost hold togeth
 test.each([8, 21, 22, 27])(
   "sixty nodes that start at one moment and know only the first know all soon (seed %i)",
   (seed) => {
-    const cluster = new MemberlistCluster(seed);
+    const cluster = Cluster.large(seed);
     for (let started = 0; started < 60; started++) {
-      cluster.add();
+      cluster.addJoining();
       cluster.network.run(1 / 60);
     }
     expect(cluster.complete(60_000)).toBeLessThan(3_000);

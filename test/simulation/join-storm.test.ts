@@ -1,13 +1,12 @@
 /** Many that join at one moment. */
 
 import { expect, it } from "vitest";
-import { MemberlistCluster } from "../../bench/experiments/memberlist-cluster.ts";
 import { Cluster } from "./cluster.ts";
 
 it.each([20, 100])("%i nodes that join one within a tenth of a second know all at once", (nodes) => {
-  const cluster = new MemberlistCluster(5);
+  const cluster = Cluster.large(5);
   for (let started = 0; started < nodes; started++) {
-    cluster.add();
+    cluster.addJoining();
     cluster.network.run(100 / nodes);
   }
   expect(cluster.complete(60_000, 10)).toBeLessThanOrEqual(200);

@@ -4,9 +4,9 @@
 // 99th percentile. It takes about ten minutes on two cores. 10,000 nodes need 8 GB and half an hour more.
 
 import { parseArgs } from "node:util";
+import { runTasks } from "../../test/support/worker-pool.ts";
 import { markdownTable } from "../table.ts";
 import type { ClusterResult, ClusterTask, Policy, RunResult } from "./dissemination-run.ts";
-import { runTasks } from "./pool.ts";
 
 const { values } = parseArgs({
   options: {
@@ -34,7 +34,7 @@ const results = new Map<string, readonly RunResult[]>();
 // The largest first: they take longest.
 const tasks = [...[...plain].sort((a, b) => b.nodes - a.nodes), ...variants.slice(1)];
 await runTasks<ClusterTask, ClusterResult>(
-  "dissemination-worker.ts",
+  new URL("dissemination-worker.ts", import.meta.url),
   tasks,
   Number(values.workers),
   ({ task, results: found }, _given, left) => {

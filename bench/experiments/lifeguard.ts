@@ -6,10 +6,10 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../../src/simulator/statistics.ts";
+import { runTasks } from "../../test/support/worker-pool.ts";
 import { markdownTable } from "../table.ts";
 import type { Cell, CellResult, DetectionTask, DetectionTimes, Variant } from "./lifeguard-run.ts";
 import { variants } from "./lifeguard-run.ts";
-import { runTasks } from "./pool.ts";
 
 const { values } = parseArgs({
   options: {
@@ -52,7 +52,7 @@ const times = new Map(kept.detections);
 const isSame = (one: Cell, other: Cell) =>
   one.variant === other.variant && one.slow === other.slow && one.pauseMs === other.pauseMs;
 await runTasks<Cell | DetectionTask, CellResult | DetectionTimes>(
-  "lifeguard-worker.ts",
+  new URL("lifeguard-worker.ts", import.meta.url),
   [
     ...detections.filter(({ variant }) => !times.has(variant)),
     ...cells.filter((cell) => !results.some((result) => isSame(result, cell))),

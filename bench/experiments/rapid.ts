@@ -6,8 +6,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../../src/simulator/statistics.ts";
+import { runTasks } from "../../test/support/worker-pool.ts";
 import { markdownTable } from "../table.ts";
-import { runTasks } from "./pool.ts";
 import { type Fault, faults, type RapidResult, type RapidTask, type Variant, variants } from "./rapid-run.ts";
 
 const { values } = parseArgs({
@@ -28,7 +28,7 @@ const all = Object.keys(faults).flatMap((fault) =>
 const results: RapidResult[] =
   values.json !== undefined && existsSync(values.json) ? JSON.parse(readFileSync(values.json, "utf8")) : [];
 await runTasks<RapidTask, RapidResult>(
-  "rapid-worker.ts",
+  new URL("rapid-worker.ts", import.meta.url),
   all.filter((task) => find(task) === undefined).slice(0, Number(values.limit)),
   Number(values.workers),
   (result, _, left) => {

@@ -1,8 +1,6 @@
 /** Many seeds, on as many threads as asked for. */
 
-import { fileURLToPath } from "node:url";
-import { Worker } from "node:worker_threads";
-import { build } from "esbuild";
+import { runPool } from "../../support/worker-pool.ts";
 import type { CampaignRecord } from "./record.ts";
 import type { SeedResult, SeedTask } from "./seed-run.ts";
 
@@ -39,47 +37,7 @@ export async function runCampaign(options: CampaignOptions): Promise<void> {
     record.add(result);
     done(result);
   };
-  const code = await bundleWorker();
-  await Promise.all(Array.from({ length: workers }, () => work(code, take, count, signal)));
-}
-
-/** Threads know no TypeScript: they are given everything in one piece of JavaScript. */
-async function bundleWorker(): Promise<string> {
-  const { outputFiles } = await build({
-    entryPoints: [fileURLToPath(new URL("./worker.ts", import.meta.url))],
-    bundle: true,
-    write: false,
-    platform: "node",
-    format: "cjs",
-    target: "node20.19",
-    logLevel: "warning",
-  });
-  return outputFiles[0]!.text;
-}
-
-/** Keeps one thread busy until there is no task left. */
-function work(
-  code: string,
-  take: () => SeedTask | undefined,
-  count: (result: SeedResult) => void,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  const worker = new Worker(code, { eval: true });
-  return new Promise<void>((resolve, reject) => {
-    const stop = () => void worker.terminate().then(() => resolve());
-    signal?.addEventListener("abort", stop);
-    const proceed = () => {
-      const task = take();
-      if (task === undefined) stop();
-      else worker.postMessage(task);
-    };
-    worker.on("message", (result: SeedResult) => {
-      count(result);
-      proceed();
-    });
-    worker.on("error", reject);
-    proceed();
-  });
+  await runPool({ program: new URL("worker.ts", import.meta.url), workers, take, done: count, signal });
 }
 
 /** What to say of a seed that failed: what is wrong, and how to see it again. */

@@ -7,6 +7,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type ContainerEngine, openEngine } from "../examples/shared/containers.ts";
+import { median } from "../test/support/median.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { describeRun } from "./cluster/report.ts";
 import { replaceSection } from "./experiments/section.ts";
@@ -50,8 +51,7 @@ async function compareImage(engine: ContainerEngine, title: string, options: rea
     memory = `${measureMemory().toFixed(0)} MB`;
     await engine.docker("rm", "-f", "one");
   }
-  const median = times.sort((a, b) => a - b)[Math.floor(times.length / 2)]!;
-  return `| ${title} | ${(bytes / 1e6).toFixed(0)} MB | ${(median / 1000).toFixed(2)} s | ${memory} |`;
+  return `| ${title} | ${(bytes / 1e6).toFixed(0)} MB | ${(median(times) / 1000).toFixed(2)} s | ${memory} |`;
 }
 
 async function measureMany(engine: ContainerEngine, count: number): Promise<string> {

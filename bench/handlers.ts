@@ -7,6 +7,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { type Agent, waitForView } from "../test/support/agent.ts";
+import { median } from "../test/support/median.ts";
 import { type HostNetwork, whyNoNetworks } from "../test/support/netns.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
@@ -157,11 +158,6 @@ class HandlerCluster {
   private fileOf(event: string, name: string): string {
     return join(this.folder, `${name}.${event}`);
   }
-}
-
-function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2;
 }
 
 function slowest(values: readonly number[]): number {

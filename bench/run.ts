@@ -8,6 +8,7 @@ import { loadConfig } from "../src/agent/config/config.ts";
 import { connectSerf } from "../src/client/index.ts";
 import { LocalCluster } from "../src/local-cluster/local-cluster.ts";
 import type { Agent } from "../test/support/agent.ts";
+import { median } from "../test/support/median.ts";
 import { RunningProcess } from "../test/support/processes.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
@@ -151,7 +152,7 @@ async function time({ title, command, env = {}, proof = "" }: Contender, rounds:
     assert.ok((await running.exited) === 0 && running.output.includes(proof), running.describe());
     times.push(performance.now() - startedMs);
   }
-  console.log(`| ${title} | ${withUnit(times.sort((a, b) => a - b)[rounds >> 1], "ms")} |`);
+  console.log(`| ${title} | ${withUnit(median(times), "ms")} |`);
 }
 
 async function inSandbox(use: (sandbox: Sandbox) => Promise<void>): Promise<void> {

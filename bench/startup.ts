@@ -3,6 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { median } from "../test/support/median.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import type { Sandbox } from "../test/support/sandbox.ts";
 import { atMost, type Row } from "./table.ts";
@@ -55,9 +56,4 @@ function timeOf(command: string, parameters: readonly string[]): number {
   const { status } = spawnSync(command, parameters, { stdio: "ignore" });
   if (status !== 0) throw new Error(`${command} ${parameters.join(" ")} ended with ${status}`);
   return performance.now() - startedAt;
-}
-
-function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[sorted.length >> 1] ?? Number.NaN;
 }

@@ -2,6 +2,8 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
+import { distributionOf } from "../../src/simulator/statistics.ts";
+import { median } from "../../test/support/median.ts";
 import { withUnit } from "../table.ts";
 
 /** The built package, as users run it. */
@@ -95,12 +97,9 @@ interface Round {
 }
 
 function summarize([_warmUp, ...counted]: readonly Round[]) {
-  const rate = counted.map((round) => round.rate).sort((a, b) => a - b)[rounds >> 1]!;
-  const timesMs = Float64Array.from(counted.flatMap((round) => round.timesMs)).sort();
-  return {
-    rate,
-    text: `${withUnit(rate, "")}(${Number(timesMs[Math.floor(0.99 * timesMs.length)]!.toPrecision(2))} ms)`,
-  };
+  const rate = median(counted.map((round) => round.rate));
+  const { p99 } = distributionOf(counted.flatMap((round) => round.timesMs))!;
+  return { rate, text: `${withUnit(rate, "")}(${Number(p99.toPrecision(2))} ms)` };
 }
 
 async function measure(work: Work, width: number): Promise<Round> {

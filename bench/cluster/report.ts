@@ -1,6 +1,7 @@
 /** What the benchmark found out, as rows with their aims, and as the table of the README. */
 
 import { cpus } from "node:os";
+import { distributionOf } from "../../src/simulator/statistics.ts";
 import { atLeast, atMost, type Row } from "../table.ts";
 import type { CostFigures } from "./cost.ts";
 import type { Mix } from "./live-cluster.ts";
@@ -43,12 +44,12 @@ const measures: readonly Measure[] = [
   {
     what: "event to the last node, median",
     unit: "ms",
-    of: ({ events }) => events && percentile(events.latenciesMs, 50),
+    of: ({ events }) => events && distributionOf(events.latenciesMs)?.median,
   },
   {
     what: "event to the last node, 99th percentile",
     unit: "ms",
-    of: ({ events }) => events && percentile(events.latenciesMs, 99),
+    of: ({ events }) => events && distributionOf(events.latenciesMs)?.p99,
     aim: (ours, _, nodes) => (nodes <= 5 ? atMost(ours, 5, "at most 5 ms") : undefined),
   },
   {
@@ -84,7 +85,7 @@ const measures: readonly Measure[] = [
   {
     what: "kill -9 until all know, median",
     unit: "s",
-    of: ({ detectionMs }) => detectionMs && inSeconds(percentile(detectionMs, 50)),
+    of: ({ detectionMs }) => detectionMs && inSeconds(distributionOf(detectionMs)?.median),
     aim: (ours, _, nodes) => (nodes >= 20 ? atMost(ours, 1.3, "at most 1.3 s") : undefined),
   },
   {
@@ -149,10 +150,4 @@ function sizesOf(results: readonly ClusterFigures[]): readonly number[] {
 
 function inSeconds(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1000;
-}
-
-/** By nearest rank: a value that was measured. */
-function percentile(values: readonly number[], percent: number): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)] ?? Number.NaN;
 }

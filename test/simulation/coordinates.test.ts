@@ -8,6 +8,7 @@ import { describe, expect, test } from "vitest";
 import { type Coordinate, distanceSeconds, magnitude } from "../../src/coordinate/coordinate.ts";
 import { Vivaldi } from "../../src/coordinate/vivaldi.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
+import { median } from "../support/median.ts";
 import { circle, grid, type LatencyMatrix, line, randomNetwork, split } from "./latency-matrices.ts";
 
 const seeds = Array.from({ length: 20 }, (_, i) => i + 1);
@@ -49,11 +50,6 @@ function measure({ truth, nodes }: Network): { readonly mean: number; readonly m
       if (j > i) errors.push(Math.abs(estimate - truth[i]![j]!) / truth[i]![j]!);
     }
   return { mean: errors.reduce((sum, each) => sum + each) / errors.length, max: Math.max(...errors) };
-}
-
-function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return (sorted[Math.floor((sorted.length - 1) / 2)]! + sorted[Math.ceil((sorted.length - 1) / 2)]!) / 2;
 }
 
 /** The middle of the box around all nodes: how far it is from the origin. */

@@ -8,10 +8,11 @@ import { cpus, totalmem } from "node:os";
 import { parseArgs } from "node:util";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
+import { sleep } from "../test/support/wait-for.ts";
 import { measureCost } from "./cluster/cost.ts";
 import { measureDetection } from "./cluster/failures.ts";
 import { LiveCluster, type Mix, mixes } from "./cluster/live-cluster.ts";
-import { isOwnNetwork, runInOwnNetwork, trafficAtRest } from "./cluster/network.ts";
+import { isOwnNetwork, runInOwnNetwork, trafficAtRest, withLoss } from "./cluster/network.ts";
 import { type ClusterFigures, clusterRows, describeRun } from "./cluster/report.ts";
 import { measureBurst, measureEvents } from "./cluster/spread.ts";
 import { callRate } from "./members-rpc.ts";
@@ -19,9 +20,11 @@ import { formatTable } from "./table.ts";
 
 const help = `npm run bench -- cluster [SIZE ...] [flags]      sizes of the clusters; 5 20 when left out
 
-  --kinds ours,mixed,debian   which clusters: all of them when left out
+  --kinds ours,mixed,debian   the kinds of clusters. Also guest: one serf-ts agent, which sends the burst, among HashiCorp's
   --events 300                single events, one after another
-  --burst 5000                events handed to one node at once
+  --burst 5000                events that are sent at once
+  --senders 1                 agents that send a share of the burst each
+  --loss 0                    percent of all UDP packets that are lost during the burst (needs root and nft)
   --kills 3                   agents killed, one after another
   --idle-seconds 20           how long agents are watched that have nothing to do
   --skip burst,cost           leaves measures out: ${"join events cost rpc burst detection".replaceAll(" ", ", ")}
@@ -32,9 +35,11 @@ A cluster takes three to six minutes. Ctrl-C ends all of it.`;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    kinds: { type: "string", default: mixes.join(",") },
+    kinds: { type: "string", default: "ours,mixed,debian" },
     events: { type: "string", default: "300" },
     burst: { type: "string", default: "5000" },
+    senders: { type: "string", default: "1" },
+    loss: { type: "string", default: "0" },
     kills: { type: "string", default: "3" },
     "idle-seconds": { type: "string", default: "20" },
     skip: { type: "string", default: "" },
@@ -53,6 +58,8 @@ const kinds = mixes.filter((mix) => values.kinds.split(",").includes(mix));
 const counts = {
   events: wholeNumber("--events", values.events, 1, 10_000),
   burst: wholeNumber("--burst", values.burst, 1, 100_000),
+  senders: wholeNumber("--senders", values.senders, 1, Math.min(...sizes) - 1),
+  lossPercent: wholeNumber("--loss", values.loss, 0, 99),
   kills: wholeNumber("--kills", values.kills, 1, 100),
   idleSeconds: wholeNumber("--idle-seconds", values["idle-seconds"], 1, 3_600),
 };
@@ -73,6 +80,7 @@ async function main(): Promise<number> {
   const neededMB = Math.max(...kinds.map((kind) => agentMBMax[kind])) * Math.max(...sizes);
   const freeMB = availableMB();
   if (neededMB > freeMB) return refuse(`that may take ${neededMB} MB of memory, and ${Math.floor(freeMB)} MB are free`);
+  if (counts.lossPercent > 0 && !isOwnNetwork()) return refuse("--loss needs a network namespace: run it as root");
   if (!isOwnNetwork()) progress("no network of its own can be made here (as root it can): packets are not counted");
   for (const nodes of sizes) for (const mix of kinds) await measureCluster(nodes, mix);
   report();
@@ -107,7 +115,9 @@ async function measureCluster(nodes: number, mix: Mix): Promise<void> {
       figures.membersCallsPerSecond = await callRate(cluster.agents[0]!.place.rpcPort);
     });
     await doStep("burst", `a burst of ${counts.burst} events`, async () => {
-      figures.burst = await measureBurst(cluster, counts.burst);
+      // serf-ts agents learn from acks which members are also serf-ts, and probe one member a second.
+      if (skipped.has("cost")) await sleep(nodes * 1_500);
+      figures.burst = await withLoss(counts.lossPercent, () => measureBurst(cluster, counts.burst, counts.senders));
     });
     if (figures.burst !== undefined) await trafficAtRest(nodes);
     await doStep("detection", `${counts.kills} agents killed`, async () => {

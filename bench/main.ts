@@ -3,8 +3,7 @@
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { requirePeer } from "../test/support/peers.ts";
-import { Sandbox } from "../test/support/sandbox.ts";
-import { benchIdleCluster } from "./idle-cluster.ts";
+import { inSandbox, Sandbox } from "../test/support/sandbox.ts";
 import { benchMembersRpc } from "./members-rpc.ts";
 import { benchPackets } from "./packets.ts";
 import { benchStartup } from "./startup.ts";
@@ -16,7 +15,6 @@ const parts: Readonly<Record<string, () => Promise<Row[]>>> = {
   packets: () => benchPackets(() => new Sandbox(), progress),
   startup: () => inSandbox(benchStartup),
   rpc: () => benchMembersRpc(() => new Sandbox(), progress),
-  idle: () => benchIdleCluster(() => new Sandbox(), progress),
 };
 
 const { values } = parseArgs({
@@ -29,7 +27,9 @@ const { values } = parseArgs({
 const chosen = values.only ?? Object.keys(parts);
 const unknown = chosen.find((name) => !(name in parts));
 if (values.help || unknown !== undefined) {
-  if (unknown !== undefined) console.error(`there is no part "${unknown}"`);
+  if (unknown === "idle")
+    console.error("To measure idle agents, run: npm run bench -- cluster 50 --skip events,rpc,burst,detection");
+  else if (unknown !== undefined) console.error(`there is no part "${unknown}"`);
   console.error(`npm run bench -- [--only ${Object.keys(parts).join("|")}] [--format text|json]`);
   process.exit(unknown === undefined ? 0 : 1);
 }
@@ -52,15 +52,6 @@ if (values.format === "json") {
     `\n${new Date().toISOString().slice(0, 10)}, Node ${process.version}, ${cpus().length} x ${cpus()[0]?.model}\n`,
   );
   console.log(formatTable(rows));
-}
-
-async function inSandbox(part: (sandbox: Sandbox) => Promise<Row[]>): Promise<Row[]> {
-  const sandbox = new Sandbox();
-  try {
-    return await part(sandbox);
-  } finally {
-    await sandbox.close();
-  }
 }
 
 function progress(line: string): void {

@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 import { distributionOf } from "../src/simulator/statistics.ts";
 import { whyNoNetworks } from "../test/support/netns.ts";
 import { requirePeer } from "../test/support/peers.ts";
-import { Sandbox } from "../test/support/sandbox.ts";
+import { inSandbox } from "../test/support/sandbox.ts";
 import { describeRun } from "./cluster/report.ts";
 import { measureBurst, measureEvents } from "./cluster/spread.ts";
 import { replaceSection } from "./experiments/section.ts";
@@ -150,15 +150,6 @@ function delivered(where: string, share: number): Row {
     ours: 100 * share,
     aim: atLeast(share, 1, "all"),
   };
-}
-
-async function inSandbox<T>(measure: (sandbox: Sandbox) => Promise<T>): Promise<T> {
-  const sandbox = new Sandbox();
-  try {
-    return await measure(sandbox);
-  } finally {
-    await sandbox.close();
-  }
 }
 
 function progress(part: string): void {

@@ -10,7 +10,7 @@ import { LocalCluster } from "../src/local-cluster/local-cluster.ts";
 import type { Agent } from "../test/support/agent.ts";
 import { median } from "../test/support/median.ts";
 import { RunningProcess } from "../test/support/processes.ts";
-import { Sandbox } from "../test/support/sandbox.ts";
+import { inSandbox, type Sandbox } from "../test/support/sandbox.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { cpuMs, residentMB } from "./process-figures.ts";
 import { type Contender, startConsul, startSsh } from "./run/peers.ts";
@@ -153,9 +153,4 @@ async function time({ title, command, env = {}, proof = "" }: Contender, rounds:
     times.push(performance.now() - startedMs);
   }
   console.log(`| ${title} | ${withUnit(median(times), "ms")} |`);
-}
-
-async function inSandbox(use: (sandbox: Sandbox) => Promise<void>): Promise<void> {
-  const sandbox = new Sandbox();
-  await use(sandbox).finally(() => sandbox.close());
 }

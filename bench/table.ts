@@ -7,6 +7,8 @@ export interface Row {
   readonly ours: number | undefined;
   /** A cluster of both, where there was one. */
   readonly mixed?: number | undefined;
+  /** A cluster with one serf-ts agent among HashiCorp's, where there was one. */
+  readonly guest?: number | undefined;
   /** Debian's serf, or what else the row compares with; undefined where there is nothing to compare with. */
   readonly reference?: number | undefined;
   /** The bound, and whether `ours` keeps it. */
@@ -21,29 +23,19 @@ export function atLeast(ours: number, bound: number, text: string): { readonly t
   return { text, met: ours >= bound };
 }
 
-/** The columns for mixed clusters and for aims are there only if a row has one. */
+const columns: readonly { heading: string; cell: (row: Row) => string; isOptional?: true }[] = [
+  { heading: "", cell: ({ what }) => what },
+  { heading: "serf-ts", cell: ({ ours, unit }) => withUnit(ours, unit) },
+  { heading: "both, half and half", cell: ({ mixed, unit }) => withUnit(mixed, unit), isOptional: true },
+  { heading: "one serf-ts agent", cell: ({ guest, unit }) => withUnit(guest, unit), isOptional: true },
+  { heading: "HashiCorp Serf", cell: ({ reference, unit }) => withUnit(reference, unit) },
+  { heading: "aim", cell: ({ aim }) => (aim ? `${aim.text}: ${aim.met ? "yes" : "NO"}` : ""), isOptional: true },
+];
+
+/** Leaves out the optional columns that are empty. */
 export function formatTable(rows: readonly Row[]): string {
-  const hasMixed = rows.some(({ mixed }) => mixed !== undefined);
-  const hasAim = rows.some(({ aim }) => aim !== undefined);
-  const line = (what: string, ours: string, mixed: string, reference: string, aim: string) => [
-    what,
-    ours,
-    ...(hasMixed ? [mixed] : []),
-    reference,
-    ...(hasAim ? [aim] : []),
-  ];
-  const all = [
-    line("", "serf-ts", "both, half and half", "HashiCorp Serf", "aim"),
-    ...rows.map((row) =>
-      line(
-        row.what,
-        withUnit(row.ours, row.unit),
-        withUnit(row.mixed, row.unit),
-        withUnit(row.reference, row.unit),
-        row.aim === undefined ? "" : `${row.aim.text}: ${row.aim.met ? "yes" : "NO"}`,
-      ),
-    ),
-  ];
+  const shown = columns.filter(({ cell, isOptional }) => !isOptional || rows.some((row) => cell(row) !== ""));
+  const all = [shown.map(({ heading }) => heading), ...rows.map((row) => shown.map(({ cell }) => cell(row)))];
   const widths = all[0]!.map((_, column) => Math.max(...all.map((row) => row[column]!.length)));
   const lines = all.map((row) => `| ${row.map((cell, column) => cell.padEnd(widths[column]!)).join(" | ")} |`);
   lines.splice(1, 0, `|${widths.map((width) => "-".repeat(width + 2)).join("|")}|`);

@@ -12,6 +12,10 @@ const names = readdirSync(join(root, folder))
   .filter(isProgram)
   .map((file) => basename(file, ".ts"));
 
+if (folder === "bench" && name === "bursts") {
+  console.error("To measure bursts, run: npm run bench -- cluster 5 --skip cost,events,rpc,detection --loss 5");
+  process.exit(1);
+}
 const choice = `The first argument names one of: ${names.join(", ")}`;
 if (!names.includes(name)) {
   console.error(choice);

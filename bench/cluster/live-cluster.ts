@@ -9,7 +9,7 @@ import { RpcSocket } from "../rpc-socket.ts";
 /** Who the agents are: all ours, all Debian's, by turns, or Debian's but for the first. */
 export type Mix = Kind | "mixed" | "guest";
 
-export const mixes: readonly Mix[] = ["ours", "mixed", "debian"];
+export const mixes: readonly Mix[] = ["ours", "mixed", "guest", "debian"];
 
 /** Digits of a node's number in its name. */
 export const nameDigits = 3;

@@ -3,7 +3,7 @@
  * cluster alone. It takes root, or a kernel that lets users have namespaces; elsewhere the benchmark runs without those figures.
  */
 
-import { spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { sleep } from "../../test/support/wait-for.ts";
 
@@ -76,6 +76,16 @@ export async function trafficAtRest(nodes: number): Promise<void> {
     if (sent > (nodes * restPacketsPerSecond * restLookMs) / 1000) restsSinceMs = performance.now();
     before = now;
   }
+}
+
+/** The kernel drops this share of all UDP packets while `measure` runs. */
+export async function withLoss<T>(percent: number, measure: () => Promise<T>): Promise<T> {
+  if (percent === 0) return measure();
+  if (!isOwnNetwork()) throw new Error("Packet loss needs the benchmark's own network namespace");
+  const rule = `meta l4proto udp numgen random mod 100 < ${percent} drop`;
+  const input = `table inet loss {\n chain arriving {\n type filter hook input priority 0;\n ${rule}\n }\n}\n`;
+  execFileSync("nft", ["-f", "-"], { input });
+  return measure().finally(() => execFileSync("nft", ["delete", "table", "inet", "loss"]));
 }
 
 /** Datagrams sent so far from the network namespace of a process. */

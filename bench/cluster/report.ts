@@ -4,7 +4,7 @@ import { cpus } from "node:os";
 import { distributionOf } from "../../src/simulator/statistics.ts";
 import { atLeast, atMost, type Row } from "../table.ts";
 import type { CostFigures } from "./cost.ts";
-import type { Mix } from "./live-cluster.ts";
+import { type Mix, mixes } from "./live-cluster.ts";
 import type { BurstFigures, EventFigures } from "./spread.ts";
 
 /** One cluster's figures. What failed to be measured is missing. */
@@ -62,11 +62,14 @@ const measures: readonly Measure[] = [
     },
   },
   {
-    what: "burst of events (5,000 unless said otherwise) at one node, delivered at the others",
+    what: "burst of events (5,000 by default), delivered at the nodes that did not send",
     unit: "%",
     of: ({ burst }) => burst && 100 * burst.deliveredShare,
     aim: (ours) => atLeast(ours, 100, "all"),
   },
+  { what: "that burst, delivered at the worst node", unit: "%", of: ({ burst }) => burst && 100 * burst.leastShare },
+  { what: "that burst, refused by the sender", unit: "", of: ({ burst }) => burst && burst.sent - burst.accepted },
+  { what: "that burst, repeated deliveries", unit: "", of: ({ burst }) => burst?.duplicates },
   {
     what: "that burst, deliveries that did not take place",
     unit: "",
@@ -126,15 +129,15 @@ const measures: readonly Measure[] = [
 export function clusterRows(results: readonly ClusterFigures[]): readonly Row[] {
   return sizesOf(results).flatMap((nodes) => {
     const rows = measures.map((measure): Row => {
-      const [ours, mixed, reference] = (["ours", "mixed", "debian"] as const).map((mix) => {
+      const [ours, mixed, guest, reference] = mixes.map((mix) => {
         const figures = results.find((result) => result.nodes === nodes && result.mix === mix);
         return figures && measure.of(figures);
       });
       const aim = ours === undefined ? undefined : measure.aim?.(ours, reference, nodes);
       const what = `${nodes} nodes: ${measure.what}`;
-      return { what, unit: measure.unit, ours, mixed, reference, ...(aim === undefined ? {} : { aim }) };
+      return { what, unit: measure.unit, ours, mixed, guest, reference, ...(aim === undefined ? {} : { aim }) };
     });
-    return rows.filter((row) => [row.ours, row.mixed, row.reference].some((figure) => figure !== undefined));
+    return rows.filter((row) => [row.ours, row.mixed, row.guest, row.reference].some((figure) => figure !== undefined));
   });
 }
 

@@ -15,7 +15,7 @@ const eventDeadlineMs = 45_000;
 /** Time between single events, with a random part so that they meet all phases of the agents' timers. */
 const gapMs = { least: 200, most: 400 };
 /** A burst is over when nothing has come for so long: a push/pull that brings what is missing may be that far away. */
-export const quietMs = 20_000;
+const quietMs = 20_000;
 const burstDeadlineMs = 180_000;
 
 /** Agents, and a way to their RPC. */
@@ -82,11 +82,7 @@ export async function measureEvents(cluster: ConnectedCluster, events: number): 
 }
 
 /** Hands so many events to the first node, or in equal shares to the first `senders`, as fast as their RPC takes them. */
-export async function measureBurst(
-  cluster: ConnectedCluster,
-  events: number,
-  { senders = 1, deadlineMs = burstDeadlineMs }: { readonly senders?: number; readonly deadlineMs?: number } = {},
-): Promise<BurstFigures> {
+export async function measureBurst(cluster: ConnectedCluster, events: number, senders = 1): Promise<BurstFigures> {
   const deliveredAt = cluster.agents.map(() => 0);
   let delivered = 0;
   let duplicates = 0;
@@ -110,12 +106,12 @@ export async function measureBurst(
   const startedAtMs = performance.now();
   const requests = Array.from({ length: events }, (_, n) => ({ command: "event", body: eventBody(first + n) }));
   for (const [index, caller] of callers.entries()) caller.sendAll(requests.filter((_, n) => n % senders === index));
-  const answered = Promise.all(callers.map((caller) => caller.answered(deadlineMs))).catch(() => undefined);
+  const answered = Promise.all(callers.map((caller) => caller.answered(burstDeadlineMs))).catch(() => undefined);
   const acceptedMs = answered.then(() => performance.now() - startedAtMs);
   await answered;
   const receivers = cluster.size - senders;
   const wanted = events * receivers;
-  const endsAtMs = startedAtMs + deadlineMs;
+  const endsAtMs = startedAtMs + burstDeadlineMs;
   lastAtMs ||= performance.now();
   while (delivered < wanted && performance.now() < Math.min(endsAtMs, lastAtMs + quietMs)) await sleep(10);
   for (const socket of [...taps, ...callers]) socket.close();

@@ -96,3 +96,13 @@ export function useSandbox(): Sandbox {
   afterAll(() => sandbox.close());
   return sandbox;
 }
+
+/** Runs `use` with a new sandbox, and closes that afterwards. */
+export async function inSandbox<T>(use: (sandbox: Sandbox) => Promise<T>): Promise<T> {
+  const sandbox = new Sandbox();
+  try {
+    return await use(sandbox);
+  } finally {
+    await sandbox.close();
+  }
+}

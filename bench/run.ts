@@ -8,8 +8,9 @@ import { loadConfig } from "../src/agent/config/config.ts";
 import { connectSerf } from "../src/client/index.ts";
 import { LocalCluster } from "../src/local-cluster/local-cluster.ts";
 import type { Agent } from "../test/support/agent.ts";
+import { median } from "../test/support/median.ts";
 import { RunningProcess } from "../test/support/processes.ts";
-import { Sandbox } from "../test/support/sandbox.ts";
+import { inSandbox, type Sandbox } from "../test/support/sandbox.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { cpuMs, residentMB } from "./process-figures.ts";
 import { type Contender, startConsul, startSsh } from "./run/peers.ts";
@@ -151,10 +152,5 @@ async function time({ title, command, env = {}, proof = "" }: Contender, rounds:
     assert.ok((await running.exited) === 0 && running.output.includes(proof), running.describe());
     times.push(performance.now() - startedMs);
   }
-  console.log(`| ${title} | ${withUnit(times.sort((a, b) => a - b)[rounds >> 1], "ms")} |`);
-}
-
-async function inSandbox(use: (sandbox: Sandbox) => Promise<void>): Promise<void> {
-  const sandbox = new Sandbox();
-  await use(sandbox).finally(() => sandbox.close());
+  console.log(`| ${title} | ${withUnit(median(times), "ms")} |`);
 }

@@ -1,9 +1,10 @@
 /** What the benchmark found out, as rows with their aims, and as the table of the README. */
 
 import { cpus } from "node:os";
+import { distributionOf } from "../../src/simulator/statistics.ts";
 import { atLeast, atMost, type Row } from "../table.ts";
 import type { CostFigures } from "./cost.ts";
-import type { Mix } from "./live-cluster.ts";
+import { type Mix, mixes } from "./live-cluster.ts";
 import type { BurstFigures, EventFigures } from "./spread.ts";
 
 /** One cluster's figures. What failed to be measured is missing. */
@@ -43,12 +44,12 @@ const measures: readonly Measure[] = [
   {
     what: "event to the last node, median",
     unit: "ms",
-    of: ({ events }) => events && percentile(events.latenciesMs, 50),
+    of: ({ events }) => events && distributionOf(events.latenciesMs)?.median,
   },
   {
     what: "event to the last node, 99th percentile",
     unit: "ms",
-    of: ({ events }) => events && percentile(events.latenciesMs, 99),
+    of: ({ events }) => events && distributionOf(events.latenciesMs)?.p99,
     aim: (ours, _, nodes) => (nodes <= 5 ? atMost(ours, 5, "at most 5 ms") : undefined),
   },
   {
@@ -61,11 +62,14 @@ const measures: readonly Measure[] = [
     },
   },
   {
-    what: "burst of events (5,000 unless said otherwise) at one node, delivered at the others",
+    what: "burst of events (5,000 by default), delivered at the nodes that did not send",
     unit: "%",
     of: ({ burst }) => burst && 100 * burst.deliveredShare,
     aim: (ours) => atLeast(ours, 100, "all"),
   },
+  { what: "that burst, delivered at the worst node", unit: "%", of: ({ burst }) => burst && 100 * burst.leastShare },
+  { what: "that burst, refused by the sender", unit: "", of: ({ burst }) => burst && burst.sent - burst.accepted },
+  { what: "that burst, repeated deliveries", unit: "", of: ({ burst }) => burst?.duplicates },
   {
     what: "that burst, deliveries that did not take place",
     unit: "",
@@ -84,7 +88,7 @@ const measures: readonly Measure[] = [
   {
     what: "kill -9 until all know, median",
     unit: "s",
-    of: ({ detectionMs }) => detectionMs && inSeconds(percentile(detectionMs, 50)),
+    of: ({ detectionMs }) => detectionMs && inSeconds(distributionOf(detectionMs)?.median),
     aim: (ours, _, nodes) => (nodes >= 20 ? atMost(ours, 1.3, "at most 1.3 s") : undefined),
   },
   {
@@ -125,15 +129,15 @@ const measures: readonly Measure[] = [
 export function clusterRows(results: readonly ClusterFigures[]): readonly Row[] {
   return sizesOf(results).flatMap((nodes) => {
     const rows = measures.map((measure): Row => {
-      const [ours, mixed, reference] = (["ours", "mixed", "debian"] as const).map((mix) => {
+      const [ours, mixed, guest, reference] = mixes.map((mix) => {
         const figures = results.find((result) => result.nodes === nodes && result.mix === mix);
         return figures && measure.of(figures);
       });
       const aim = ours === undefined ? undefined : measure.aim?.(ours, reference, nodes);
       const what = `${nodes} nodes: ${measure.what}`;
-      return { what, unit: measure.unit, ours, mixed, reference, ...(aim === undefined ? {} : { aim }) };
+      return { what, unit: measure.unit, ours, mixed, guest, reference, ...(aim === undefined ? {} : { aim }) };
     });
-    return rows.filter((row) => [row.ours, row.mixed, row.reference].some((figure) => figure !== undefined));
+    return rows.filter((row) => [row.ours, row.mixed, row.guest, row.reference].some((figure) => figure !== undefined));
   });
 }
 
@@ -149,10 +153,4 @@ function sizesOf(results: readonly ClusterFigures[]): readonly number[] {
 
 function inSeconds(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1000;
-}
-
-/** By nearest rank: a value that was measured. */
-function percentile(values: readonly number[], percent: number): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.max(0, Math.ceil((percent / 100) * sorted.length) - 1)] ?? Number.NaN;
 }

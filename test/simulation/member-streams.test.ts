@@ -138,7 +138,10 @@ test("early answers leak no stream, also if they are read late", async () => {
 test.each([1, 3_000_000])("an upload of %i bytes fails if its handler answers without reading it", async (size) => {
   const { a, b } = await setUp();
   b.serveStream("file", ({ stream }) => void stream.end("quota exceeded"));
-  await expect(pipeline([Buffer.alloc(size)], await a.openStream("b", "file"))).rejects.toThrow("without reading");
+  await expect(pipeline([Buffer.alloc(size)], await a.openStream("b", "file"))).rejects.toMatchObject({
+    code: "CALL_RESULT_UNKNOWN",
+    message: expect.stringContaining("without reading"),
+  });
 });
 
 test.each([1, 128])("%i handlers that have answered and returned can begin to read 25 s later", async (count) => {
@@ -277,13 +280,14 @@ test("a handler that pauses for minutes gets all bytes that were written and end
   expect(bytes).toBe(200_000);
 });
 
-test("a handler that has read a header gets the rest minutes after the writer's destroy", async () => {
+test("a quiet feed that has read a part of the request learns within two minutes that its subscriber is gone", async () => {
   const { a, b, sleep } = await setUp();
-  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
-  const opened = (await a.openStream("b", "file")).end("headbody");
+  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("feed", ({ stream }) => resolve(stream)));
+  const opened = (await a.openStream("b", "feed")).end("topic\n");
   await sleep(1_000);
-  const header = `${(await accepted).read(4)}`;
+  const stream = (await accepted).on("error", () => {});
+  stream.read(5);
   opened.destroy();
-  await sleep(300_000);
-  expect([header, await text(await accepted)]).toEqual(["head", "body"]);
+  await sleep(120_000);
+  expect(stream.destroyed).toBe(true);
 });

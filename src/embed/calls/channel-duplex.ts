@@ -181,7 +181,7 @@ export class ChannelDuplex extends SocketLike {
    * No timer holds such a stream, so it is collected if the program drops it.
    */
   private get keepsBytes(): boolean {
-    return this.hasPeerEnded && (this.hasReader || this.readableDidRead || this.hasSentEnd);
+    return this.hasPeerEnded && (this.hasReader || this.hasSentEnd);
   }
 
   private later(action: () => void): void {
@@ -322,7 +322,9 @@ export class ChannelDuplex extends SocketLike {
     if (this.destroyed) this.continueAfter("afterDrain");
     if (failure === undefined || this.destroyed) return;
     const { kind, detail: reason } = failure;
-    const error = toError(this.own.subject, kind === "aborted" ? { code: "CALL_FAILED", reason } : failureOf(failure));
+    // The handler may yet read what has arrived.
+    const code = reason === unread ? "CALL_RESULT_UNKNOWN" : "CALL_FAILED";
+    const error = toError(this.own.subject, kind === "aborted" ? { code, reason } : failureOf(failure));
     const isOrderly = kind === "aborted" && [destroyed, unread].includes(reason);
     if (!this.hasPeerEnded && !isOrderly) return void this.destroy(error);
     this.graceTimer?.cancel();

@@ -33,6 +33,9 @@ need promtool prometheus
 need chromium chromium
 need podman podman runc netavark aardvark-dns iptables
 need catatonit catatonit
+need caddy caddy
+need ansible-inventory ansible-core
+need jq jq
 need nagios4 nagios4-core
 # nagios4-core depends on a mail sender. If the machine has none, choose one without a server.
 case $missing in *nagios4*) need sendmail msmtp-mta ;; esac
@@ -56,7 +59,7 @@ apt-get update -q
 DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-remove --no-install-recommends "$@" $missing || status=$?
 
 # Debian enables new servers for the next boot. Its serf would then run as root and without a key.
-for server in serf haproxy nginx prometheus nagios4; do
+for server in serf haproxy nginx prometheus nagios4 caddy; do
   case $missing in *" $server"*)
     systemctl disable "$server" || echo "serf-ts: $server may start at the next boot. Disable it yourself" >&2 ;;
   esac

@@ -1,6 +1,6 @@
 /** The real programs that tests run against. If one is missing, its tests are skipped. CI forbids that. */
 
-import { accessSync, constants, readFileSync } from "node:fs";
+import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -26,6 +26,9 @@ export const peerPackages = {
   chromium: "chromium",
   podman: "podman runc netavark aardvark-dns iptables",
   catatonit: "catatonit",
+  caddy: "caddy",
+  "ansible-inventory": "ansible-core",
+  jq: "jq",
   nagios4: "nagios4-core",
 } as const satisfies Readonly<Record<string, string>>;
 
@@ -56,6 +59,11 @@ export function requirePeer(name: PeerName): string | undefined {
   return path;
 }
 
+/** Debian has no Traefik, so its tests are skipped without it, also in CI. `traefik.sh` downloads it. */
+export function findTraefik(): string | undefined {
+  return [join(cacheFolder, "traefik"), ...folders].map((folder) => join(folder, "traefik")).find(isProgram);
+}
+
 export function missingPeers(): PeerName[] {
   return (Object.keys(peerPackages) as PeerName[]).filter((name) => findProgram(name) === undefined);
 }
@@ -69,9 +77,18 @@ function findProgram(name: PeerName): string | undefined {
   return found.get(name);
 }
 
-function isPeer(name: PeerName, path: string): boolean {
+function isProgram(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+function isPeer(name: PeerName, path: string): boolean {
+  if (!isProgram(path)) return false;
+  try {
     if (name === "go") accessSync("/usr/share/gocode/src/github.com/hashicorp/serf");
     // An installed serf-ts is also called serf. Only HashiCorp Serf has this function.
     return name !== "serf" || readFileSync(path).includes("hashicorp/serf/serf.Create");

@@ -141,8 +141,8 @@ export class PluginCommands {
 
   private call({ name: wanted, action, words }: PluginActionInput<"call">): Promise<unknown> {
     const instance = this.admin.find(wanted);
-    if (instance.run === undefined || instance.state !== "running")
+    if (instance.session === undefined || instance.state !== "running")
       throw new SerfError("PLUGIN_FAILED", `${wanted} is not running: ${instance.state} ${instance.problem}`.trim());
-    return instance.run.call("action", action, words);
+    return instance.session.call("action", action, words);
   }
 }

@@ -13,7 +13,7 @@ import { type HostedAgent, toPluginMember } from "./hosted-agent.ts";
 import { builtInConfig, describeOrigin, type InstanceConfig } from "./instance-config.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 import { PluginInstance } from "./plugin-instance.ts";
-import { PluginRun, type RunListener } from "./plugin-run.ts";
+import { PluginSession, type SessionListener } from "./plugin-session.ts";
 import { sourceOf } from "./sources.ts";
 import type { SpawnThread } from "./worker-thread.ts";
 
@@ -41,7 +41,7 @@ export class PluginHost {
   constructor(options: PluginHostOptions) {
     this.options = options;
     const { agent } = options;
-    agent.serf.membership.onChange((name) => this.eachRun((run) => run.memberChanged(name)));
+    agent.serf.membership.onChange((name) => this.eachSession((session) => session.memberChanged(name)));
     this.ends.push(this.followJoining());
     this.ends.push(agent.onEvent((event) => this.receiveEvent(event)));
   }
@@ -50,7 +50,7 @@ export class PluginHost {
   add(config: InstanceConfig, automatic = false): PluginInstance {
     const instance = new PluginInstance(config, automatic, {
       timers: this.options.timers,
-      createRun: (current, listener) => this.createRun(current, listener),
+      createSession: (current, listener) => this.createSession(current, listener),
       changed: () => this.review(),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });
@@ -60,7 +60,7 @@ export class PluginHost {
 
   /** Reports a signal that the agent's process received. */
   signal(signal: PluginSignal): void {
-    this.eachRun((run) => run.happened({ kind: "signal", signal }));
+    this.eachSession((session) => session.happened({ kind: "signal", signal }));
   }
 
   /** Stops all instances, dependants first. No instance can start afterwards. */
@@ -83,7 +83,7 @@ export class PluginHost {
 
   /** Kills the programs of all plugins at once, because the process is about to exit. */
   killPrograms(): void {
-    this.eachRun((run) => run.kill());
+    this.eachSession((session) => session.kill());
   }
 
   /** Returns the instances that need this one and are not disabled. */
@@ -123,18 +123,18 @@ export class PluginHost {
 
   private receiveEvent(event: SerfEvent): void {
     if (event.kind === "query") {
-      this.eachRun((run) => run.asked(event));
+      this.eachSession((session) => session.asked(event));
       return;
     }
     const occurrence = toOccurrence(event);
-    this.eachRun((run) => run.happened(occurrence));
+    this.eachSession((session) => session.happened(occurrence));
   }
 
-  private eachRun(act: (run: PluginRun) => void): void {
-    for (const { run } of this.instances.values()) if (run !== undefined) act(run);
+  private eachSession(act: (session: PluginSession) => void): void {
+    for (const { session } of this.instances.values()) if (session !== undefined) act(session);
   }
 
-  private createRun(config: InstanceConfig, listener: RunListener): PluginRun {
+  private createSession(config: InstanceConfig, listener: SessionListener): PluginSession {
     if (this.stopping) throw new SerfError("NOT_RUNNING", "the agent is stopping");
     const { agent, rpcAccess, spawn, timers, files } = this.options;
     const source = sourceOf(config, files?.packagesFolder(config.name));
@@ -152,7 +152,7 @@ export class PluginHost {
       },
       use: (input: RequestInput<"use">) => this.use(input),
     };
-    return new PluginRun(setup, deps, listener);
+    return new PluginSession(setup, deps, listener);
   }
 
   /** Plugins see the end of the search for the cluster as a change of this node. */
@@ -162,7 +162,7 @@ export class PluginHost {
     return serf.joining.watch(() => {
       if (serf.joining.isLooking === wasLooking) return;
       wasLooking = !wasLooking;
-      this.eachRun((run) => run.memberChanged(serf.localMember.name));
+      this.eachSession((session) => session.memberChanged(serf.localMember.name));
     });
   }
 
@@ -175,9 +175,9 @@ export class PluginHost {
 
   private use({ plugin, method, args }: RequestInput<"use">): Promise<unknown> {
     const base = this.baseFor(plugin);
-    if (base?.run === undefined || base.state !== "running")
+    if (base?.session === undefined || base.state !== "running")
       return Promise.reject(new SerfError("PLUGIN_FAILED", `${plugin} is not running`));
-    return base.run.call("api", method, args);
+    return base.session.call("api", method, args);
   }
 
   /** Starts, restarts and removes instances as their dependencies require, until nothing changes. */

@@ -9,12 +9,12 @@ import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
 import type { PluginState } from "../rpc/plugin-actions.ts";
 import type { InstanceConfig } from "./instance-config.ts";
-import type { PluginRun, RunListener } from "./plugin-run.ts";
+import type { PluginSession, SessionListener } from "./plugin-session.ts";
 
 /** The delay after the first failure. It doubles with each further failure. */
 const retryMsMin = 1_000;
 const retryMsMax = 60_000;
-/** A run of at least this length was healthy, so the next failure counts as the first. */
+/** A session of at least this length was healthy, so the next failure counts as the first. */
 const healthyMs = 60_000;
 
 const linesOfOneMax = 32;
@@ -22,19 +22,19 @@ const linesOfOneMax = 32;
 export interface InstanceDeps {
   readonly timers: TimerSource;
   /** Starts a thread for the instance. Throws if there is no such plugin or the agent is stopping. */
-  createRun(config: InstanceConfig, listener: RunListener): PluginRun;
+  createSession(config: InstanceConfig, listener: SessionListener): PluginSession;
   /** Called after each change of state. */
   changed(): void;
   log(level: LogLevel, line: string): void;
 }
 
-/** A plugin instance over all its runs. It keeps the state, the log and the schedule of retries. */
+/** A plugin instance over all its sessions. It keeps the state, the log and the schedule of retries. */
 export class PluginInstance {
   config: InstanceConfig;
   /** The instance was not installed. It runs because other plugins need it. */
   automatic: boolean;
   state: PluginState = "disabled";
-  /** The description from the last run that could be loaded. */
+  /** The description from the last session that could be loaded. */
   description: PluginDescription | undefined;
   status = "";
   /** The failed members that it keeps in its pools. */
@@ -44,7 +44,7 @@ export class PluginInstance {
   /** The problem with the instance's file, or an empty string. */
   fileProblem = "";
   readonly logs = new LogBuffer(512, 4096);
-  run: PluginRun | undefined;
+  session: PluginSession | undefined;
 
   private readonly deps: InstanceDeps;
   private wanted = false;
@@ -65,7 +65,7 @@ export class PluginInstance {
 
   /** Loads the plugin in a thread, where it waits for `proceed`. Does nothing if there is a thread already. */
   begin(): void {
-    if (this.run !== undefined) return;
+    if (this.session !== undefined) return;
     this.cancelRetry?.();
     this.wanted = true;
     this.status = "";
@@ -73,7 +73,7 @@ export class PluginInstance {
     this.problem = "";
     this.enter("loading");
     try {
-      this.run = this.deps.createRun(this.config, this.createListener());
+      this.session = this.deps.createSession(this.config, this.createListener());
     } catch (error) {
       this.receiveEnd(messageOf(error));
     }
@@ -81,7 +81,7 @@ export class PluginInstance {
 
   /** Starts the plugin. Everything that it needs is running. */
   proceed(selfName: string, members: readonly PluginMember[]): void {
-    this.run?.start(selfName, members);
+    this.session?.start(selfName, members);
     this.enter("starting");
   }
 
@@ -89,25 +89,25 @@ export class PluginInstance {
   async halt(ending: PluginEnding = "stopped"): Promise<void> {
     this.wanted = false;
     this.cancelRetry?.();
-    if (this.run === undefined) {
+    if (this.session === undefined) {
       this.enter("disabled");
       return;
     }
     this.enter("stopping");
-    await this.run.stop(undefined, ending);
+    await this.session.stop(undefined, ending);
   }
 
   /** Restarts the plugin without counting a failure. */
   restart(why: string): void {
-    if (this.run === undefined || this.state === "stopping") return;
+    if (this.session === undefined || this.state === "stopping") return;
     this.log("INFO", `starting again: ${why}`);
     this.enter("stopping");
-    void this.run.stop();
+    void this.session.stop();
   }
 
-  /** Ends the run as failed. */
+  /** Ends the session as failed. */
   fail(reason: string): void {
-    void this.run?.stop(reason);
+    void this.session?.stop(reason);
   }
 
   /** Resolves when the plugin runs, or with the reason why it does not run now. */
@@ -131,7 +131,7 @@ export class PluginInstance {
     }
   }
 
-  private createListener(): RunListener {
+  private createListener(): SessionListener {
     return {
       loaded: (description) => {
         this.description = description;
@@ -159,7 +159,7 @@ export class PluginInstance {
   }
 
   private receiveEnd(reason: string | undefined): void {
-    this.run = undefined;
+    this.session = undefined;
     const healthy = this.runningSinceMs !== undefined && this.deps.timers.nowMs() - this.runningSinceMs >= healthyMs;
     this.runningSinceMs = undefined;
     this.status = "";

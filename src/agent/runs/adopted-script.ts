@@ -3,13 +3,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { endSession, isRunning, type ProcessFacts } from "../../host/processes.ts";
 import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
-import { describeExit, type ScriptRun, stopGraceMsDefault } from "../scripts/script-process.ts";
+import { describeExit, type ScriptResult, stopGraceMsDefault } from "../scripts/script-process.ts";
 
 const pollMs = 100;
 /** The keeper writes its file when the script's output has closed. */
 const keeperMs = 200;
 
-export type ScriptEnding = Pick<ScriptRun, "exitCode" | "problem" | "survives">;
+export type ScriptEnding = Pick<ScriptResult, "exitCode" | "problem" | "survives">;
 
 export interface FollowedScript {
   /** Resolves to undefined if the script is gone without an exit code. */

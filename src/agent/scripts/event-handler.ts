@@ -36,13 +36,13 @@ export interface EventScript {
 
 /** The limits of an event handler. */
 export interface ScriptLimits {
-  /** The number of simultaneous runs. They start in the order of the events. */
+  /** The number of scripts that run at the same time. They start in the order of the events. */
   readonly concurrency: number;
   /**
    * True if the operator has set `concurrency`. The handler then has its own queue and does not wait for other scripts.
    */
   readonly ownQueue?: true;
-  /** The time limit of a run. It is stopped afterwards. */
+  /** The time limit of a script. It is stopped afterwards. */
   readonly timeoutMs?: number;
 }
 
@@ -53,7 +53,7 @@ export interface InvalidScript {
 }
 
 const keys = ["events", "script", "timeout", "concurrency", "tags", "signers"] as const;
-/** Each run is a shell with its own open files. */
+/** Each running script is a shell with its own open files. */
 const concurrencyMax = 64;
 /** 24 hours, within the longest delay of Node's timers (24.8 days). */
 const timeoutMsMax = 24 * 3600 * 1000;
@@ -79,10 +79,10 @@ function parseHandlerText(text: string): readonly EventScript[] | InvalidScript 
 }
 
 /** Returns the script once for each filter. */
-function withFilters(events: string, run: Omit<EventScript, "filter">): readonly EventScript[] | InvalidScript {
+function withFilters(events: string, rest: Omit<EventScript, "filter">): readonly EventScript[] | InvalidScript {
   const filters = parseEventFilters(events, { runs: true });
-  if (!("kind" in filters)) return filters.map((filter) => ({ filter, ...run }));
-  return { problem: `Event '${filters.filter.event}' invoking '${run.script}'`, hint: adviseEvent(filters.filter) };
+  if (!("kind" in filters)) return filters.map((filter) => ({ filter, ...rest }));
+  return { problem: `Event '${filters.filter.event}' invoking '${rest.script}'`, hint: adviseEvent(filters.filter) };
 }
 
 function parseHandlerObject(text: string): readonly EventScript[] | InvalidScript {

@@ -15,14 +15,14 @@ import { type ShellProcess, startShell } from "./shell-process.ts";
 /** Only the last bytes of the output are kept, so that a script cannot fill the agent's memory. */
 export const loggedOutputBytesMax = 8 * 1024;
 
-export interface ScriptRun {
+export interface ScriptResult {
   /** The last bytes of standard output and standard error, in the order in which they were written. */
   readonly output: Uint8Array;
   /** The size of the whole output. */
   readonly outputBytes: number;
   /** Undefined if the script did not start, or a signal ended it. */
   readonly exitCode: number | undefined;
-  /** Why the run failed, such as "exit status 3" or "signal: killed". Undefined if it succeeded. */
+  /** Why the script failed, such as "exit status 3" or "signal: killed". Undefined if it succeeded. */
   readonly problem: string | undefined;
   /** Set if `stop` could not end all its processes. */
   readonly survives?: true;
@@ -36,7 +36,7 @@ export interface StartedScript {
    * Resolves when the script has ended and its output was read. Never rejects. It does not wait for background
    * processes.
    */
-  readonly ended: Promise<ScriptRun>;
+  readonly ended: Promise<ScriptResult>;
   /** Reads output again after `onOutput` has returned false. */
   resume(): void;
   /** Allows this process to exit before the script, which then continues. After `stop`, it is killed at once. */
@@ -48,7 +48,7 @@ export interface StartedScript {
   stop(): boolean;
 }
 
-export interface ScriptRunOptions {
+export interface ScriptOptions {
   /**
    * Starts the script in its own process group. So `stop` also reaches its child processes, and Ctrl-C in the agent's
    * terminal does not reach the script.
@@ -84,11 +84,11 @@ export function startScript(
   script: string,
   event: ScriptTrigger,
   self: SerfMember,
-  options: ScriptRunOptions = {},
+  options: ScriptOptions = {},
 ): StartedScript {
   const { detached = false, lasting, memoryFolder, outputBytesMax = loggedOutputBytesMax } = options;
   const output = new OutputTail(outputBytesMax);
-  const result = (problem: string | undefined, exitCode?: number): ScriptRun => ({
+  const result = (problem: string | undefined, exitCode?: number): ScriptResult => ({
     exitCode,
     output: output.bytes(),
     outputBytes: output.totalBytes,
@@ -108,7 +108,7 @@ export function startScript(
   const closed = Promise.all(ends);
   const hurry = new AbortController();
   let stopped: Promise<boolean> | undefined;
-  const ended = new Promise<ScriptRun>((resolve) => {
+  const ended = new Promise<ScriptResult>((resolve) => {
     // If the shell could not be started, no other event follows.
     shell.child.once("error", (error) => resolve(result(messageOf(error))));
     shell.child.once("exit", async (exitCode, exitSignal) => {
@@ -119,7 +119,7 @@ export function startScript(
     });
   });
   let giveUp = (): void => undefined;
-  const abandoned = new Promise<ScriptRun>((resolve) => {
+  const abandoned = new Promise<ScriptResult>((resolve) => {
     giveUp = () => resolve({ ...result("it cannot be stopped"), survives: true });
   });
   const stop = (): boolean => {
@@ -160,7 +160,7 @@ function handOver({ outputs }: ShellProcess): void {
 }
 
 /** Returns the function that resumes reading. */
-function readOutput({ child, outputs }: ShellProcess, tail: OutputTail, { onOutput }: ScriptRunOptions): () => void {
+function readOutput({ child, outputs }: ShellProcess, tail: OutputTail, { onOutput }: ScriptOptions): () => void {
   let pausesAfterBytes = 0;
   for (const stream of outputs) {
     stream.on("data", (chunk: Uint8Array) => {

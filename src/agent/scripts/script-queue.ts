@@ -1,9 +1,10 @@
-/** A bounded queue of script runs, in the order of the events. */
+/** A bounded queue of tasks, in the order of the events. */
 
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { EventScript } from "./event-handler.ts";
 
-export interface WaitingRun {
+/** One script for one event. */
+export interface Task {
   readonly handler: EventScript;
   readonly event: SerfEvent;
 }
@@ -13,10 +14,10 @@ export interface WaitingRun {
  * repeats it: the same kind of event, for the same script and member. So a script that keeps a list of members always
  * gets the last event of each member.
  */
-export class ScriptQueue<Run extends WaitingRun> {
+export class ScriptQueue<T extends Task> {
   private readonly lengthMax: number;
-  private runs: Run[] = [];
-  /** The number of runs for user events and queries. */
+  private tasks: T[] = [];
+  /** The number of tasks for user events and queries. */
   private others = 0;
 
   constructor(lengthMax: number) {
@@ -24,50 +25,50 @@ export class ScriptQueue<Run extends WaitingRun> {
   }
 
   get length(): number {
-    return this.runs.length;
+    return this.tasks.length;
   }
 
-  get oldest(): Run | undefined {
-    return this.runs[0];
+  get oldest(): T | undefined {
+    return this.tasks[0];
   }
 
-  /** Returns the runs that were dropped. */
-  push(run: Run): readonly Run[] {
-    const repeated = this.runs.length >= this.lengthMax ? this.removeRepeated(run) : [];
-    this.runs.push(run);
-    if ("members" in run.event) return repeated;
+  /** Returns the tasks that were dropped. */
+  push(task: T): readonly T[] {
+    const repeated = this.tasks.length >= this.lengthMax ? this.removeRepeated(task) : [];
+    this.tasks.push(task);
+    if ("members" in task.event) return repeated;
     this.others += 1;
     if (this.others <= this.lengthMax) return [];
     this.others -= 1;
-    const oldest = this.runs.findIndex(({ event }) => !("members" in event));
-    return this.runs.splice(oldest, 1);
+    const oldest = this.tasks.findIndex(({ event }) => !("members" in event));
+    return this.tasks.splice(oldest, 1);
   }
 
-  shift(): Run | undefined {
-    const run = this.runs.shift();
-    if (run !== undefined && !("members" in run.event)) this.others -= 1;
-    return run;
+  shift(): T | undefined {
+    const task = this.tasks.shift();
+    if (task !== undefined && !("members" in task.event)) this.others -= 1;
+    return task;
   }
 
   clear(): void {
-    this.runs = [];
+    this.tasks = [];
     this.others = 0;
   }
 
   /**
-   * Removes the members of the new event from earlier events of the same kind. Returns the runs without remaining
+   * Removes the members of the new event from earlier events of the same kind. Returns the tasks without remaining
    * members.
    */
-  private removeRepeated({ handler, event }: Run): readonly Run[] {
+  private removeRepeated({ handler, event }: T): readonly T[] {
     if (!("members" in event)) return [];
     const names = new Set(event.members.map(({ name }) => name));
-    const removed: Run[] = [];
-    this.runs = this.runs.flatMap((run) => {
-      if (!("members" in run.event) || run.event.kind !== event.kind || run.handler.script !== handler.script)
-        return run;
-      const members = run.event.members.filter(({ name }) => !names.has(name));
-      if (members.length > 0) return { ...run, event: { ...run.event, members } };
-      removed.push(run);
+    const removed: T[] = [];
+    this.tasks = this.tasks.flatMap((task) => {
+      if (!("members" in task.event) || task.event.kind !== event.kind || task.handler.script !== handler.script)
+        return task;
+      const members = task.event.members.filter(({ name }) => !names.has(name));
+      if (members.length > 0) return { ...task, event: { ...task.event, members } };
+      removed.push(task);
       return [];
     });
     return removed;

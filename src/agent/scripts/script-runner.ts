@@ -12,12 +12,12 @@ import type { EventScript } from "./event-handler.ts";
 import { FirstAnswer } from "./first-answer.ts";
 import {
   loggedOutputBytesMax,
-  type ScriptRun,
+  type ScriptResult,
   type StartedScript,
   startScript,
   survivorsText,
 } from "./script-process.ts";
-import { ScriptQueue, type WaitingRun } from "./script-queue.ts";
+import { ScriptQueue, type Task } from "./script-queue.ts";
 
 export interface ScriptRunnerOptions {
   readonly scripts: readonly EventScript[];
@@ -31,17 +31,16 @@ export interface ScriptRunnerOptions {
   readonly slowMs?: number;
 }
 
-/** A queue with waiting runs. */
+/** A queue with waiting tasks. */
 export interface Backlog {
   /** The script that they wait for. */
   readonly script: string;
   readonly waiting: number;
-  /** How long the oldest run has waited. */
+  /** How long the oldest task has waited. */
   readonly waitedMs: number;
 }
 
-/** One run of a script for one event. */
-interface Run extends WaitingRun {
+interface TimedTask extends Task {
   readonly queuedMs: number;
   /** The time after which its answer is too late, on the clock of `performance.now`. */
   readonly expiresMs: number;
@@ -49,12 +48,12 @@ interface Run extends WaitingRun {
   readonly settle: (output: Uint8Array) => void;
 }
 
-/** A queue of runs, and those that have started. */
+/** A queue of tasks, and those that have started. */
 interface Lane {
   readonly key: string;
-  /** The number of simultaneous runs. */
+  /** The number of simultaneous tasks. */
   readonly concurrency: number;
-  readonly waiting: ScriptQueue<Run>;
+  readonly waiting: ScriptQueue<TimedTask>;
   readonly running: Set<StartedScript>;
   lastStarted: string;
 }
@@ -75,7 +74,7 @@ const stopCheckMs = 20;
  * has its own lane.
  */
 export class ScriptRunner {
-  /** The scripts whose last run failed, with the reason. */
+  /** The scripts whose last task failed, with the reason. */
   readonly failures = new Map<string, string>();
   private scripts: readonly EventScript[];
   private readonly self: () => SerfMember;
@@ -85,7 +84,7 @@ export class ScriptRunner {
   private readonly slowMs: number;
   /** A lane is removed when it has no more work. */
   private readonly lanes = new Map<string, Lane>();
-  /** The number of dropped runs of each script since the last warning. */
+  /** The number of dropped tasks of each script since the last warning. */
   private readonly dropped = new Map<string, number>();
 
   constructor({ scripts, self, logger, metrics, queueLengthMax = 1024, slowMs = 1000 }: ScriptRunnerOptions) {
@@ -97,7 +96,7 @@ export class ScriptRunner {
     this.slowMs = slowMs;
   }
 
-  /** Changes the scripts for future events. Waiting runs still start. */
+  /** Changes the scripts for future events. Waiting tasks still start. */
   setScripts(scripts: readonly EventScript[]): void {
     this.scripts = scripts;
   }
@@ -123,7 +122,7 @@ export class ScriptRunner {
   }
 
   /**
-   * Accepts no further events. Waiting runs can still start in order during `graceMs`, and are dropped afterwards.
+   * Accepts no further events. Waiting tasks can still start in order during `graceMs`, and are dropped afterwards.
    * Running scripts continue, but the agent does not wait for them.
    */
   async stop(graceMs = 1000): Promise<void> {
@@ -148,13 +147,13 @@ export class ScriptRunner {
     return members.length > 0 ? { ...event, members } : undefined;
   }
 
-  private enqueue(run: Run): void {
-    const lane = this.laneFor(run);
-    for (const dropped of lane.waiting.push(run)) this.drop(dropped);
+  private enqueue(task: TimedTask): void {
+    const lane = this.laneFor(task);
+    for (const dropped of lane.waiting.push(task)) this.drop(dropped);
     this.proceed(lane);
   }
 
-  private laneFor({ handler: { script, limits }, event }: Run): Lane {
+  private laneFor({ handler: { script, limits }, event }: TimedTask): Lane {
     const { concurrency = 1, ownQueue = concurrency > 1, timeoutMs } = limits ?? {};
     const ownKey = ownQueue ? [script, concurrency, timeoutMs] : [script];
     const key = ownQueue || event.kind === "query" ? JSON.stringify(ownKey) : "events";
@@ -169,7 +168,7 @@ export class ScriptRunner {
     return lane;
   }
 
-  private drop({ handler: { script }, settle }: Run): void {
+  private drop({ handler: { script }, settle }: TimedTask): void {
     this.dropped.set(script, (this.dropped.get(script) ?? 0) + 1);
     this.metrics.increment("agent.handler.dropped");
     settle(nothing);
@@ -177,14 +176,14 @@ export class ScriptRunner {
 
   private proceed(lane: Lane): void {
     while (lane.running.size < lane.concurrency) {
-      const run = lane.waiting.shift();
-      if (run === undefined) break;
-      if (performance.now() > run.expiresMs) {
-        this.drop(run);
+      const task = lane.waiting.shift();
+      if (task === undefined) break;
+      if (performance.now() > task.expiresMs) {
+        this.drop(task);
         continue;
       }
       this.logDropped();
-      void this.runOnce(lane, run);
+      void this.invoke(lane, task);
     }
     if (lane.running.size > 0) return;
     this.logDropped();
@@ -197,7 +196,7 @@ export class ScriptRunner {
     this.dropped.clear();
   }
 
-  private async runOnce(lane: Lane, { handler: { script, limits }, event, settle }: Run): Promise<void> {
+  private async invoke(lane: Lane, { handler: { script, limits }, event, settle }: TimedTask): Promise<void> {
     const { running } = lane;
     const timeoutMs = limits?.timeoutMs;
     const startedMs = performance.now();
@@ -209,19 +208,21 @@ export class ScriptRunner {
       this.logger.log("WARN", `agent: Script '${script}' slow, execution exceeding ${formatDuration(this.slowMs)}`);
     }, this.slowMs).unref();
     const limit = timeoutMs === undefined ? undefined : new TimeLimit(timeoutMs, started);
-    const run = await started.ended;
+    const result = await started.ended;
     clearTimeout(slow);
     limit?.clear();
     running.delete(started);
     this.metrics.sample(`agent.invoke.${script}`, performance.now() - startedMs);
     if (limit?.isExceeded) this.metrics.increment("agent.handler.timeout");
-    const problem = limit?.isExceeded ? `${limit.problem}${run.survives ? `, ${survivorsText}` : ""}` : run.problem;
-    settle(this.report(script, event, { ...run, problem }));
+    const problem = limit?.isExceeded
+      ? `${limit.problem}${result.survives ? `, ${survivorsText}` : ""}`
+      : result.problem;
+    settle(this.report(script, event, { ...result, problem }));
     this.proceed(lane);
   }
 
-  /** Logs the result of a run. Returns the script's answer, which is empty if it failed. */
-  private report(script: string, event: SerfEvent, { output, outputBytes, problem }: ScriptRun): Uint8Array {
+  /** Logs the result of a script. Returns the script's answer, which is empty if it failed. */
+  private report(script: string, event: SerfEvent, { output, outputBytes, problem }: ScriptResult): Uint8Array {
     if (outputBytes > output.length) {
       const cut = `generated ${outputBytes} bytes of output, truncated to ${output.length}`;
       this.logger.log("WARN", `agent: Script '${script}' ${cut}`);
@@ -248,7 +249,7 @@ export class ScriptRunner {
   }
 }
 
-/** Stops a run after its time limit. */
+/** Stops a script after its time limit. */
 class TimeLimit {
   isExceeded = false;
   readonly problem: string;

@@ -4,11 +4,11 @@ import type { Programs } from "../host/programs.ts";
 import { BenchTimers } from "../plugins/runtime/bench-timers.ts";
 import type { FromThread } from "../plugins/thread/messages.ts";
 import type { AgentServices } from "./agent-services.ts";
-import { PluginRun } from "./plugin-run.ts";
+import { PluginSession } from "./plugin-session.ts";
 import type { ThreadListener } from "./worker-thread.ts";
 
-/** Creates a run whose thread sends the messages that the test wants. All requests to the agent fail. */
-function startRun() {
+/** Creates a session whose thread sends the messages that the test wants. All requests to the agent fail. */
+function startSession() {
   const refuse = () => {
     throw new Error("refused");
   };
@@ -17,7 +17,7 @@ function startRun() {
   const ended: (string | undefined)[] = [];
   let thread: ThreadListener | undefined;
   let isAlive = true;
-  const run = new PluginRun(
+  const session = new PluginSession(
     { source: { kind: "built-in", name: "web" }, instance: "web", options: {} },
     {
       timers: new BenchTimers(),
@@ -39,16 +39,16 @@ function startRun() {
     { loaded: refuse, started: () => undefined, notice: () => undefined, ended: (reason) => void ended.push(reason) },
   );
   const send = (message: unknown) => isAlive && thread?.received(message as FromThread);
-  return { run, send, ended };
+  return { session, send, ended };
 }
 
 test.each([["a text"], [null], [7], [{ kind: "hello" }], [{ kind: "notice" }], [{ kind: "no-result", id: 1 }]])(
   "a thread that sends %j ends its run at most, not the agent",
   async (message) => {
-    const { run, send, ended } = startRun();
+    const { session, send, ended } = startSession();
     send(message);
     send({ kind: "stopped" });
-    await run.ended;
+    await session.ended;
     expect(ended).toHaveLength(1);
     if (ended[0] !== undefined) expect(ended[0]).toMatch(/^its thread sent an invalid message: /);
   },
@@ -82,11 +82,11 @@ const nearlyMessage = fc.record(
 test("no messages of a thread throw into the agent, and its run comes to an end", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.oneof(nearlyMessage, fc.anything()), { maxLength: 8 }), async (messages) => {
-      const { run, send, ended } = startRun();
-      const call = run.call("action", "look", []).catch(() => "rejected");
+      const { session, send, ended } = startSession();
+      const call = session.call("action", "look", []).catch(() => "rejected");
       for (const message of messages) send(message);
       send({ kind: "stopped" });
-      await Promise.all([run.ended, call]);
+      await Promise.all([session.ended, call]);
       expect(ended).toHaveLength(1);
     }),
     { numRuns: 300 },

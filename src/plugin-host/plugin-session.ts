@@ -17,7 +17,7 @@ import { RequestBudget } from "./request-budget.ts";
 import { UpdateFeed } from "./update-feed.ts";
 import type { SpawnThread, ThreadHandle } from "./worker-thread.ts";
 
-/** The interval of the pings to the thread, and how many may stay unanswered before the run ends. */
+/** The interval of the pings to the thread, and how many may stay unanswered before the session ends. */
 const pingIntervalMs = 2_000;
 const pingsUnansweredMax = 5;
 const loadTimeoutMs = 30_000;
@@ -30,8 +30,8 @@ const callsMax = 256;
 const queriesMax = 256;
 const bufferBytesMax = 512 * 1024 * 1024;
 
-/** The functions and services that a run uses. */
-export interface RunDeps {
+/** The functions and services that a session uses. */
+export interface SessionDeps {
   readonly spawn: SpawnThread;
   readonly timers: TimerSource;
   readonly services: AgentServices;
@@ -45,11 +45,11 @@ export interface RunDeps {
 }
 
 /** Called in the order of events. `ended` is the last call. */
-export interface RunListener {
+export interface SessionListener {
   loaded(description: PluginDescription, options: Readonly<Record<string, unknown>>): void;
   started(): void;
   notice(notice: Exclude<PluginNotice, { kind: "failed" }>): void;
-  /** The thread and all its programs have ended. There is a reason if the run failed, and none if it was stopped. */
+  /** The thread and all its programs have ended. There is a reason if the session failed, and none if it was stopped. */
   ended(reason: string | undefined): void;
 }
 
@@ -59,13 +59,13 @@ interface Call {
   readonly cancelTimer: () => void;
 }
 
-/** One run of a plugin. It owns the thread and serves its requests. */
-export class PluginRun {
+/** A plugin from the start of its thread to the end. The session owns the thread and serves its requests. */
+export class PluginSession {
   /** The names of the queries that the plugin answers. */
   answering: ReadonlySet<string> = new Set();
   readonly ended: Promise<void>;
-  private readonly deps: RunDeps;
-  private readonly listener: RunListener;
+  private readonly deps: SessionDeps;
+  private readonly listener: SessionListener;
   private readonly thread: ThreadHandle;
   private readonly feed: UpdateFeed;
   private readonly budget: RequestBudget;
@@ -82,7 +82,7 @@ export class PluginRun {
   private reason: string | undefined;
   private resolveEnded: () => void = () => undefined;
 
-  constructor(setup: ThreadSetup, deps: RunDeps, listener: RunListener) {
+  constructor(setup: ThreadSetup, deps: SessionDeps, listener: SessionListener) {
     this.deps = deps;
     this.listener = listener;
     const { timers, spawn } = deps;
@@ -113,7 +113,7 @@ export class PluginRun {
   }
 
   /**
-   * Stops the plugin, and terminates its thread if that takes longer than 10 seconds. With a reason, the run counts as
+   * Stops the plugin, and terminates its thread if that takes longer than 10 seconds. With a reason, the session counts as
    * failed. Resolves when the thread and its programs have ended.
    */
   stop(reason?: string, ending: PluginEnding = "stopped"): Promise<void> {
@@ -161,7 +161,7 @@ export class PluginRun {
   }
 
   /**
-   * Calls a method of the plugin. Rejects with the plugin's error, TIMEOUT, PLUGIN_BUSY, or PLUGIN_FAILED if the run
+   * Calls a method of the plugin. Rejects with the plugin's error, TIMEOUT, PLUGIN_BUSY, or PLUGIN_FAILED if the session
    * ends first.
    */
   call(target: "api" | "action", name: string, args: readonly unknown[]): Promise<unknown> {
@@ -182,7 +182,7 @@ export class PluginRun {
 
   /**
    * Handles a message of the thread. A library in the plugin can post anything to the same port. An invalid message
-   * ends the run as failed, but does not affect the agent.
+   * ends the session as failed, but does not affect the agent.
    */
   private take(message: FromThread): void {
     try {
@@ -344,7 +344,7 @@ export class PluginRun {
     });
   }
 
-  /** Terminates the thread and counts the run as failed. */
+  /** Terminates the thread and counts the session as failed. */
   private end(reason: string): void {
     this.reason ??= reason;
     this.stopping = true;

@@ -2,6 +2,7 @@
 
 import { messageOf } from "../base/errors.ts";
 import type { KeyOperation } from "../base/key-report.ts";
+import { plural } from "../base/plural.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { QueryEvent, SerfEvent } from "../serf/events/events.ts";
@@ -35,7 +36,7 @@ export function joinErrorText(outcome: JoinResult): string {
   if (joined > 0 || reachedSelf || failures.length === 0) return "";
   // A reason may contain text from another member.
   const points = failures.map(({ reason }) => `\n\t* ${escapeUnprintable(reason)}`).join("");
-  return `${failures.length} ${failures.length === 1 ? "error" : "errors"} occurred:${points}\n\n`;
+  return `${plural(failures.length, "error")} occurred:${points}\n\n`;
 }
 
 /** Answers a query. Its errors have the text of HashiCorp Serf, which mentions a key query for every query. */

@@ -3,6 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { connect as connectSecure, type DetailedPeerCertificate } from "node:tls";
+import { plural } from "../base/plural.ts";
 import type { HttpRequest } from "../host/http-request.ts";
 import type { CheckOptions } from "./options.ts";
 import {
@@ -94,7 +95,7 @@ async function probeCertificate(
   const { what, untilMs } = used.reduce((first, next) => (next.untilMs < first.untilMs ? next : first));
   if (untilMs <= nowMs) return failed(`${what} expired on ${dateOf(untilMs)}`);
   const days = Math.floor((untilMs - nowMs) / dayMs);
-  const text = `${what} expires on ${dateOf(untilMs)}, ${days === 1 ? "1 day" : `${days} days`} from now`;
+  const text = `${what} expires on ${dateOf(untilMs)}, ${plural(days, "day")} from now`;
   if (days < minDays) return failed(text);
   return days < warnDays ? { level: "warning", text } : passed(text);
 }

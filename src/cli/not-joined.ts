@@ -1,5 +1,6 @@
 import { formatDuration } from "../base/duration.ts";
 import { heldEventsMs, isLooking, notJoinedText } from "../base/join-state.ts";
+import { plural } from "../base/plural.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { Terminal } from "./command.ts";
@@ -16,7 +17,7 @@ export async function warnIfNotJoined(
   const text = escapeUnprintable(notJoinedText(join?.["last_failure"]));
   terminal.printError(`Warning: No other member was reached. The agent ${text}.`);
   const held = Number(join?.["held_events"] ?? 0);
-  const events = held === 1 ? "1 user event" : `${held} user events`;
+  const events = plural(held, "user event");
   if (held > 0)
     terminal.printError(`It keeps ${events} for the other members, each for up to ${formatDuration(heldEventsMs)}.`);
 }

@@ -1,3 +1,4 @@
+import { plural } from "../base/plural.ts";
 import { absenceSymptoms } from "./absence-symptoms.ts";
 import { addressSymptoms } from "./address-symptoms.ts";
 import { catalog, type Symptom } from "./catalog.ts";
@@ -36,8 +37,7 @@ function findSymptoms(facts: Facts): Symptom[] {
 
 function conclude(findings: readonly Finding[]): { readonly verdict: Diagnosis["verdict"]; readonly result: string } {
   const problems = findings.filter(({ severity }) => severity === "problem").length;
-  if (problems > 0)
-    return { verdict: "problems", result: `Found ${problems} ${problems === 1 ? "problem" : "problems"}.` };
+  if (problems > 0) return { verdict: "problems", result: `Found ${plural(problems, "problem")}.` };
   return findings.some(({ severity }) => severity === "unexamined")
     ? { verdict: "incomplete", result: "The examination is incomplete. The examined parts show no problem." }
     : { verdict: "healthy", result: "Found no problem." };

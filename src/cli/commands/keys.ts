@@ -2,6 +2,7 @@ import { byName } from "../../base/by-name.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type KeyOperation, type KeyReport, KeysError } from "../../base/key-report.ts";
 import { boolean, text } from "../../base/options.ts";
+import { plural } from "../../base/plural.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, type Terminal } from "../command.ts";
@@ -139,7 +140,7 @@ function printKeys({ keys, primaryKeys, nodeCount, messages }: KeyReport, termin
   const mark = (key: string): string => {
     const count = terminal.screen === undefined ? undefined : primaryKeys.get(key);
     if (count === undefined) return "";
-    return primaryKeys.size === 1 ? " | primary" : ` | primary on ${count} ${count === 1 ? "node" : "nodes"}`;
+    return primaryKeys.size === 1 ? " | primary" : ` | primary on ${plural(count, "node")}`;
   };
   terminal.print("");
   terminal.print(columnize([...keys].sort().map(([key, count]) => `${key} | [${count}/${nodeCount}]${mark(key)}`)));

@@ -4,6 +4,7 @@
  */
 
 import { formatEndpoint } from "../../base/address.ts";
+import { plural } from "../../base/plural.ts";
 import { readResidentBytes } from "../../host/process-limits.ts";
 import type { LocalCluster } from "../../local-cluster/local-cluster.ts";
 import type { Split } from "./option-types.ts";
@@ -85,7 +86,7 @@ export class DevSession {
     await this.untilAgreed("failed", "All nodes detected the failures", async () => {
       const names = this.cluster.kill(count).map(({ name }) => name);
       const shown = names.length > 5 ? `${names.slice(0, 5).join(" ")} ...` : names.join(" ");
-      this.view.report("killed", `Killed ${names.length} ${names.length === 1 ? "node" : "nodes"}: ${shown}`, {
+      this.view.report("killed", `Killed ${plural(names.length, "node")}: ${shown}`, {
         names,
       });
     });

@@ -1,5 +1,6 @@
 /** The output of `serf dev`: lines, JSON, or a live view on a terminal. */
 
+import { plural } from "../../base/plural.ts";
 import type { Screen, Terminal } from "../command.ts";
 
 /** The state of the cluster at one moment. */
@@ -122,8 +123,4 @@ function views({ complete, nodes, seen, suspicions, stale }: Progress): string {
   ];
   const share = complete === nodes ? "" : `, ${(seen * 100).toFixed(1)} % of members known`;
   return `${complete} of ${nodes} nodes have a complete member list${share}${doubts.map((doubt) => `, ${doubt}`).join("")}`;
-}
-
-function plural(count: number, one: string, several = `${one}s`): string {
-  return `${count} ${count === 1 ? one : several}`;
 }

@@ -1,5 +1,6 @@
 /** Shows a run while it lasts: the output of the members, and on a terminal a line of progress below it. */
 
+import { plural } from "../../base/plural.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
 import type { Terminal } from "../command.ts";
@@ -75,7 +76,7 @@ export class LiveView {
     const { screen, environment } = this.terminal;
     this.total = nodes.length;
     this.lines = new LabelledOutput(nodes, this.terminal);
-    this.terminal.print(`Run ${id}: ${this.title} on ${nodes.length} ${nodes.length === 1 ? "member" : "members"}`);
+    this.terminal.print(`Run ${id}: ${this.title} on ${plural(nodes.length, "member")}`);
     if (screen !== undefined && environment["TERM"] !== "dumb")
       this.ticker = setInterval(() => this.drawProgress(), 1000);
   }

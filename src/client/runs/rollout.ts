@@ -1,5 +1,6 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
+import { plural } from "../../base/plural.ts";
 import type { RunStatus } from "../../rpc/runs.ts";
 import { type DrainSteps, drainBatch } from "./drain.ts";
 import { forEachTarget } from "./for-each-target.ts";
@@ -43,7 +44,7 @@ export async function rollOut(nodes: readonly string[], options: RunOptions, ste
   };
   const whyFailed = (): string | undefined => {
     const count = failures + (steps.fallenCount?.() ?? 0);
-    return count > maxFailures ? `stopped after ${count} ${count === 1 ? "failure" : "failures"}` : undefined;
+    return count > maxFailures ? `stopped after ${plural(count, "failure")}` : undefined;
   };
   const whyStop = (): string | undefined => whyFailed() ?? steps.whyStop() ?? blocked;
   const isStopped = (): boolean => whyStop() !== undefined;

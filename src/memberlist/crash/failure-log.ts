@@ -1,4 +1,5 @@
 import type { MemberFailure } from "../../base/member-failure.ts";
+import { setNewest } from "../../base/oldest.ts";
 import type { Deps } from "../deps.ts";
 import type { Member } from "../members/member.ts";
 import type { Accuser } from "../probe/suspicion.ts";
@@ -37,7 +38,7 @@ export class FailureLog {
     const atMs = this.deps.clock.wallMs();
     const refusal = this.refusalOf(member) ?? { incarnation: member.incarnation, atMs, confirmers: new Map() };
     if (!refusal.confirmers.has(confirmer)) refusal.confirmers.set(confirmer, atMs);
-    remember(this.refusals, member.name, refusal);
+    setNewest(this.refusals, member.name, refusal, membersMax);
   }
 
   /** `suspectedBy` has monotonic times. */
@@ -50,7 +51,7 @@ export class FailureLog {
     for (const [name, sinceMs] of refusal?.confirmers ?? [])
       if (!accusers.some((accuser) => accuser.name === name)) accusers.push({ name, sinceMs });
     const found = refusal && { cause: causes.refused, causeMs: refusal.atMs };
-    remember(this.deaths, member.name, { member, report: { atMs, declaredBy, accusers }, found });
+    setNewest(this.deaths, member.name, { member, report: { atMs, declaredBy, accusers }, found }, membersMax);
   }
 
   /**
@@ -73,10 +74,4 @@ export class FailureLog {
     const isCurrent = refusal?.incarnation === incarnation && this.deps.clock.wallMs() - refusal.atMs < refusalAgeMsMax;
     return isCurrent ? refusal : undefined;
   }
-}
-
-function remember<T>(map: Map<string, T>, name: string, value: T): void {
-  map.delete(name);
-  map.set(name, value);
-  if (map.size > membersMax) map.delete(map.keys().next().value!);
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/host.ts";
+import { setNewest } from "../../base/oldest.ts";
 
 /** The oldest key is dropped above this number. It needs 100 KB. */
 const keysMax = 1_024;
@@ -15,11 +16,7 @@ export class RecentKeys {
   }
 
   note(key: string): void {
-    const { notedMs } = this;
-    notedMs.delete(key);
-    notedMs.set(key, this.clock.monotonicMs());
-    const [oldest] = notedMs.keys();
-    if (notedMs.size > keysMax && oldest !== undefined) notedMs.delete(oldest);
+    setNewest(this.notedMs, key, this.clock.monotonicMs(), keysMax);
   }
 
   has(key: string): boolean {

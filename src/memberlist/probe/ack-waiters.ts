@@ -1,5 +1,6 @@
 import type { Endpoint } from "../../base/address.ts";
 import type { Timer, Timers } from "../../base/host.ts";
+import { dropOldest } from "../../base/oldest.ts";
 import type { Ack, Nack } from "../../wire/messages.ts";
 
 /** The number of unanswered pings whose acks are still recognized as late. */
@@ -39,7 +40,7 @@ export class AckWaiters {
     const timer = this.timers.after(timeoutMs, () => {
       this.waiting.delete(sequence);
       this.overdue.add(sequence);
-      if (this.overdue.size > overdueMax) this.overdue.delete(this.overdue.values().next().value!);
+      dropOldest(this.overdue, overdueMax);
       waiter.expired();
     });
     this.waiting.set(sequence, { waiter, timer });

@@ -6,6 +6,7 @@
 import { readFile } from "node:fs/promises";
 import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
+import { plural } from "../../base/plural.ts";
 import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from "../plugin.ts";
 import type { TemplateApi } from "../template/api.ts";
 import { type BalancerProgram, type Departures, NotApplied } from "./balancer-program.ts";
@@ -160,7 +161,7 @@ export class Balancer {
       const note = this.written
         ? `with the servers from before the start: ${this.known.reasonToWait}`
         : this.silent.note || this.known.note;
-      this.status = `${count(now.servers.size, "server")} in ${count(now.pools.length, "pool")}${note && `, ${note}`}`;
+      this.status = `${plural(now.servers.size, "server")} in ${plural(now.pools.length, "pool")}${note && `, ${note}`}`;
       this.context.setProblem(now.problems.join("; ") || undefined);
     } catch (error) {
       // A service that is not running yet reads the file when it starts.
@@ -326,8 +327,4 @@ async function readIfThere(path: string): Promise<string | undefined> {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
   }
-}
-
-function count(number: number, what: string): string {
-  return `${number} ${what}${number === 1 ? "" : "s"}`;
 }

@@ -6,6 +6,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
+import { plural } from "../../base/plural.ts";
 import type { PluginContext } from "../plugin.ts";
 import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
@@ -260,7 +261,7 @@ export class FileKeeper {
   private showStatus(): void {
     const count = this.files.size;
     const note = this.waiting.size > 0 ? `as before: ${this.known.reasonToWait}` : this.silent?.note || this.known.note;
-    this.context.setStatus(`${count} ${count === 1 ? "file" : "files"}${note === "" ? "" : `, ${note}`}`);
+    this.context.setStatus(`${plural(count, "file")}${note === "" ? "" : `, ${note}`}`);
     const problems = [...this.problems.values()];
     this.context.setProblem(problems.length === 0 ? undefined : problems.join("; "));
   }

@@ -1,6 +1,7 @@
 /** Collects the facts for `judgePool`: which members of a pool have failed, and whether their services still answer. */
 
 import { boolean, option } from "../../base/options.ts";
+import { plural } from "../../base/plural.ts";
 import { isAvailable, servicesOf } from "../../base/services.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import { type Absentee, judgePool } from "./keep-rule.ts";
@@ -77,7 +78,7 @@ export class SilentMembers {
   /** For the status of the plugin. Empty if no member is kept. */
   get note(): string {
     const { size } = this.known.keptNames;
-    return size === 0 ? "" : `keeps ${size} failed ${size === 1 ? "member" : "members"} whose service answers`;
+    return size === 0 ? "" : `keeps ${plural(size, "failed member")} whose service answers`;
   }
 
   /** Calls `listener` when a test has changed the kept members. */

@@ -1,6 +1,7 @@
 /** Posts events of the cluster to URLs, and accepts events and queries over HTTP. */
 
 import { compileMemberFilter } from "../../base/member-filter.ts";
+import { plural } from "../../base/plural.ts";
 import { definePlugin, type PluginContext, type PluginQueryResult } from "../plugin.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { Delivery, type DeliveryDeps } from "./delivery.ts";
@@ -120,7 +121,7 @@ function reportState(
     ...(deliveries.length === 0
       ? []
       : [
-          `${deliveries.length} ${deliveries.length === 1 ? "URL" : "URLs"}: ${sum(({ counts }) => counts.sent)} sent, ` +
+          `${plural(deliveries.length, "URL")}: ${sum(({ counts }) => counts.sent)} sent, ` +
             `${sum(({ waiting }) => waiting)} waiting, ${sum(({ counts }) => counts.dropped)} dropped`,
         ]),
   ];

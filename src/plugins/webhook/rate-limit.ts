@@ -1,3 +1,4 @@
+import { setNewest } from "../../base/oldest.ts";
 import { TokenBucket } from "../../base/token-bucket.ts";
 
 /** The number of addresses to remember. Beyond this limit, the one that was silent longest is removed. */
@@ -19,9 +20,7 @@ export class RateLimit {
   admits(address: string): boolean {
     const { buckets, nowMs, perSecond } = this;
     const bucket = buckets.get(address) ?? new TokenBucket({ monotonicMs: nowMs }, perSecond, 2 * perSecond);
-    buckets.delete(address);
-    buckets.set(address, bucket);
-    if (buckets.size > addressesMax) buckets.delete(buckets.keys().next().value!);
+    setNewest(buckets, address, bucket, addressesMax);
     return bucket.tryTake();
   }
 }

@@ -2,6 +2,7 @@ import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/addres
 import { bytesToKeep, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
+import { dropOldest } from "../../base/oldest.ts";
 import { chooseRows } from "../../memberlist/members/random-choice.ts";
 import { localEndpoint, type SerfDeps } from "../deps.ts";
 import type { QueryEvent } from "../events/events.ts";
@@ -93,7 +94,7 @@ export class QueryAnswers {
   private keep(query: QueryMessage, response: Uint8Array): void {
     if (!this.fitsPacket(response)) return;
     this.kept.set(keyOf(query), bytesToKeep(response));
-    if (this.kept.size > keptMax) for (const oldest of this.kept.keys()) return void this.kept.delete(oldest);
+    dropOldest(this.kept, keptMax);
   }
 
   /** Throws as `sendToAsker`. */

@@ -1,0 +1,13 @@
+/** Limits on the size of maps and sets. Both keep their keys in the order of insertion. */
+
+/** Removes the oldest entry if there are more than `sizeMax`. */
+export function dropOldest<K>(entries: Map<K, unknown> | Set<K>, sizeMax: number): void {
+  if (entries.size > sizeMax) entries.delete(entries.keys().next().value!);
+}
+
+/** Sets an entry as the newest, also if its key is known, and keeps at most `sizeMax`. */
+export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: number): void {
+  map.delete(key);
+  map.set(key, value);
+  dropOldest(map, sizeMax);
+}

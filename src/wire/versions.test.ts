@@ -45,7 +45,7 @@ describe("a version vector", () => {
       [true, true, true],
     ]);
     expect(understandsRelay(ours)).toBe(true);
-    expect(understandsRelay({ ...ours, delegateMax: 4 })).toBe(false);
+    expect(understandsRelay({ ...ours, protocolMax: 4 })).toBe(false);
   });
 
   test("with an empty range or one from 0 is not plausible", () => {

@@ -47,9 +47,9 @@ export function understandsChecksum(versions: VersionVector): boolean {
   return versions.protocolMax >= 5;
 }
 
-/** From version 5 of Serf's protocol, a node relays query responses. */
+/** From Serf's protocol 5, a node relays query responses. HashiCorp Serf judges that by memberlist's version. */
 export function understandsRelay(versions: VersionVector): boolean {
-  return versions.delegateMax >= 5;
+  return versions.protocolMax >= 5;
 }
 
 /** Protocol 1 encrypts with padding (encryption version 0). Later protocols encrypt without padding (1). */

@@ -4,6 +4,7 @@ import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
 import { dropOldest } from "../../base/oldest.ts";
 import { chooseRows } from "../../memberlist/members/random-choice.ts";
+import { understandsRelay } from "../../wire/versions.ts";
 import { localEndpoint, type SerfDeps } from "../deps.ts";
 import type { QueryEvent } from "../events/events.ts";
 import type { SerfMember } from "../members/member.ts";
@@ -16,8 +17,6 @@ import {
   queryTimeoutMsMax,
 } from "./query-messages.ts";
 
-/** The first memberlist version that relays messages. */
-const relayProtocolMin = 5;
 /** The number of responses that are kept, in case the query is sent again. Bursts are what loses packets. */
 const keptMax = 2048;
 
@@ -141,7 +140,7 @@ export class QueryAnswers {
     const relayed = encodeSerfMessage({ kind: "relay", destination, destinationName: query.sourceNode, message });
     this.checkSize(relayed, "relayed response");
     const canRelay = ({ name, status, versions }: SerfMember): boolean =>
-      status === "alive" && versions.protocolMax >= relayProtocolMin && name !== options.nodeName;
+      status === "alive" && understandsRelay(versions) && name !== options.nodeName;
     const rows = chooseRows(query.relayFactor, members.length, this.host.random, (row) => canRelay(members[row]!));
     for (const row of rows) memberlist().sendBestEffort(members[row]!, relayed);
   }

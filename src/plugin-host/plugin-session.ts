@@ -4,7 +4,6 @@ import type { PluginEnding, PluginMember, RpcAccess } from "../plugins/plugin.ts
 import type { PluginNotice, PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import {
-  errorOf,
   type FromThread,
   type PluginDescription,
   plainError,
@@ -13,6 +12,7 @@ import {
 } from "../plugins/thread/messages.ts";
 import type { QueryEvent } from "../serf/events/events.ts";
 import type { AgentServices } from "./agent-services.ts";
+import { OpenQuestions } from "./open-questions.ts";
 import { RequestBudget } from "./request-budget.ts";
 import { UpdateFeed } from "./update-feed.ts";
 import type { SpawnThread, ThreadHandle } from "./worker-thread.ts";
@@ -24,10 +24,6 @@ const loadTimeoutMs = 30_000;
 const startTimeoutMs = 60_000;
 const stopTimeoutMs = 10_000;
 const terminateTimeoutMs = 5_000;
-const callTimeoutMs = 30_000;
-const callsMax = 256;
-/** Queries that the plugin may have open at once. */
-const queriesMax = 256;
 const bufferBytesMax = 512 * 1024 * 1024;
 
 /** The functions and services that a session uses. */
@@ -49,14 +45,8 @@ export interface SessionListener {
   loaded(description: PluginDescription, options: Readonly<Record<string, unknown>>): void;
   started(): void;
   notice(notice: Exclude<PluginNotice, { kind: "failed" }>): void;
-  /** The thread and all its programs have ended. There is a reason if the session failed, and none if it was stopped. */
+  /** The thread and all its programs have ended. There is a reason only if the session failed. */
   ended(reason: string | undefined): void;
-}
-
-interface Call {
-  resolve(value: unknown): void;
-  reject(error: unknown): void;
-  readonly cancelTimer: () => void;
 }
 
 /** A plugin from the start of its thread to the end. The session owns the thread and serves its requests. */
@@ -69,13 +59,11 @@ export class PluginSession {
   private readonly thread: ThreadHandle;
   private readonly feed: UpdateFeed;
   private readonly budget: RequestBudget;
-  private readonly calls = new Map<number, Call>();
-  private readonly queries = new Map<number, { readonly query: QueryEvent; readonly forget: () => void }>();
+  private readonly questions: OpenQuestions;
   /** Resolvers for lines that the thread has not handled yet, by the number of the program. */
   private readonly linesTaken = new Map<number, (() => void)[]>();
   private cancelPing: (() => void) | undefined;
   private cancelDeadline: (() => void) | undefined;
-  private lastId = 0;
   private unansweredPings = 0;
   private stopping = false;
   private hasEnded = false;
@@ -98,6 +86,11 @@ export class PluginSession {
       },
       timers,
     );
+    this.questions = new OpenQuestions({
+      timers,
+      post: (message) => this.thread.post(message),
+      warn: (line) => this.warn(line),
+    });
     this.thread = spawn(setup, {
       received: (message) => this.take(message),
       ended: (why) => void this.finish(why),
@@ -113,8 +106,8 @@ export class PluginSession {
   }
 
   /**
-   * Stops the plugin, and terminates its thread if that takes longer than 10 seconds. With a reason, the session counts as
-   * failed. Resolves when the thread and its programs have ended.
+   * Stops the plugin, and terminates its thread if that takes longer than 10 seconds. With a reason, the session
+   * counts as failed. Resolves when the thread and its programs have ended.
    */
   stop(reason?: string, ending: PluginEnding = "stopped"): Promise<void> {
     this.reason ??= reason;
@@ -145,39 +138,16 @@ export class PluginSession {
   }
 
   asked(query: QueryEvent): void {
-    if (this.stopping || !this.answering.has(query.name)) return;
-    if (this.queries.size >= queriesMax) {
-      this.warn(`it is behind: the query ${query.name} is not answered`);
-      return;
-    }
-    this.lastId += 1;
-    const id = this.lastId;
-    this.queries.set(id, {
-      query,
-      forget: this.deps.timers.after(query.timeoutMs, () => this.queries.delete(id)),
-    });
-    const { name, payload, sourceNode } = query;
-    this.thread.post({ kind: "query", id, query: { name, payload, sourceNode } });
+    if (!this.stopping && this.answering.has(query.name)) this.questions.ask(query);
   }
 
   /**
-   * Calls a method of the plugin. Rejects with the plugin's error, TIMEOUT, PLUGIN_BUSY, or PLUGIN_FAILED if the session
-   * ends first.
+   * Calls a method of the plugin. Rejects with the plugin's error, TIMEOUT, PLUGIN_BUSY, or PLUGIN_FAILED if the
+   * session ends first.
    */
   call(target: "api" | "action", name: string, args: readonly unknown[]): Promise<unknown> {
     if (this.stopping) return Promise.reject(new SerfError("PLUGIN_FAILED", "it is stopping"));
-    if (this.calls.size >= callsMax)
-      return Promise.reject(new SerfError("PLUGIN_BUSY", `${callsMax} calls are already waiting for an answer`));
-    this.lastId += 1;
-    const id = this.lastId;
-    return new Promise((resolve, reject) => {
-      this.thread.post({ kind: "call", id, target, name, args });
-      const cancelTimer = this.deps.timers.after(callTimeoutMs, () => {
-        this.calls.delete(id);
-        reject(new SerfError("TIMEOUT", `${name} took longer than ${callTimeoutMs / 1000} s`));
-      });
-      this.calls.set(id, { resolve, reject, cancelTimer });
-    });
+    return this.questions.call(target, name, args);
   }
 
   /**
@@ -220,11 +190,11 @@ export class PluginSession {
         this.linesTaken.get(message.process)?.shift()?.();
         return;
       case "query-answer":
-        this.receiveAnswer(message);
+        this.questions.receiveAnswer(message);
         return;
       case "result":
       case "no-result":
-        this.receiveResult(message);
+        this.questions.receiveResult(message);
         return;
       case "pong":
         this.receivePong(message.bufferBytes);
@@ -238,29 +208,6 @@ export class PluginSession {
     if (notice.kind === "failed") void this.stop(notice.reason);
     else if (notice.kind === "answering") this.answering = new Set(notice.names);
     else this.listener.notice(notice);
-  }
-
-  private receiveAnswer({ id, answer }: Extract<FromThread, { kind: "query-answer" }>): void {
-    const asked = this.queries.get(id);
-    this.queries.delete(id);
-    asked?.forget();
-    if (asked === undefined || answer === undefined) return;
-    const { query } = asked;
-    try {
-      if (!(answer instanceof Uint8Array)) throw new SerfError("PLUGIN_INVALID", "an answer must be a string or bytes");
-      query.respond(answer);
-    } catch (error) {
-      this.warn(`the answer to query ${query.name} is not sent: ${messageOf(error)}`);
-    }
-  }
-
-  private receiveResult(message: Extract<FromThread, { kind: "result" | "no-result" }>): void {
-    const error = message.kind === "result" ? undefined : errorOf(message.error);
-    const call = this.calls.get(message.id);
-    this.calls.delete(message.id);
-    call?.cancelTimer();
-    if (message.kind === "result") call?.resolve(message.value);
-    else call?.reject(error);
   }
 
   private receivePong(bufferBytes: number): void {
@@ -371,13 +318,7 @@ export class PluginSession {
     this.budget.stop();
     this.cancelDeadline?.();
     this.cancelPing?.();
-    for (const { forget } of this.queries.values()) forget();
-    for (const { reject, cancelTimer } of this.calls.values()) {
-      cancelTimer();
-      reject(new SerfError("PLUGIN_FAILED", reason ?? "it was stopped"));
-    }
-    this.calls.clear();
-    this.queries.clear();
+    this.questions.stop(reason ?? "it was stopped");
     this.deps.services.stop();
     this.hasEnded = true;
     for (const taken of this.linesTaken.values()) for (const proceed of taken.splice(0)) proceed();

@@ -1,11 +1,9 @@
 import type { Endpoint } from "../base/address.ts";
-import { assert, SerfError, unreachable } from "../base/errors.ts";
+import { assert, SerfError } from "../base/errors.ts";
 import type { Host, Stream, StreamHandler, TransportFailure, TransportReceiver } from "../base/host.ts";
 import type { MemberFailure } from "../base/member-failure.ts";
 import { Ticker } from "../base/ticker.ts";
 import { encodeMessage } from "../wire/codecs.ts";
-import type { PacketMessage } from "../wire/messages.ts";
-import { openPacket } from "../wire/packet-envelope.ts";
 import type { Channels } from "./channels/channels.ts";
 import { CrashDetector } from "./crash/crash-detector.ts";
 import type { Delegates } from "./delegates.ts";
@@ -13,7 +11,8 @@ import { createDeps, type Deps } from "./deps.ts";
 import { type AnnouncementDone, Announcer } from "./gossip/announcer.ts";
 import type { BroadcastQueue } from "./gossip/broadcast-queue.ts";
 import { Dissemination } from "./gossip/dissemination.ts";
-import { Inbox, type InboxMessage } from "./gossip/inbox.ts";
+import type { Inbox } from "./gossip/inbox.ts";
+import { PacketReceiver } from "./gossip/packet-receiver.ts";
 import type { Keyring } from "./keyring.ts";
 import { Directory } from "./members/directory.ts";
 import { createMembership } from "./members/guarded-membership.ts";
@@ -57,7 +56,7 @@ export interface MemberlistInside {
  *
  * - `Membership` keeps the member list, and `NameClaims` settles who may use a name.
  * - `Prober` and `CrashDetector` find failed members, and `PingResponder` answers other nodes' probes.
- * - `Dissemination` spreads updates about members, and `Inbox` queues those of other nodes.
+ * - `Dissemination` spreads updates about members, and `PacketReceiver` takes those of other nodes.
  * - `Joiner`, `PushPull` and `JoinSync` exchange the whole state with another node, and `StreamServer` answers such
  *   exchanges.
  */
@@ -79,8 +78,7 @@ export class Memberlist implements TransportReceiver {
   private readonly deps: Deps;
   private readonly membership: Membership;
   private readonly reliableSender: ReliableSender;
-  private readonly inbox: Inbox;
-  private readonly pings: PingResponder;
+  private readonly receiver: PacketReceiver;
   private readonly crashes: CrashDetector;
   private readonly prober: Prober;
   private readonly dissemination: Dissemination;
@@ -103,7 +101,7 @@ export class Memberlist implements TransportReceiver {
   ) {
     this.options = resolveMemberlistOptions(given);
     const deps = createDeps(this.options, host, delegates, directory);
-    const { broadcasts, metrics, rejections, timers } = deps;
+    const { broadcasts, metrics, timers } = deps;
     this.deps = deps;
     this.keyring = deps.keyring;
     this.channels = deps.channels;
@@ -115,20 +113,17 @@ export class Memberlist implements TransportReceiver {
     this.pushPull = new PushPull({ ...deps, membership, names: this.names.own });
     this.paths = new PathTests(deps);
     const pathDeps = { ...deps, membership, paths: this.paths, pushPull: this.pushPull };
-    this.tcpFallback = new TcpFallback(pathDeps, (from, packet, atMs) => this.open(from, packet, atMs, false));
+    this.tcpFallback = new TcpFallback(pathDeps, (from, packet, atMs) => this.receiver.open(from, packet, atMs, false));
     this.prober = new Prober({ ...deps, crashes: this.crashes, membership, tcpFallback: this.tcpFallback });
-    this.pings = new PingResponder(pathDeps);
+    const pings = new PingResponder(pathDeps);
     this.joinSync = new JoinSync({ ...deps, dissemination: this.dissemination, pushPull: this.pushPull });
     this.joiner = new Joiner({ ...deps, joinSync: this.joinSync, pushPull: this.pushPull });
     this.streamServer = new StreamServer({ ...deps, pushPull: this.pushPull });
     this.reliableSender = new ReliableSender(deps);
     this.announcer = new Announcer(timers);
-    this.inbox = new Inbox({
-      lengthMax: this.options.inboxLengthMax,
-      timers,
-      handle: (from, message) => this.handle(from, message),
-      overflowed: (from, { kind }) => rejections.noteOverflow(from, kind),
-    });
+    const { crashes, joinSync, tcpFallback } = this;
+    const isRunning = () => this.state === "running";
+    this.receiver = new PacketReceiver({ ...deps, crashes, joinSync, membership, pings, tcpFallback, isRunning });
     this.queueCheck = new Ticker({
       timers,
       random: deps.random,
@@ -210,7 +205,7 @@ export class Memberlist implements TransportReceiver {
       one.stop();
     for (const one of [this.tcpFallback, this.paths]) one.stop();
     this.deps.acks.clear();
-    this.inbox.clear();
+    this.receiver.inbox.clear();
     this.deps.transport.close();
     this.channels.stop();
     this.reliableSender.stop();
@@ -306,74 +301,15 @@ export class Memberlist implements TransportReceiver {
   /** A live view of the inner state. */
   inspect(): MemberlistInside {
     const { table, broadcasts, acks, arrivals } = this.deps;
-    const { inbox, membership } = this;
-    return { table, broadcasts, acks, arrivals, inbox, suspicionCount: () => membership.suspicions.size };
+    const { inbox } = this.receiver;
+    return { table, broadcasts, acks, arrivals, inbox, suspicionCount: () => this.membership.suspicions.size };
   }
 
   /** Called by the transport. */
   receivePacket(from: Endpoint, packet: Uint8Array, atMs: number): void {
     if (this.state !== "running") return;
     this.deps.metrics.increment("memberlist.udp.received", packet.length);
-    this.open(from, packet, atMs, true);
-  }
-
-  private open(from: Endpoint, packet: Uint8Array, atMs: number, isUdp: boolean): void {
-    const opening = this.deps.envelopes.opening();
-    const problem = openPacket(packet, opening, (message) => this.receive(from, message, atMs, isUdp));
-    if (problem === undefined) this.crashes.heardFrom(from);
-    else this.deps.rejections.notePacket(from, problem);
-  }
-
-  /** Pings and acks measure time, so they are handled at once. All other messages wait in the inbox. */
-  private receive(from: Endpoint, message: PacketMessage, atMs: number, isUdp: boolean): void {
-    if (isUdp) this.deps.arrivals.noteUdp(from, message.kind);
-    switch (message.kind) {
-      case "ping":
-        this.pings.receivePing(from, message, isUdp);
-        return;
-      case "indirect-ping":
-        this.pings.receiveIndirectPing(from, message);
-        return;
-      case "ack":
-        this.deps.acks.receiveAck(from, message, atMs);
-        if (isUdp) this.tcpFallback.noteUdpAck(from, message);
-        return;
-      case "nack":
-        this.deps.acks.receiveNack(message);
-        return;
-      case "alive":
-      case "suspect":
-      case "dead":
-      case "user":
-        // An earlier message of the same packet may have led to a shutdown.
-        if (this.state === "running") this.inbox.push(from, message);
-        return;
-      default:
-        unreachable(message);
-    }
-  }
-
-  /** A message leaves the inbox. */
-  private handle(from: Endpoint, message: InboxMessage): void {
-    switch (message.kind) {
-      case "alive": {
-        const { size } = this.membership;
-        this.membership.receiveAliveFrom(from, message);
-        if (this.membership.size > size) this.joinSync.noteNewMember();
-        return;
-      }
-      case "suspect":
-        this.membership.receiveSuspect(message);
-        return;
-      case "dead":
-        this.membership.receiveDead(message);
-        return;
-      case "user":
-        this.deps.delegates.userData?.receiveUserMessage(message.payload);
-        return;
-      default:
-        unreachable(message);
-    }
+    this.receiver.open(from, packet, atMs, true);
   }
 
   /** Called by the transport. */

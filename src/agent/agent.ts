@@ -30,7 +30,7 @@ import { prefixErrors } from "./prefix-errors.ts";
 import { shareOpenFiles } from "./resources/open-files.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
 import { createRpcServer, type RpcServer } from "./rpc/rpc-server.ts";
-import type { AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
+import type { AgentExaminer, AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
 import { restoreRuns, serveRuns } from "./runs/agent-runs.ts";
 import type { AgentRuns } from "./runs/run-caller.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
@@ -57,7 +57,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** @internal */
   readonly runs: AgentRuns;
   /** @internal */
-  readonly examiner: Examiner;
+  readonly examiner: AgentExaminer;
   /** @internal */
   readonly ownTags: OwnTags;
 

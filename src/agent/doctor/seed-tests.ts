@@ -2,9 +2,9 @@
 
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { type JoinTargets, lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
-import { type Fault, namesMax, type SeedList, type Surroundings, type TcpResult } from "../../rpc/examination.ts";
+import type { Fault, SeedList, Surroundings, TcpResult } from "../../rpc/examination.ts";
+import { namesMax, seedsMax } from "../../rpc/member-reports.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
-import { seedsMax } from "./messages.ts";
 import { stepLimitMs } from "./network-tests.ts";
 import { hangsUp, pingAnyNode, readList } from "./occupant.ts";
 

@@ -1,7 +1,8 @@
 /** Collects what an agent knows of its network, and of nodes that are not live members. */
 
 import { formatEndpoint } from "../../base/address.ts";
-import { type NamedAddress, namesMax, type Surroundings } from "../../rpc/examination.ts";
+import type { NamedAddress, Surroundings } from "../../rpc/examination.ts";
+import { namesMax } from "../../rpc/member-reports.ts";
 import { wasInCluster } from "../data-dir/former-cluster.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
 import { examineAddress } from "./own-address.ts";

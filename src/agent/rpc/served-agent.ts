@@ -6,7 +6,6 @@ import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { CheckView } from "../../rpc/checks.ts";
-import type { Examination } from "../../rpc/examination.ts";
 import type { AgentMetric, AgentStats } from "../../rpc/views.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember, Tags } from "../../serf/members/member.ts";
@@ -46,7 +45,7 @@ export interface ServedAgent {
   /** @internal */
   readonly runs?: AgentRuns;
   /** @internal */
-  readonly examiner?: { examine(names: readonly string[]): Promise<readonly Examination[]> };
+  readonly examiner?: AgentExaminer;
   /** Also resolves if no address was reached. Then `joined` is 0. */
   join(addresses: readonly string[], replay: boolean): Promise<JoinResult>;
   /** Leaves the cluster. After it resolves, the agent closes the RPC server and exits with code 0. */
@@ -72,4 +71,9 @@ export interface ServedAgent {
   stats(): AgentStats;
   /** Returns the metrics since the start. Empty if the agent does not measure itself. */
   metrics(): readonly AgentMetric[];
+}
+
+export interface AgentExaminer {
+  /** The server only writes the results as JSON. Their type would add its schemas to the packed declarations. */
+  examine(names: readonly string[]): Promise<readonly object[]>;
 }

@@ -1,0 +1,100 @@
+/** The reports that members send for `serf doctor`. Each schema checks a report and gives its type in `examination`. */
+
+import * as v from "valibot";
+
+/** Each member tests its paths to this many others. With up to six members, all paths are tested. */
+export const peersMax = 4;
+/** The limit on the seed addresses that one member tests, and on those whose lists one examination reads. */
+export const seedsMax = 32;
+/** The limit on the names in one list of a report. */
+export const namesMax = 100;
+
+/** The type of the values that a schema accepts. */
+export type Checked<Schema extends v.GenericSchema> = DeepReadonly<v.InferOutput<Schema>>;
+type DeepReadonly<T> = { readonly [Key in keyof T]: DeepReadonly<T[Key]> };
+
+export function listOf<Item extends v.GenericSchema>(item: Item, lengthMax: number) {
+  return v.pipe(v.array(item), v.maxLength(lengthMax));
+}
+
+/** The tests of the network from one member to another. */
+export const pathFacts = v.object({
+  to: v.string(),
+  /**
+   * The result of a ping over TCP.
+   * - `refused`, `unreachable`: there was no connection.
+   * - `silent`, `closed`: there was a connection, but no answer.
+   * - `rejected`: the answer was not an ack, as with another key.
+   */
+  tcp: v.picklist(["ok", "refused", "unreachable", "silent", "closed", "rejected"]),
+  /** Why TCP failed. */
+  detail: v.string(),
+  /** Whether a ping over UDP was answered over UDP. */
+  udp: v.boolean(),
+  /** If full packets were lost: their size, and the largest tested size that arrived, or 0. */
+  sizeLimit: v.exactOptional(v.object({ lostBytes: v.number(), passedBytes: v.number() })),
+  /** If the other member tested at the same time: whether its UDP pings arrived. */
+  heard: v.exactOptional(v.boolean()),
+  /** If UDP works: the result of a series of small pings. Late answers do not count as lost. */
+  loss: v.exactOptional(v.object({ sent: v.number(), lost: v.number() })),
+});
+
+/** The live members in the list of a seed whose address no live member advertises. */
+export const seedList = v.object({
+  address: v.string(),
+  /** The number of those that the member with this seed also lists. Absent if the seed's list was not read. */
+  shared: v.exactOptional(v.number()),
+  /** The names of the others. */
+  others: listOf(v.string(), namesMax),
+});
+
+/** The address has the form "10.0.0.1:7946". */
+const namedAddress = v.object({ name: v.string(), address: v.string() });
+
+/** What an agent knows of its network, and of nodes that are not live members. */
+export const surroundings = v.object({
+  /** The addresses of seeds that answer, although no live member advertises them. */
+  outsideSeeds: listOf(v.string(), seedsMax),
+  /** Whether one of its seeds is a live member. */
+  hasMemberSeed: v.boolean(),
+  failed: listOf(namedAddress, namesMax),
+  /** The members from before its start of which it has not heard since. */
+  unmet: listOf(namedAddress, namesMax),
+  /** It was in a cluster before its start, has met no member since, and looks for none. */
+  isLeftAlone: v.boolean(),
+  /** Why its machine has no network, if it can see that. */
+  offline: v.exactOptional(v.string()),
+  /**
+   * Another address of its machine: the advertised one is not on the route to the members, or is not stable.
+   * `isConfigured`: the operator has chosen the advertised address.
+   */
+  betterAddress: v.exactOptional(
+    v.object({ address: v.string(), reason: v.picklist(["route", "stable"]), isConfigured: v.boolean() }),
+  ),
+});
+
+/** Something on one member that does not work. */
+const fault = v.object({
+  /** Such as "handler-missing". Later versions can add kinds. */
+  kind: v.string(),
+  /** Names the handler, plugin, check or seed, and its state. */
+  detail: v.string(),
+});
+
+/** The state of one agent, in its own view. */
+export const selfReport = v.object({
+  version: v.string(),
+  /** Fingerprints of the keys, the primary key first. */
+  keys: v.array(v.string()),
+  healthScore: v.number(),
+  /** The number of events and queries that wait to be sent. */
+  queued: v.number(),
+  faults: v.array(fault),
+  /** The members that failed and soon came back in the last 10 minutes. */
+  flaps: v.array(v.object({ name: v.string(), count: v.number() })),
+  /** The members whose packets go over TCP. */
+  overTcp: listOf(v.string(), 1_000),
+  paths: listOf(pathFacts, peersMax + 1),
+  /** Absent if the member or the asked agent runs serf-ts 0.3.0. */
+  surroundings: v.exactOptional(surroundings),
+});

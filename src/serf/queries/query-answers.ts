@@ -2,7 +2,9 @@ import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/addres
 import { bytesToKeep, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
+import { dropOldest } from "../../base/oldest.ts";
 import { chooseRows } from "../../memberlist/members/random-choice.ts";
+import { understandsRelay } from "../../wire/versions.ts";
 import { localEndpoint, type SerfDeps } from "../deps.ts";
 import type { QueryEvent } from "../events/events.ts";
 import type { SerfMember } from "../members/member.ts";
@@ -15,8 +17,6 @@ import {
   queryTimeoutMsMax,
 } from "./query-messages.ts";
 
-/** The first memberlist version that relays messages. */
-const relayProtocolMin = 5;
 /** The number of responses that are kept, in case the query is sent again. Bursts are what loses packets. */
 const keptMax = 2048;
 
@@ -93,7 +93,7 @@ export class QueryAnswers {
   private keep(query: QueryMessage, response: Uint8Array): void {
     if (!this.fitsPacket(response)) return;
     this.kept.set(keyOf(query), bytesToKeep(response));
-    if (this.kept.size > keptMax) for (const oldest of this.kept.keys()) return void this.kept.delete(oldest);
+    dropOldest(this.kept, keptMax);
   }
 
   /** Throws as `sendToAsker`. */
@@ -140,7 +140,7 @@ export class QueryAnswers {
     const relayed = encodeSerfMessage({ kind: "relay", destination, destinationName: query.sourceNode, message });
     this.checkSize(relayed, "relayed response");
     const canRelay = ({ name, status, versions }: SerfMember): boolean =>
-      status === "alive" && versions.protocolMax >= relayProtocolMin && name !== options.nodeName;
+      status === "alive" && understandsRelay(versions) && name !== options.nodeName;
     const rows = chooseRows(query.relayFactor, members.length, this.host.random, (row) => canRelay(members[row]!));
     for (const row of rows) memberlist().sendBestEffort(members[row]!, relayed);
   }

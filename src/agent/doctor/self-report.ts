@@ -7,19 +7,18 @@ import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { version } from "../../base/version.ts";
 import { explainResult } from "../../checks/status.ts";
 import type { Fault, SelfReport } from "../../rpc/examination.ts";
-import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { opensPluginsToStrangers } from "../rpc/client-identity.ts";
-import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { restoreKeys } from "../state-files.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
 import { findHandlerFaults } from "./handler-faults.ts";
+import { stepLimitMs } from "./network-tests.ts";
+import { findPluginFaults } from "./plugin-faults.ts";
 import { testSeeds } from "./seed-tests.ts";
 import { describeSurroundings } from "./surroundings.ts";
 
 const flapWindowMs = 600_000;
-const keptNamesMax = 8;
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
 export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
@@ -92,30 +91,16 @@ function accessFaults({ plugins, rpcAddress }: ExaminedParts["agent"], config: A
 }
 
 /** The plugin `check` reports its failing checks as its own problem. They are listed only once. */
-async function checkAndPluginFaults({ health, plugins }: ExaminedParts["agent"], isTrusted: boolean): Promise<Fault[]> {
+async function checkAndPluginFaults(
+  { health, plugins, serf }: ExaminedParts["agent"],
+  isTrusted: boolean,
+): Promise<Fault[]> {
   const kind = "check-failed";
   const checks = (await health.checks()).flatMap((check) => {
     const [name, result] = [check.service || check.name, explainResult(check)];
     if (check.state === "warning") return { kind: "check-warning", detail: `${name} has a warning: ${result}` };
     return check.state === "down" ? { kind, detail: `${name} is down: ${result}` } : [];
   });
-  const others = await pluginFaults(plugins, isTrusted);
+  const others = await findPluginFaults(plugins, isTrusted, stepLimitMs(serf.memberlist));
   return [...checks, ...others.filter((fault) => fault.kind !== kind || checks.length === 0)];
-}
-
-async function pluginFaults(plugins: AgentPlugins | undefined, isTrusted: boolean): Promise<Fault[]> {
-  const list = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
-  const keeping = (list?.plugins ?? []).flatMap(({ instance, kept = [] }) => {
-    const names = `${kept.slice(0, keptNamesMax).join(", ")}${kept.length > keptNamesMax ? " and more" : ""}`;
-    return kept.length === 0 ? [] : { kind: "pool-kept", detail: `${instance} keeps ${names}` };
-  });
-  const failing = (list?.plugins ?? [])
-    .filter(
-      ({ state, problem }) => state === "failed" || state === "waiting" || (state !== "disabled" && problem !== ""),
-    )
-    .map(({ instance, plugin, state, problem }) => ({
-      kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
-      detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
-    }));
-  return [...keeping, ...failing];
 }

@@ -1,0 +1,35 @@
+/** What the plugins of an agent report, as facts for `serf doctor`. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Fault } from "../../rpc/examination.ts";
+import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
+import type { AgentPlugins } from "../rpc/served-agent.ts";
+
+const lookMs = 100;
+const keptNamesMax = 8;
+
+/** Right after a restart of the agent, it waits up to `patienceMs` to learn whether the plugins start. */
+export async function findPluginFaults(
+  plugins: Pick<AgentPlugins, "perform"> | undefined,
+  isTrusted: boolean,
+  patienceMs: number,
+): Promise<Fault[]> {
+  const read = async () =>
+    ((await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined)?.plugins ?? [];
+  const isStarting = ({ state, problem }: Awaited<ReturnType<typeof read>>[number]) =>
+    problem === "" && (state === "starting" || state === "waiting");
+  const endMs = performance.now() + patienceMs;
+  let list = await read();
+  while (list.some(isStarting) && performance.now() < endMs) list = await sleep(lookMs).then(read);
+  const keeping = list.flatMap(({ instance, kept = [] }) => {
+    const names = `${kept.slice(0, keptNamesMax).join(", ")}${kept.length > keptNamesMax ? " and more" : ""}`;
+    return kept.length === 0 ? [] : { kind: "pool-kept", detail: `${instance} keeps ${names}` };
+  });
+  const failing = list
+    .filter(({ state, problem }) => state === "failed" || (state !== "disabled" && problem !== ""))
+    .map(({ instance, plugin, state, problem }) => ({
+      kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
+      detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
+    }));
+  return [...keeping, ...failing];
+}

@@ -15,7 +15,6 @@ export interface PlotLine {
 export interface PlotAxes {
   readonly x: string;
   readonly y: string;
-  readonly logarithmic?: true;
   /** Whether the values are percentages. They are drawn in steps from 0 to 100, and the axis has no name. */
   readonly isShare?: boolean;
 }
@@ -67,7 +66,7 @@ export function renderPlot(
     xAxis: { ...axis, type: "value", name: axes.x, nameGap: 30, splitLine: { show: false } },
     yAxis: {
       ...axis,
-      type: axes.logarithmic ? "log" : "value",
+      type: "value",
       splitLine: { lineStyle: { color: grid } },
       ...(axes.isShare
         ? { max: 100, axisLabel: { ...axis.axisLabel, formatter: "{value} %" } }

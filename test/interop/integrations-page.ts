@@ -31,11 +31,14 @@ export class Machine {
   readonly folder: string;
   /** Replaces 8080. */
   readonly port: number;
+  /** Replaces 2019. */
+  private readonly adminPort: number;
 
-  private constructor(sandbox: Sandbox, folder: string, port: number) {
+  private constructor(sandbox: Sandbox, folder: string, port: number, adminPort: number) {
     this.sandbox = sandbox;
     this.folder = folder;
     this.port = port;
+    this.adminPort = adminPort;
   }
 
   static async create(programs: readonly string[]): Promise<Machine> {
@@ -46,7 +49,7 @@ export class Machine {
     await mkdir(bin);
     await writeFile(join(bin, "serf"), `#!/bin/sh\nexec '${process.execPath}' '${serf}' "$@"\n`, { mode: 0o755 });
     for (const program of programs) await symlink(program, join(bin, basename(program)));
-    return new Machine(sandbox, folder, await sandbox.port());
+    return new Machine(sandbox, folder, await sandbox.port(), await sandbox.port());
   }
 
   get env(): Record<string, string> {
@@ -71,7 +74,10 @@ export class Machine {
   }
 
   private spawn(block: string, env: Readonly<Record<string, string>>): RunningProcess {
-    const script = block.replaceAll(":8080", `:${this.port}`).replaceAll("/etc/", `${this.folder}/`);
+    const script = block
+      .replaceAll(":8080", `:${this.port}`)
+      .replaceAll(":2019", `:${this.adminPort}`)
+      .replaceAll("/etc/", `${this.folder}/`);
     const shell = new RunningProcess("bash", ["-ec", `unset "\${!ANSIBLE_@}"; cd\n${script}`], {
       title: script.split("\n", 1).join(),
       env: { ...this.env, ...env },

@@ -13,7 +13,7 @@ import { hasIpv6, Machine, recipeOf, startInstance } from "./integrations-page.t
 
 const proxies = [
   { name: "Traefik", program: findTraefik(), offline: ["checkNewVersion=false", "sendAnonymousUsage=false"] },
-  { name: "Caddy", program: requirePeer("caddy"), offline: ["admin off", "auto_https off"] },
+  { name: "Caddy", program: requirePeer("caddy"), offline: ["admin 127.0.0.1:2019", "auto_https off"] },
 ];
 const emptyPool = "Error: status 503";
 /** Longer than either proxy takes to load a changed file. */

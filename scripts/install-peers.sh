@@ -23,6 +23,8 @@ need nft nftables
 need python3 python3
 need faketime faketime
 need git git
+need sudo sudo
+need ssh-keygen openssh-client
 need zsh zsh
 need fish fish
 need systemd-analyze systemd

@@ -83,6 +83,7 @@ function layOut() {
   put(`${about}/changelog.gz`, gzipped(changelog()));
   put(`${about}/CHANGELOG.md.gz`, gzipped(readFileSync(join(root, "CHANGELOG.md"))));
   put(`${about}/examples/hardened.conf`, readFileSync(join(root, "deploy/systemd/hardened.conf")));
+  put(`${about}/examples/serf.rules.yml`, readFileSync(join(root, "deploy/prometheus/serf.rules.yml")));
   cpSync(join(root, "docs"), join(tree, about, "docs"), {
     recursive: true,
     filter: (path) => !path.startsWith(join(root, "docs/api")),

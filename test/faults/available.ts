@@ -12,7 +12,7 @@ export async function whyNoFaults(): Promise<string | undefined> {
 
 /** The same for the trial of pools. */
 export async function whyNoPools(): Promise<string | undefined> {
-  for (const peer of ["haproxy", "nginx", "dig"] as const)
+  for (const peer of ["haproxy", "nginx", "dig", "ssh-keygen"] as const)
     if (requirePeer(peer) === undefined) return `the trial of pools needs ${peer}`;
   return whyNoMounts() ?? (await whyNoNetworks());
 }

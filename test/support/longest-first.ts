@@ -3,6 +3,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** Files that take one to four minutes. If one of them starts late, all others wait for it at the end. */
 const longest = [
   "swarm",
+  "production-guide",
   "differential",
   "plugins",
   "container-image",

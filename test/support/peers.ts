@@ -16,6 +16,8 @@ export const peerPackages = {
   python3: "python3",
   faketime: "faketime",
   git: "git",
+  sudo: "sudo",
+  "ssh-keygen": "openssh-client",
   zsh: "zsh",
   fish: "fish",
   "systemd-analyze": "systemd",

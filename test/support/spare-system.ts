@@ -11,7 +11,10 @@ import { waitFor } from "./wait-for.ts";
 /** Where its parts are, as its holder sees them; `mount -t tmpfs` hides whatever is there, in its own namespace. */
 const base = "/mnt";
 
-/** $1: the folder below. $2: a package to bring along, or nothing. */
+export const unifiedControlGroups = existsSync("/sys/fs/cgroup/unified") ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
+let bootedCount = 0;
+
+/** $1: the folder below. $2: a package to bring along, or nothing. $3: a script that changes the files. */
 const layers = `
 set -e
 mount -t tmpfs spare ${base}
@@ -19,6 +22,7 @@ mkdir ${base}/upper ${base}/work ${base}/root
 mount -t overlay -o "lowerdir=$1,upperdir=${base}/upper,workdir=${base}/work" overlay ${base}/root
 mount -t proc proc ${base}/root/proc
 [ "$2" = "" ] || cp "$2" ${base}/root/package.deb
+chroot ${base}/root sh -ec "$3"
 ip link set lo up`;
 
 /** Nothing runs in it but what tests start. */
@@ -69,6 +73,8 @@ export interface SpareSystemOptions {
   readonly packageFile?: string;
   /** Has systemd run it, with its services. */
   readonly boots?: boolean;
+  /** A script that runs in it before the start. */
+  readonly prepare?: string;
 }
 
 export class SpareSystem {
@@ -83,8 +89,8 @@ export class SpareSystem {
   }
 
   static async start(options: SpareSystemOptions = {}): Promise<SpareSystem> {
-    const { lower = "/", packageFile = "", boots = false } = options;
-    const system = boots ? launchBooting(lower, packageFile) : launchWaiting(lower, packageFile);
+    const { lower = "/", packageFile = "", boots = false, prepare = "" } = options;
+    const system = (boots ? launchBooting : launchWaiting)(lower, packageFile, prepare);
     const { holder } = system;
     await waitFor(() => holder.exit !== undefined || system.isReady(), {
       what: "a spare system",
@@ -98,6 +104,11 @@ export class SpareSystem {
   /** For `launch…` below. */
   static heldBy(holder: RunningProcess, lower: string, controlGroup?: string): SpareSystem {
     return new SpareSystem(holder, lower, controlGroup);
+  }
+
+  /** A process in its network namespace. */
+  get pid(): number {
+    return this.holder.pid;
   }
 
   /** Runs a script in it, as root. */
@@ -151,19 +162,18 @@ export class SpareSystem {
   }
 }
 
-function launchWaiting(lower: string, packageFile: string): SpareSystem {
+function launchWaiting(lower: string, packageFile: string, prepare: string): SpareSystem {
   const unshare = ["--mount", "--pid", "--net", "--fork", "--kill-child"];
-  const args = [...unshare, "sh", "-c", waiting, "sh", lower, packageFile];
+  const args = [...unshare, "sh", "-c", waiting, "sh", lower, packageFile, prepare];
   return SpareSystem.heldBy(new RunningProcess("unshare", args, { title: "spare system" }), lower);
 }
 
 /** In a control group of its own, which systemd takes for all there is. */
-function launchBooting(lower: string, packageFile: string): SpareSystem {
-  const unified = existsSync("/sys/fs/cgroup/unified") ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
-  const group = `${unified}/serf-ts-${process.pid}`;
+function launchBooting(lower: string, packageFile: string, prepare: string): SpareSystem {
+  const group = `${unifiedControlGroups}/serf-ts-${process.pid}-${++bootedCount}`;
   const unshare = "unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child";
-  const script = `mkdir -p ${group} && echo $$ >${group}/cgroup.procs && exec ${unshare} sh -c "$3" sh "$1" "$2"`;
-  const args = ["-c", script, "sh", lower, packageFile, booting];
+  const script = `mkdir -p ${group} && echo $$ >${group}/cgroup.procs && exec ${unshare} sh -c "$4" sh "$1" "$2" "$3"`;
+  const args = ["-c", script, "sh", lower, packageFile, prepare, booting];
   return SpareSystem.heldBy(new RunningProcess("sh", args, { title: "spare system" }), lower, group);
 }
 

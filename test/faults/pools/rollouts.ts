@@ -75,9 +75,10 @@ function onTwo(stage: Stage, claims: readonly string[], act: (rollout: Rollout) 
   const own = names.flatMap((name) => [`agent ${name}`, `out ${name}`]);
   return plan(stage, names.join(" "), [...claims, ...own, "wall", "disk lb"], async () => {
     await allAgree(stage);
+    const [key] = await Promise.all(targets.map((target) => site.allowRuns(target)));
     await first.agent.serf("wait", "-joined", "-service=web", `-name=${names.join("|")}`, "-members=2");
     // The margin is for a balancer whose agent restarts just then.
-    const deploy = `-node=${names.join("|")} -service=web -batch=1 -drain=${site.downloadSeconds + 8}s -wait-healthy`;
+    const deploy = `-sign=${key} -node=${names.join("|")} -service=web -batch=1 -drain=${site.downloadSeconds + 8}s -wait-healthy`;
     await act({ targets, deploy, start: (words, from = first) => from.agent.startCommand("run", ...words.split(" ")) });
     for (const target of targets) await backInPools(stage, target);
   });

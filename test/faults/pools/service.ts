@@ -1,8 +1,12 @@
-/** An agent as its systemd unit runs it, with the configuration of the Debian package. Both are read from its build. */
+/**
+ * An agent as its systemd unit runs it, with the configuration of the Debian package. Both are read from its build. The
+ * file of the production guide comes on top.
+ */
 
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { RunningProcess } from "../../support/processes.ts";
+import { guideFile } from "../../support/production-guide.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { Server } from "./server.ts";
 
@@ -16,7 +20,8 @@ export class AgentService {
   constructor(server: Server, build: string, config: Readonly<Record<string, unknown>>) {
     this.server = server;
     this.build = build;
-    this.config = { node_name: server.name, ...config };
+    const guide = JSON.parse(this.onDisk(JSON.stringify(guideFile("serf.json"))));
+    this.config = { ...guide, node_name: server.name, ...config };
     this.configure({});
     // As StateDirectory of the unit.
     mkdirSync(server.outside("state"));
@@ -35,16 +40,16 @@ export class AgentService {
   }
 
   serf(...args: string[]): Promise<string> {
-    return this.server.run([process.execPath, join(this.build, "dist/serf.cjs"), ...args]);
+    return this.server.run(this.command(args));
   }
 
   startCommand(...args: string[]): RunningProcess {
-    return this.server.start([process.execPath, join(this.build, "dist/serf.cjs"), ...args]);
+    return this.server.start(this.command(args));
   }
 
   async start(): Promise<void> {
     const { disk } = this.server;
-    const packaged = this.read("deploy/debian/10-package.json").replaceAll("/var/lib/serf", `${disk}/state`);
+    const packaged = this.onDisk(this.read("deploy/debian/10-package.json"));
     if (this.agent === undefined) this.server.write("etc/10-package.json", packaged);
     const env = Object.fromEntries(this.settings("Environment").map((entry) => entry.split("=")));
     const command = [process.execPath, join(this.build, "dist/serf.cjs"), "agent", `-config-dir=${disk}/etc`];
@@ -67,9 +72,18 @@ export class AgentService {
     await this.start();
   }
 
-  reload(changes: Readonly<Record<string, unknown>>): void {
-    this.configure(changes);
+  reload(changes?: Readonly<Record<string, unknown>>): void {
+    if (changes !== undefined) this.configure(changes);
     this.agent?.signal("SIGHUP");
+  }
+
+  private command(args: readonly string[]): string[] {
+    const program = [process.execPath, join(this.build, "dist/serf.cjs")];
+    return ["env", `SERF_RPC_ADDR=${this.config["rpc_addr"]}`, ...program, ...args];
+  }
+
+  private onDisk(text: string): string {
+    return text.replaceAll("/var/lib/serf", `${this.server.disk}/state`);
   }
 
   private configure(changes: Readonly<Record<string, unknown>>): void {

@@ -1,11 +1,13 @@
 /** A balancer with HAProxy, nginx and DNS, which is the only seed, and web servers behind it. All is encrypted. */
 
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { readServersState } from "../../../src/plugins/haproxy/runtime-socket.ts";
 import type { HostNetwork } from "../../support/netns.ts";
 import { requirePeer } from "../../support/peers.ts";
 import type { RunningProcess } from "../../support/processes.ts";
+import { guideFile } from "../../support/production-guide.ts";
 import type { Sandbox } from "../../support/sandbox.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { Route } from "./clients.ts";
@@ -25,6 +27,7 @@ export class Site {
   private readonly sandbox: Sandbox;
   private readonly network: HostNetwork;
   private added = 0;
+  private signingKey: Promise<string> | undefined;
 
   private constructor(sandbox: Sandbox, network: HostNetwork, server: Server, build: string, downloadSeconds: number) {
     this.sandbox = sandbox;
@@ -50,16 +53,31 @@ export class Site {
   async startBackend(build: string): Promise<Backend> {
     const server = await Server.add(this.sandbox, this.network, `web-${++this.added}`);
     const retry_join = [this.balancer.server.host.address];
-    const { disk } = server;
-    const event_handlers = [
-      `run:deploy=cat >${disk}/version && kill -HUP $(cat ${disk}/pid)`,
-      `run:restart=touch ${disk}/restart`,
-    ];
-    const config = { encrypt_key: this.key, retry_join, services: ["web:8000/health"], event_handlers };
-    const agent = new AgentService(server, build, config);
+    const agent = new AgentService(server, build, { encrypt_key: this.key, retry_join, ...guideFile("web.json") });
     const program = await server.startBackend(this.downloadSeconds);
     await agent.start();
     return { agent, program };
+  }
+
+  /** Gives a backend the guide's handler with scripts for the trial. Resolves to the key that signs its runs. */
+  async allowRuns({ agent }: Backend): Promise<string> {
+    this.signingKey ??= this.sandbox.folder().then((folder) => {
+      execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", `${folder}/key`]);
+      return `${folder}/key`;
+    });
+    const key = await this.signingKey;
+    const { server } = agent;
+    const [handler] = guideFile("deploy.json")["event_handlers"] as [object];
+    const signers = server.write("etc/allowed_signers", `trial ${readFileSync(`${key}.pub`, "utf8")}`);
+    const event_handlers = [
+      { ...handler, signers, script: `cat >${server.disk}/version && kill -HUP $(cat ${server.disk}/pid)` },
+      { ...handler, signers, script: `touch ${server.disk}/restart`, events: "run:restart" },
+    ];
+    server.write("etc/deploy.json", JSON.stringify({ event_handlers }));
+    agent.reload();
+    const hasHandlers = async () => (await agent.serf("info")).includes("run:restart");
+    await waitFor(hasHandlers, { what: `the handlers of ${agent.name}`, witnesses: [agent], intervalMs: 500 });
+    return key;
   }
 
   /** The sorted addresses in a pool. A server that HAProxy has but does not use is marked. */

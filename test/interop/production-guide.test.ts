@@ -1,0 +1,145 @@
+/** Follows docs/guides/PRODUCTION.md word by word, on machines with systemd. Each test continues the one before. */
+
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { beforeAll, describe, expect, test } from "vitest";
+import { MachineRoom, whyNoMachineRoom } from "../support/machine-room.ts";
+import { requirePeer } from "../support/peers.ts";
+import { type GuideStep, guideSteps } from "../support/production-guide.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import type { SpareSystem } from "../support/spare-system.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const missing = (["haproxy", "promtool", "nft", "curl", "python3", "sudo", "ssh-keygen"] as const).find(
+  (peer) => requirePeer(peer) === undefined,
+);
+const obstacle = missing === undefined ? whyNoMachineRoom() : `${missing} is missing`;
+if (obstacle !== undefined) process.stderr.write(`SKIPPED: ${obstacle}; the production guide is not tested\n`);
+
+/** What the reader has before the first step. Debian 13 would have a package of Node, and Prometheus its folder. */
+const everyMachine = `cp /package.deb /root/serf-ts_1_all.deb
+  [ -e /usr/bin/node ] || ln -s ${process.execPath} /usr/bin/node
+  mkdir -p /srv/node/DEBIAN
+  printf 'Package: node-here\\nVersion: 1\\nArchitecture: all\\nProvides: nodejs (= 20.19)\\nMaintainer: x\\nDescription: x\\n' >/srv/node/DEBIAN/control
+  dpkg-deb -b /srv/node && dpkg -i /srv/node.deb
+  chown prometheus /var/lib/prometheus`;
+const webServer = `for version in 1.0 1.1; do
+    mkdir -p /srv/web/$version && echo ok >/srv/web/$version/health && echo "$(hostname) $version" >/srv/web/$version/index.html
+  done
+  ln -s 1.0 /srv/web/current
+  systemd-run --unit=web --working-directory=/srv/web/current python3 -m http.server 8000`;
+const newerPackage = `dpkg-deb -R /package.deb /srv/newer && sed -i 's/^Version: .*/Version: 99/' /srv/newer/DEBIAN/control
+  rm /root/*.deb && dpkg-deb -Znone -b /srv/newer /root/serf-ts_99_all.deb`;
+const client = `systemd-run --unit=client -p StandardOutput=file:/root/requests sh -c \\
+  'while :; do curl -sf -m 10 http://10.0.0.1/ || echo failed; sleep 0.2; done'`;
+
+describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, timeout: 400_000 }, () => {
+  const sandbox = useSandbox();
+  const machines = new Map<string, SpareSystem>();
+  /** What the reader copies from the output of one command into another. */
+  const pasted = { KEY: "", PUBLIC_KEY: "" };
+  const followed = new Set<GuideStep>();
+  let room: MachineRoom;
+
+  /** In a login shell that stops at the first failure, also at one before "&&". */
+  async function run(name: string, script: string): Promise<string> {
+    const checked = script.replace(/^.* && .*[^\\\n]$/gm, "$& || exit");
+    const shell = machines.get(name)!.launch(`cd /root && env -i HOME=/root DEBIAN_FRONTEND=noninteractive \\
+      SSH_ASKPASS=/bin/true SSH_ASKPASS_REQUIRE=force bash -lec '${checked.replaceAll("'", "'\\''")}' </dev/null`);
+    if ((await shell.exited) === 0) return shell.stdout;
+    const journal = machines.get(name)!.run("journalctl --lines 30").output;
+    throw new Error(`${name}: ${script}\n${shell.stdout}\n${journal}`);
+  }
+  const until = (name: string, script: string) =>
+    waitFor(() => run(name, script), { what: script, deadlineMs: 90_000, intervalMs: 1_000 });
+
+  async function play(step: GuideStep, name: string, edit = (script: string) => script): Promise<void> {
+    const script = step.script.replace(/\b(PUBLIC_)?KEY\b/g, (word) => pasted[word as keyof typeof pasted]);
+    const output = await run(name, edit(script));
+    pasted.KEY = output.match(/^[\w+/]{43}=$/m)?.[0] ?? pasted.KEY;
+    pasted.PUBLIC_KEY = output.match(/^ssh-ed25519 .*/m)?.[0] ?? pasted.PUBLIC_KEY;
+    followed.add(step);
+  }
+  const stepsOf = (section: RegExp) => guideSteps.filter((step) => section.test(step.section));
+  async function follow(steps: readonly GuideStep[]): Promise<void> {
+    for (const step of steps) for (const name of step.machines) await play(step, name);
+  }
+
+  async function boot(name: string, address: string): Promise<void> {
+    machines.set(name, await room.boot(name, `${address}/16`));
+    await run(name, everyMachine);
+    if (name.startsWith("web")) await run(name, webServer);
+  }
+  const expectAnswers = (...answers: string[]) =>
+    until("lb-1", `[ "$(tail -n 8 requests | sort -u | xargs)" = "${answers.join(" ")}" ]`);
+  const expectNoFailure = async () => expect(await run("lb-1", "cat requests")).not.toContain("failed");
+  const alerts = "curl -sf 127.0.0.1:9090/api/v1/alerts";
+
+  beforeAll(async () => {
+    const build = [join(import.meta.dirname, "../../scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
+    room = await MachineRoom.open(sandbox, execFileSync(process.execPath, build, { encoding: "utf8" }).trim());
+    await Promise.all([boot("lb-1", "10.0.0.1"), boot("web-1", "10.0.0.2"), boot("web-2", "10.0.0.3")]);
+  }, 400_000);
+
+  test("three agents of the user serf form an encrypted cluster, which other users and networks cannot reach", async () => {
+    await follow(stepsOf(/^[12]\./));
+    expect(await run("web-1", "serf info; ps -o user= -C serf")).toMatch(/encrypted = true\n[\s\S]*\nserf\n$/);
+    await expect(run("web-1", "runuser -u nobody -- serf members")).rejects.toThrow(/permission denied/i);
+    await expect(run("web-1", "serf members -rpc-addr=127.0.0.1:7373")).rejects.toThrow("connection refused");
+    const knock = (from: string) =>
+      `python3 -c 'import socket; socket.create_connection(("10.0.0.1", 7946), 2, ("${from}", 0))'`;
+    await run("web-1", `ip address add 10.0.9.9/16 dev eth0; ${knock("10.0.0.2")}`);
+    await expect(run("web-1", knock("10.0.9.9"))).rejects.toThrow("timed out");
+    await run("web-1", "ip address delete 10.0.9.9/16 dev eth0");
+  });
+
+  test("HAProxy serves both web servers, and a reload over a broken file fails without harm", async () => {
+    await follow(stepsOf(/^3\./));
+    await run("lb-1", client);
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+    await expect(run("web-1", "echo { >/etc/serf/typo.json; systemctl reload serf")).rejects.toThrow(
+      /typo\.json.*line/,
+    );
+    await run("web-1", "rm /etc/serf/typo.json; systemctl reload serf; serf wait -service web -members 2");
+    await expectNoFailure();
+  });
+
+  test("a signed deploy loses no request, and an unsigned one is refused", async () => {
+    await follow(stepsOf(/^4\./));
+    await expect(run("lb-1", "serf run -service web deploy 1.0")).rejects.toThrow("2 refused");
+    await expectAnswers("web-1 1.1", "web-2 1.1");
+    await expectNoFailure();
+  });
+
+  test("Prometheus scrapes the read-only dashboard, and has no alert", async () => {
+    await follow(stepsOf(/^5\./));
+    await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
+    expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
+    expect(await run("lb-1", "curl -s -X POST -w %{http_code} 127.0.0.1:7380/v1/events/x")).toMatch(/403$/);
+  });
+
+  test("a changed key outlasts an upgrade, and neither loses a request", async () => {
+    const before = pasted.KEY;
+    await follow(stepsOf(/^Change the key/));
+    await Promise.all([...machines.keys()].map((name) => run(name, newerPackage)));
+    const pid = await run("web-2", "systemctl show -p MainPID serf");
+    await follow(stepsOf(/^Upgrade/));
+    expect(await run("web-2", "systemctl show -p MainPID serf")).not.toBe(pid);
+    expect((await run("web-2", "serf keys -list")).match(/\S+(?= +\[3\/3\])/g)).toEqual([pasted.KEY]);
+    expect(pasted.KEY).not.toBe(before);
+    await expectNoFailure();
+  });
+
+  test("a lost seed raises an alert, and its replacement serves and ends it", async () => {
+    await machines.get("web-2")!.close();
+    await Promise.all([boot("web-3", "10.0.0.4"), until("lb-1", `${alerts} | grep 'SerfMemberFailed.*web-2'`)]);
+    const [changeList, removeLost] = stepsOf(/^Replace a seed/);
+    await follow([changeList!]);
+    for (const step of stepsOf(/^[1-4]\./).filter(({ machines }) => machines.includes("web-2")))
+      await play(step, "web-3", (script) => script.replace('"10.0.0.3"', '"10.0.0.4"'));
+    await follow([removeLost!]);
+    await expectAnswers("web-1 1.1", "web-3 1.0");
+    await until("lb-1", `${alerts} | grep -F '"alerts":[]'`);
+    expect(followed.size).toBe(guideSteps.length);
+  });
+});

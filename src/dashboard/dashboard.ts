@@ -6,7 +6,7 @@ import type { Diagnostics } from "./diagnostics.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
 import type { LogFeed } from "./log-feed.ts";
 import type { ClusterMetrics } from "./metrics.ts";
-import type { Runs } from "./runs.ts";
+import type { ServedRuns } from "./served-runs.ts";
 
 /** What the routes work with. */
 export interface Dashboard {
@@ -17,7 +17,7 @@ export interface Dashboard {
   readonly metrics: ClusterMetrics;
   readonly logs: LogFeed;
   readonly diagnostics: Diagnostics;
-  readonly runs: Runs;
+  readonly runs: ServedRuns;
   readonly directory: DataDirectory | undefined;
   /** Begins the ids of events, so that an id of an earlier process is recognized. */
   readonly epoch: string;

@@ -6,7 +6,7 @@ import { describeValues } from "./openapi.ts";
 import { isRepeatable } from "./request-check.ts";
 import type { AnswerDeclaration, Route } from "./route.ts";
 import { routes } from "./routes/index.ts";
-import { outputCharactersMax, runsAtOnceMax } from "./runs.ts";
+import { outputCharactersMax, runsAtOnceMax } from "./served-runs.ts";
 
 const address = "http://127.0.0.1:7380";
 const lineLengthMax = 120;

@@ -22,7 +22,7 @@ import { createListener } from "./http/app.ts";
 import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
-import { Runs } from "./runs.ts";
+import { ServedRuns } from "./served-runs.ts";
 
 export { readTls } from "./exposure.ts";
 
@@ -136,7 +136,7 @@ async function openDashboard(
     readOnly,
     metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), directory),
     logs: new LogFeed(cluster),
-    runs: new Runs(cluster, watch, closed),
+    runs: new ServedRuns(cluster, watch, closed),
     epoch: randomBytes(4).toString("hex"),
   };
 }

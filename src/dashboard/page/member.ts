@@ -1,25 +1,8 @@
 import { isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+import type { AgentMember } from "../../rpc/agent-member.ts";
 
 /** A member as the API sends it. */
-export interface Member {
-  readonly name: string;
-  readonly address: string;
-  readonly port: number;
-  readonly status: string;
-  readonly tags: Readonly<Record<string, string>>;
-  readonly versions: {
-    readonly protocolMin: number;
-    readonly protocolMax: number;
-    readonly protocolCurrent: number;
-    readonly delegateMin: number;
-    readonly delegateMax: number;
-    readonly delegateCurrent: number;
-  };
-  /** Only while other members cannot reach this member. */
-  readonly suspicion?: {
-    readonly sinceMs: number;
-    readonly accusers: readonly { readonly name: string; readonly sinceMs: number }[];
-  };
+export interface Member extends AgentMember {
   /** Only for a member that the agent has forgotten in a restart. */
   readonly unlistedSinceMs?: number;
 }

@@ -5,8 +5,8 @@ import { type Run, type RunEntry, summarizeRun } from "../page/run.ts";
 import { duration, flag, pairLists, wholeNumber } from "../parameters.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
-import { rowOf } from "../runs.ts";
 import { runState } from "../schemas.ts";
+import { rowOf } from "../served-runs.ts";
 
 const row = v.object({
   node: v.string(),

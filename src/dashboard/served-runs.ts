@@ -28,7 +28,7 @@ export const outputCharactersMax = 1_000_000;
 type RunCluster = Pick<Cluster, "listRuns" | "run" | "runResult">;
 
 /** The runs of this server. They go on when their client has gone, so that a closed tab does not leave half a deploy. */
-export class Runs {
+export class ServedRuns {
   private readonly cluster: RunCluster;
   private readonly watch: ClusterWatch;
   private readonly closed: AbortSignal;

@@ -1,0 +1,27 @@
+/** A member, as the agent sees it. */
+export interface AgentMember {
+  readonly name: string;
+  /** An IP address. Empty if the agent sent none. */
+  readonly address: string;
+  readonly port: number;
+  readonly tags: Readonly<Record<string, string>>;
+  /** "alive", "leaving", "left" or "failed". */
+  readonly status: string;
+  readonly versions: {
+    readonly protocolMin: number;
+    readonly protocolMax: number;
+    readonly protocolCurrent: number;
+    readonly delegateMin: number;
+    readonly delegateMax: number;
+    readonly delegateCurrent: number;
+  };
+  /**
+   * Present while other members report that they cannot reach this one. Unless it refutes them in time, it is marked as
+   * failed. Times are in milliseconds since 1970.
+   */
+  readonly suspicion?: {
+    readonly sinceMs: number;
+    /** The first accuser comes first. The others confirm the suspicion. */
+    readonly accusers: readonly { readonly name: string; readonly sinceMs: number }[];
+  };
+}

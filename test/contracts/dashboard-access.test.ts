@@ -1,5 +1,6 @@
 /** Who may use the dashboard's server, and how much. */
 
+import { createHmac } from "node:crypto";
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import { startDashboard } from "../../src/dashboard/index.ts";
@@ -73,9 +74,28 @@ describe("with a token", () => {
     const { headers, status } = await logIn("s3cret");
     expect([status, headers.location]).toEqual([303, "./"]);
     const [cookie = ""] = headers["set-cookie"] ?? [];
-    expect(cookie).toMatch(/^serf-dashboard=[\w-]{43}; HttpOnly; SameSite=Strict$/);
+    expect(cookie).toMatch(/^serf-dashboard-[\w-]{8}=[\w-]{43}; HttpOnly; SameSite=Strict$/);
     await askJson(members, { headers: { Cookie: `other=1; ${cookie.split(";")[0]}` } });
     await askJson(members, { headers: { Cookie: "serf-dashboard=s3cret" } }, 401);
+  });
+
+  test("a browser stays logged in to two dashboards of one host", async () => {
+    const urls: string[] = [];
+    const jar = new Map<string, string>();
+    for (const token of ["one", "two"]) {
+      const { url } = await serveDashboard({ token });
+      const { headers } = await ask(url, { method: "POST", body: `token=${token}` });
+      const [cookie = ""] = headers["set-cookie"]![0]!.split(";");
+      jar.set(cookie.split("=")[0]!, cookie);
+      urls.push(url);
+    }
+    for (const url of urls) await askJson(`${url}/v1/members`, { headers: { Cookie: [...jar.values()].join("; ") } });
+  });
+
+  test("the cookie of version 0.4.0 still logs a browser in", async () => {
+    const { url } = await serveDashboard({ token: "s3cret" });
+    const session = createHmac("sha256", "s3cret").update("serf dashboard").digest("base64url");
+    await askJson(`${url}/v1/members`, { headers: { Cookie: `serf-dashboard=${session}` } });
   });
 });
 

@@ -6,7 +6,8 @@ import { getCookie, setCookie } from "hono/cookie";
 import { isLoopback } from "../exposure.ts";
 import { Problem } from "../problem.ts";
 
-const cookieName = "serf-dashboard";
+/** The cookie of 0.4.0 and before. Browsers that have it stay logged in. */
+const formerCookieName = "serf-dashboard";
 
 /** Refuses requests of other web sites, and recognizes clients with the token. */
 export class Access {
@@ -15,12 +16,15 @@ export class Access {
   private readonly token: string;
   /** The value of the cookie. Not the token itself: browsers send a cookie to all ports of a host. */
   private readonly session: string;
+  /** Depends on the token, so that dashboards on one host keep their logins. Behind tunnels, their ports can be equal. */
+  private readonly cookieName: string;
   private readonly scheme: "http" | "https";
 
   /** An empty token lets in everyone on this machine. */
   constructor(token: string, scheme: "http" | "https", publicUrl: URL | undefined) {
     this.token = token;
     this.session = createHmac("sha256", token).update("serf dashboard").digest("base64url");
+    this.cookieName = `${formerCookieName}-${createHash("sha256").update(this.session).digest("hex").slice(0, 8)}`;
     this.scheme = scheme;
     this.publicUrl = publicUrl;
   }
@@ -29,7 +33,8 @@ export class Access {
   isLetIn(context: Context): boolean {
     if (this.token === "") return true;
     const [, token] = /^Bearer (.+)$/i.exec(context.req.header("Authorization") ?? "") ?? [];
-    if (token === undefined) return isEqual(getCookie(context, cookieName) ?? "", this.session);
+    if (token === undefined)
+      return [this.cookieName, formerCookieName].some((name) => isEqual(getCookie(context, name) ?? "", this.session));
     // Headers arrive as Latin-1, but curl sends UTF-8.
     return this.isToken(token) || this.isToken(Buffer.from(token, "latin1").toString());
   }
@@ -40,7 +45,7 @@ export class Access {
     const { origin, "x-forwarded-proto": forwarded } = context.req.header();
     const secure = (origin ?? forwarded ?? this.publicUrl?.protocol ?? this.scheme).startsWith("https");
     // Without a path, browsers use the folder of the page. So other programs behind the same proxy do not get it.
-    setCookie(context, cookieName, this.session, { path: "", httpOnly: true, sameSite: "Strict", secure });
+    setCookie(context, this.cookieName, this.session, { path: "", httpOnly: true, sameSite: "Strict", secure });
     return true;
   }
 

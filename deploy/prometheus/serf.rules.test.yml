@@ -99,7 +99,7 @@ tests:
           - exp_labels: { severity: critical, service: api }
             exp_annotations:
               summary: "No instance of api is available"
-              description: "List the instances with `serf services`."
+              description: "Its page in the dashboard shows the instances, or how to retire it if all have left."
       - eval_time: 8m
         alertname: SerfMemberFlapping
         exp_alerts:
@@ -121,3 +121,22 @@ tests:
             exp_annotations:
               summary: "The dashboard cannot save its history"
               description: "Check the space and the permissions of its data directory."
+  # The job "serf" can also have the targets of the plugin monitoring. Those have the label node.
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="serf",instance="exporter",node="web-2"}', values: "1 0x10" }
+      - { series: 'up{job="serf",instance="never-up"}', values: "0x10" }
+      - { series: 'up{job="serf",instance="named",node="ops"}', values: "1 0x10" }
+      - { series: 'serf_agent_up{job="serf",instance="named",node="ops"}', values: "1 stale" }
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: SerfAgentDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: serf, instance: never-up }
+            exp_annotations:
+              summary: "The cluster is not observed"
+              description: "`serf dashboard` or its agent does not answer. Check both services on never-up."
+          - exp_labels: { severity: critical, job: serf, instance: named, node: ops }
+            exp_annotations:
+              summary: "The cluster is not observed"
+              description: "`serf dashboard` or its agent does not answer. Check both services on named."

@@ -58,7 +58,7 @@ groups:
           severity: critical
         annotations:
           summary: "No instance of {{ $labels.service }} is available"
-          description: "List the instances with `serf services`."
+          description: "Its page in the dashboard shows the instances, or how to retire it if all have left."
       - alert: SerfMemberFlapping
         expr: serf_member_recent_failures > 2
         for: 1m
@@ -100,7 +100,11 @@ groups:
           summary: "The agent does not get answers in time"
           description: "Its host is overloaded or has a bad network. The health score is {{ $value }}, and 0 is healthy."
       - alert: SerfAgentDown
-        expr: serf_agent_up == 0 or up{job="serf"} == 0
+        # Exporters of members have the label node. A target with that label counts only if it was a dashboard.
+        expr: >-
+          serf_agent_up == 0
+          or up{job="serf", node=""} == 0
+          or (up{job="serf"} == 0 and max_over_time(serf_agent_up[7d]))
         for: 1m
         labels:
           severity: critical

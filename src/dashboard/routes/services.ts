@@ -1,10 +1,12 @@
 import * as v from "valibot";
+import { formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isAvailable, listServices as servicesOfAll } from "../../base/services.ts";
+import { memberLabels } from "../../base/prometheus-labels.ts";
+import { isAvailable, servicesOf, listServices as servicesOfAll } from "../../base/services.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
-import { timeMs } from "../schemas.ts";
+import { tags, timeMs } from "../schemas.ts";
 
 const instance = v.object({
   service: v.string(),
@@ -37,6 +39,37 @@ export const showService = defineRoute({
     const services = instancesOf(watch).filter(({ service }) => service === name.toLowerCase());
     if (services.length > 0) return json({ services });
     throw new Problem(404, `No member provides the service "${name}". GET /v1/services lists all services.`);
+  },
+});
+
+export const listTargets = defineRoute({
+  method: "GET",
+  path: "/v1/http_sd",
+  summary: "List the services as targets for Prometheus",
+  description:
+    "For [`http_sd_configs`](../plugins/monitoring.md#prometheus-by-http). Unhealthy instances are included, and so are failed and [missing](#restarts) members. Returns status 503 while the agent does not answer or has not joined.",
+  query: { service: v.optional(v.array(v.string())) },
+  answers: [
+    {
+      type: "application/json",
+      schema: v.array(v.object({ targets: v.array(v.string()), labels: tags })),
+      example: [{ targets: ["10.0.0.5:9000"], labels: { node: "web-1", __meta_serf_service: "api" } }],
+    },
+  ],
+  handle({ query }, { watch }) {
+    const wanted = query.service?.map((name) => name.toLowerCase());
+    // A restart of the agent must not end the monitoring of members that fail meanwhile.
+    const missing = watch.unlisted.filter(({ status }) => status === "alive");
+    const members = [...currentMembers(watch), ...missing.map((one) => ({ ...one, status: "missing" }))];
+    const groups = members.flatMap((member) =>
+      servicesOf(member)
+        .filter(({ service }) => wanted?.includes(service) ?? true)
+        .map((one) => ({
+          targets: [formatEndpoint(one)],
+          labels: { ...memberLabels(member), __meta_serf_service: one.service, __meta_serf_health: one.health },
+        })),
+    );
+    return json(groups);
   },
 });
 
@@ -75,7 +108,12 @@ export const listChecks = defineRoute({
   },
 });
 
-function instancesOf({ doubt, members }: ClusterWatch) {
+function instancesOf(watch: ClusterWatch) {
+  return servicesOfAll(currentMembers(watch)).map((one) => ({ ...one, available: isAvailable(one) }));
+}
+
+/** Throws a Problem if the list says nothing about the cluster. */
+function currentMembers({ doubt, members }: ClusterWatch) {
   if (doubt !== undefined) throw new Problem(503, doubt, { "Retry-After": "2" });
-  return servicesOfAll([...members]).map((one) => ({ ...one, available: isAvailable(one) }));
+  return [...members];
 }

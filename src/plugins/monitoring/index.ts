@@ -2,6 +2,7 @@
 
 import { records } from "../../base/option-types.ts";
 import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { labelName } from "../../base/prometheus-labels.ts";
 import { serviceOf } from "../../base/services.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
 import { FileKeeper, fileProblem } from "../shared/file-keeper.ts";
@@ -11,7 +12,7 @@ import { KnownMembers } from "../shared/known-members.ts";
 import { memberTest, serviceOption, statusOption, tagOption } from "../shared/member-choice.ts";
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
 import { nagiosFile } from "./nagios.ts";
-import { labelName, prometheusFile } from "./prometheus.ts";
+import { prometheusFile } from "./prometheus.ts";
 
 const serviceFields = {
   description: option(text(200), "", 'Name of the service: "HTTP".'),

@@ -1,5 +1,6 @@
 /** Renders targets in the format of Prometheus's file-based service discovery. */
 
+import { labelName, memberLabels } from "../../base/prometheus-labels.ts";
 import type { PluginMember } from "../plugin.ts";
 import { groupByTag, type PortRule, targetsOf } from "./targets.ts";
 
@@ -31,25 +32,9 @@ export function prometheusFile(
   return { content: `${JSON.stringify(groups, null, 2)}\n`, refused };
 }
 
-/**
- * Returns all data as `__meta_serf_*`, which relabeling can use and which Prometheus then drops. `node` and the listed
- * tags become permanent labels. Other tags cannot set labels, because their names get a prefix.
- */
-function labelsOf({ name, status, tags }: PluginMember, labelTags: readonly string[]): Record<string, string> {
-  const meta = Object.entries(tags).map(([tag, value]) => [`__meta_serf_tag_${labelName(tag)}`, value] as const);
-  const listed = labelTags
-    .filter((tag) => Object.hasOwn(tags, tag))
-    .map((tag) => [labelName(tag), tags[tag]!] as const);
-  return Object.fromEntries([
-    ...meta,
-    ...listed,
-    ["__meta_serf_node", name],
-    ["__meta_serf_status", status],
-    ["node", name],
-  ]);
-}
-
-/** Replaces characters that are not allowed in label names by "_". */
-export function labelName(tag: string): string {
-  return tag.replace(/[^A-Za-z0-9_]/gu, "_").replace(/^(?=\d)/, "_");
+/** The listed tags become permanent labels. None of them replaces `node`. */
+function labelsOf(member: PluginMember, labelTags: readonly string[]): Record<string, string> {
+  const { tags } = member;
+  const listed = labelTags.filter((tag) => Object.hasOwn(tags, tag)).map((tag) => [labelName(tag), tags[tag]!]);
+  return { ...Object.fromEntries(listed), ...memberLabels(member) };
 }

@@ -10,7 +10,7 @@ import { Roster } from "./history/roster.ts";
 import { Journal } from "./journal.ts";
 import { payloadJson, toJson } from "./json.ts";
 import { type AppliedChange, type MemberChange, MemberMap } from "./member-map.ts";
-import type { ClusterEvent } from "./page/cluster-event.ts";
+import type { ClusterEvent, MemberEvent } from "./page/cluster-event.ts";
 import type { Member } from "./page/member.ts";
 
 /** How many events have been seen, by kind. */
@@ -42,6 +42,8 @@ export class ClusterWatch {
   readonly history: History;
   /** Called with the names of members that have just failed. */
   onFailed: ((names: readonly string[]) => void) | undefined;
+  /** Called with each new event about members, and its number in the history. */
+  onMemberEvent: ((event: MemberEvent, number: number) => void) | undefined;
   private readonly roster: Roster;
   private readonly cluster: Cluster;
   private readonly pollMs: number;
@@ -193,8 +195,9 @@ export class ClusterWatch {
     if (this.stopping.signal.aborted) return;
     const { kind } = event;
     this.eventCounts[kind] = (this.eventCounts[kind] ?? 0) + ("members" in event ? event.members.length : 1);
-    this.history.add(topic, event);
+    const number = this.history.add(topic, event);
     this.events.append(toJson(event));
+    if ("members" in event) this.onMemberEvent?.(event, number);
   }
 
   private connectionChanged(problem: string | undefined): void {

@@ -60,7 +60,13 @@ wait in memory, and the page shows a warning.
 
 A restarted agent learns only of living members, so the server remembers the others for 24 hours. Failed members stay
 failed. Members that were alive and do not return are *missing*. Remove either kind on the page or with
-\`POST /v1/force-leave/{name}\`: \`serf force-leave\` does not reach the server.`;
+\`POST /v1/force-leave/{name}\`: \`serf force-leave\` does not reach the server.
+
+## Retiring a service
+
+If the last member of a service leaves, the service is unavailable in the headline, the metrics and the alerts. That ends
+when the cluster forgets its members, after 24 hours by default. To retire it at once, use the button on its page, or run
+\`serf force-leave -prune NAME\` for each of them.`;
 
 const prometheus = `## Prometheus
 

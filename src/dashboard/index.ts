@@ -16,6 +16,7 @@ import { Coordinates } from "./coordinates.ts";
 import type { Dashboard } from "./dashboard.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { checkExposure, readPublicUrl } from "./exposure.ts";
+import { CheckRecorder } from "./history/check-recorder.ts";
 import { DataDirectory } from "./history/data-directory.ts";
 import { Access } from "./http/access.ts";
 import { createListener } from "./http/app.ts";
@@ -108,6 +109,8 @@ async function openDashboard(
   const coordinates = new Coordinates(cluster, watch.members);
   const diagnostics = new Diagnostics(pool, watch, closed);
   watch.onFailed = (names) => void diagnostics.recordFailures(names);
+  const checkRecorder = new CheckRecorder(pool, watch, closed);
+  watch.onMemberEvent = (event, number) => void checkRecorder.record(event, number);
   let warned: string | undefined;
   const keepUp = (): void => {
     watch.history.expire(Date.now());

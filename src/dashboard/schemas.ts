@@ -26,7 +26,7 @@ export const member = v.object({
   ),
   unlistedSinceMs: v.pipe(
     v.exactOptional(timeMs),
-    v.description("Only for a failed member that the agent has forgotten in a restart."),
+    v.description("Only for a failed or left member that the agent has forgotten in a restart."),
   ),
 });
 
@@ -66,6 +66,14 @@ export const event = v.variant("kind", [
     members: v.array(member),
     tagChanges: v.exactOptional(
       v.array(v.object({ tag: v.string(), from: v.exactOptional(v.string()), to: v.exactOptional(v.string()) })),
+    ),
+    checks: v.pipe(
+      v.exactOptional(
+        v.array(
+          v.object({ member: v.string(), name: v.string(), result: v.string(), output: v.exactOptional(v.string()) }),
+        ),
+      ),
+      v.description("Only in the history: the checks that began to fail, if their member answered."),
     ),
   }),
   v.object({ timeMs, kind: v.picklist(["user", "query"]), name: v.string(), ...payload, lamportTime: count }),

@@ -28,3 +28,10 @@ test("the command has only the flags that differ from the defaults", () => {
 test("a name that begins with a dash is not a flag", () => {
   expect(forceLeaveCommand("-prune", local)).toBe("serf force-leave -- -prune");
 });
+
+test("a copied command has no control characters, and a shell still reads the same name", () => {
+  const name = "a'\x15\x1b[201~\u202eb";
+  const command = forceLeaveCommand(name, local);
+  expect(command).toMatch(/^[ -~]+$/);
+  expect(execFileSync("sh", ["-c", command.replace("serf force-leave", "printf %s")]).toString()).toBe(name);
+});

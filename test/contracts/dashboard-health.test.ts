@@ -1,5 +1,7 @@
 /** The dashboard never reports a cluster as well that is not, and remembers what happened. */
 
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
@@ -67,7 +69,7 @@ test("an agent that looks for its cluster is not ready, and lists no services", 
     join: { state: "searching", last_failure: "a: refused" },
   });
   const { url } = await serveDashboard({}, agent);
-  for (const path of ["/readyz", "/v1/services"])
+  for (const path of ["/readyz", "/v1/services", "/v1/http_sd"])
     expect((await askJson(url + path, {}, 503)).detail).toContain("a: refused");
   expect(await metrics(url)).toContain("serf_agent_joining 1");
   const warningOf = async () => (await ask(`${url}/v1/events/deploy`, post)).headers["serf-warning"];
@@ -191,4 +193,89 @@ test("runs, queries and the doctor count the members that the agent has forgotte
   const restarted = await serveAgent(access, { listen: "127.0.0.1:0", dataDirectory });
   onTestFinished(restarted.close);
   expect((await askJson(`${restarted.url}/v1/runs/${id}`)).state).toBe("failed");
+});
+
+const available = async (url: string) =>
+  (await metrics(url)).filter((line) => line.startsWith("serf_service_available"));
+
+async function startAgent(nodeName: string, options: Parameters<typeof createAgent>[0] = {}) {
+  const common = { nodeName, bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", profile: "local" } as const;
+  const agent = await createAgent({ ...common, ...options }, { printLine: () => undefined });
+  onTestFinished(() => agent.shutdown());
+  return agent;
+}
+
+/** Starts the agent "ops" with a dashboard. */
+async function startWatched() {
+  const ops = await startAgent("ops");
+  const { close, url } = await serveAgent({ address: ops.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
+  onTestFinished(close);
+  return { url, startJoin: [`127.0.0.1:${ops.bound.port}`] };
+}
+
+test("a service whose last member has left is unavailable until another agent prunes the member", async () => {
+  const { startJoin, url } = await startWatched();
+  const other = await startAgent("other", { startJoin });
+  const db = await startAgent("db", { startJoin, tags: { "svc.db": "5432" } });
+  await expect.poll(() => available(url), soon).toEqual(['serf_service_available{service="db"} 1']);
+  await db.leave();
+  await expect.poll(() => askJson(`${url}/v1/members/db`), soon).toMatchObject({ member: { status: "left" } });
+  expect(await available(url)).toEqual(['serf_service_available{service="db"} 0']);
+  await other.forceLeave("db", { prune: true });
+  await expect.poll(() => available(url), soon).toEqual([]);
+});
+
+test("a service whose last member has left stays unavailable when the agent restarts", async () => {
+  const dataDirectory = await sandbox.folder();
+  const web = member("one", "alive", { "svc.web": "80" });
+  const left = [member("db", "left", { "svc.db": "5432" }), member("old", "left", web.tags)];
+  await (await serveDashboard({ dataDirectory }, agentWith(web, ...left))).close();
+  const { url } = await serveDashboard({ dataDirectory }, agentWith(web));
+  expect(await available(url)).toContain('serf_service_available{service="db"} 0');
+  expect(await troubles(url)).toEqual([]);
+  await askJson(`${url}/v1/members/old`, {}, 404);
+  await ask(`${url}/v1/force-leave/db?prune=true`, post);
+  expect(await available(url)).toEqual(['serf_service_available{service="web"} 1']);
+});
+
+test("the history keeps the output of a failed check after the service has recovered", async () => {
+  const script = join(await sandbox.folder(), "check");
+  await writeFile(script, "true");
+  const { startJoin, url } = await startWatched();
+  const check = { command: `sh ${script}`, interval: "200ms" };
+  await startAgent("web-2", { startJoin, services: [{ name: "api", port: 9000, check }] });
+  const find = async (text: string) => (await askJson(`${url}/v1/history?text=${text}`)).entries;
+  await expect.poll(() => available(url), soon).toEqual(['serf_service_available{service="api"} 1']);
+  await writeFile(script, "echo starting; echo too many clients; exit 2");
+  await expect.poll(() => find("too many clients"), soon).toHaveLength(1);
+  await writeFile(script, "true");
+  await expect.poll(() => available(url), soon).toEqual(['serf_service_available{service="api"} 1']);
+  expect(await find("api on web-2 is down")).toMatchObject([
+    {
+      event: {
+        kind: "member-update",
+        tagChanges: [{ tag: "svc.api", from: "9000:up", to: "9000:down" }],
+        checks: [{ member: "web-2", name: "api", output: expect.stringContaining("starting\ntoo many clients") }],
+      },
+    },
+  ]);
+});
+
+test("the targets for Prometheus have unhealthy, failed and missing members, but none that left", async () => {
+  const dataDirectory = await sandbox.folder();
+  const api = { "svc.api": "9000" };
+  const sick = member("one", "alive", { "svc.api": "9000:down", "svc.db": "5432", "a-b": "c" });
+  const listed = [sick, member("two", "failed", api), member("gone", "left", api)];
+  await (await serveDashboard({ dataDirectory }, agentWith(...listed, member("three", "alive", api)))).close();
+  const { url } = await serveDashboard({ dataDirectory }, agentWith(...listed));
+  expect(await askJson(`${url}/v1/http_sd?service=API`)).toMatchObject([
+    {
+      targets: ["127.0.0.1:9000"],
+      labels: { node: "one", __meta_serf_service: "api", __meta_serf_health: "down", __meta_serf_tag_a_b: "c" },
+    },
+    { labels: { __meta_serf_node: "two", __meta_serf_status: "failed" } },
+    { labels: { __meta_serf_node: "three", __meta_serf_status: "missing" } },
+  ]);
+  expect(await askJson(`${url}/v1/http_sd`)).toHaveLength(4);
+  expect(await askJson(`${url}/v1/http_sd?service=web`)).toEqual([]);
 });

@@ -15,6 +15,7 @@ import { servicesOf } from "../../src/base/services.ts";
 import { decodeText } from "../../src/base/text-encoding.ts";
 import { historyRecord } from "../../src/dashboard/history/history.ts";
 import { parseRecords } from "../../src/dashboard/history/record-file.ts";
+import { readOutput } from "../../src/dashboard/page/output.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
 import { includesIn } from "../../src/plugins/nginx/own-master.ts";
 import { readWrittenServers } from "../../src/plugins/shared/written-servers.ts";
@@ -160,6 +161,15 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: (input) => parseRecords(input, historyRecord),
     isRefusal: (result) => result === undefined,
     resultBytesMax: (bytes) => 2000 + 300 * bytes,
+  },
+  "coloured-output": {
+    ...shortText,
+    seeds: ["a\x1b[1;31m\x1b[Kb\r\n\x1b(B\x1b[m\u202e", "\x1b[38;5;200;48;2;1;2;3mc\x1b[38:5:1m\x1b[2J"].map(
+      utf8Encode,
+    ),
+    decode: (input) => readOutput(utf8Decode(input)),
+    isRefusal: (parts) => (parts as unknown[]).length < 2,
+    resultBytesMax: (bytes) => 1000 + 100 * bytes,
   },
   snapshot: {
     ...shortText,

@@ -99,3 +99,29 @@ test("a damaged line in the history is reported as dropped events", () => {
   expect(times(history)).toEqual([1]);
   expect(history.droppedMs({})).toBeGreaterThan(1);
 });
+
+const checks = [{ member: "a", name: "api", result: "exit code 2", output: "too many clients" }];
+
+test("checks that are added to an event are saved with it, and keep its place", () => {
+  const history = open();
+  const event = { timeMs: 1, kind: "member-update", members: [member("a", "alive")] } as const;
+  const number = history.add("health", event);
+  history.add("health", { ...event, timeMs: 2 });
+  history.amend(number, { ...event, checks });
+  for (const one of [history, open()]) {
+    expect(times(one)).toEqual([2, 1]);
+    expect(times(one, { text: "too many" })).toEqual([1]);
+  }
+});
+
+test("a history of version 0.4.0 opens whole, and is found by new and by former words", () => {
+  const members = [{ ...member("web-2", "alive"), tags: { "svc.api": "9000:down" } }];
+  const tagChanges = [{ tag: "svc.api", from: "9000:up", to: "9000:down" }];
+  const record = JSON.stringify({ number: 1, event: { timeMs: 1, kind: "member-update", members, tagChanges } });
+  const text = `{"format":"serf-dashboard","version":1}\n{"droppedMs":0}\n${record}\n`;
+  writeFileSync(join(folder, "history-health.ndjson"), text);
+  const history = open();
+  expect(history.droppedMs({})).toBeUndefined();
+  for (const text of ["api on web-2 is down", "changed tags: svc.api 9000:up"])
+    expect(history.find({ text }).map(({ json }) => json)).toEqual([record]);
+});

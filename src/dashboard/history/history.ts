@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { toJson } from "../json.ts";
-import { type ClusterEvent, describeEvent, membersIn } from "../page/cluster-event.ts";
+import { type ClusterEvent, describeEvent, isMemberEvent, membersIn, toSentence } from "../page/cluster-event.ts";
+import { listTagChanges } from "../page/tag-changes.ts";
 import { historyEvent } from "../schemas.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
@@ -22,7 +23,7 @@ export interface HistoryChoice {
   readonly topic?: readonly Topic[] | undefined;
   readonly kind?: readonly string[] | undefined;
   readonly member?: string | undefined;
-  /** In a name, a payload or a description, in any letter case. */
+  /** In a name, a payload, a description or the output of a check, in any letter case. */
   readonly text?: string | undefined;
 }
 
@@ -55,6 +56,7 @@ export class History {
   private readonly logs = new Map<Topic, TopicLog>();
   private readonly limits: typeof historyLimits;
   private lastNumber = 0;
+  private amendments = 0;
 
   constructor(directory?: DataDirectory, limits = historyLimits) {
     this.limits = limits;
@@ -75,9 +77,25 @@ export class History {
     }
   }
 
-  add(topic: Topic, event: ClusterEvent): void {
+  /** Another number after each change of an event. */
+  get revision(): number {
+    return this.amendments;
+  }
+
+  /** Returns the number of the event. */
+  add(topic: Topic, event: ClusterEvent): number {
     const log = this.logs.get(topic)!;
-    const { json } = this.keep(log, this.lastNumber + 1, event);
+    const { json, number } = this.keep(log, this.lastNumber + 1, event);
+    log.file?.append(json);
+    return number;
+  }
+
+  /** Replaces an event, unless it was dropped. Its file gets a second record with the same number. */
+  amend(number: number, event: ClusterEvent): void {
+    const log = [...this.logs.values()].find(({ entries }) => entries.some((entry) => entry.number === number));
+    if (log === undefined) return;
+    const { json } = this.keep(log, number, event);
+    this.amendments += 1;
     log.file?.append(json);
   }
 
@@ -118,18 +136,29 @@ export class History {
   }
 
   private keep(log: TopicLog, number: number, event: ClusterEvent): Entry {
-    const { names, payload = "", text } = describeEvent(event);
-    const words = [...names, text, payload].join("\n").toLowerCase();
+    const words = wordsOf(event).join("\n").toLowerCase();
     const { kind, timeMs } = event;
     const entry = { number, timeMs, kind, members: membersIn(event), words, json: toJson({ number, event }) };
     this.lastNumber = Math.max(this.lastNumber, number);
-    log.entries.push(entry);
+    const place = log.entries.findLastIndex((one) => one.number < number) + 1;
+    const [old] = log.entries.splice(place, Number(log.entries[place]?.number === number), entry);
+    log.bytes -= Buffer.byteLength(old?.json ?? "");
     log.bytes += Buffer.byteLength(entry.json);
     // A tenth at once, because each drop moves all other entries.
     const { topicBytesMax } = this.limits;
     if (log.bytes > topicBytesMax) dropWhile(log, () => log.bytes > 0.9 * topicBytesMax);
     return entry;
   }
+}
+
+/** A search also finds the tags behind a sentence. */
+function wordsOf(event: ClusterEvent): readonly string[] {
+  const described = describeEvent(event);
+  const words = [toSentence(described), described.payload ?? ""];
+  if (!isMemberEvent(event)) return words;
+  const { checks = [], kind, tagChanges } = event;
+  if (tagChanges) words.push(`${kind === "member-update" ? "changed tags: " : ""}${listTagChanges(tagChanges)}`);
+  return [...words, ...checks.flatMap(({ name, output = "", result }) => [name, result, output])];
 }
 
 function dropWhile(log: TopicLog, isDropped: (oldest: Entry) => boolean): void {

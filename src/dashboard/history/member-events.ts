@@ -1,23 +1,24 @@
 import type { AppliedChange } from "../member-map.ts";
-import type { ClusterEvent, TagChange } from "../page/cluster-event.ts";
+import type { MemberEvent } from "../page/cluster-event.ts";
 import { describeFailing, type Member } from "../page/member.ts";
+import { explainTagChanges, type TagChange } from "../page/tag-changes.ts";
 import type { Topic } from "./history.ts";
 
 /** Members in one event. A larger change takes several. */
 const membersMax = 100;
 
-/** Divides a change into events whose members have the same topic and the same changes of tags. */
+/** Divides a change into events whose members have the same topic and the same changes of tags, with one meaning. */
 export function memberEvents(
   { before, kind, members }: AppliedChange,
   timeMs: number,
-): (readonly [Topic, ClusterEvent])[] {
-  const events: (readonly [Topic, ClusterEvent])[] = [];
+): (readonly [Topic, MemberEvent])[] {
+  const events: (readonly [Topic, MemberEvent])[] = [];
   const open = new Map<string, Member[]>();
   for (const member of members) {
     const old = before.get(member.name);
     const topic = topicOf(old ?? member, member);
     const tagChanges = compareTags(old?.tags ?? member.tags, member.tags);
-    const key = JSON.stringify([topic, tagChanges]);
+    const key = JSON.stringify([topic, tagChanges, explainTagChanges(member.tags, tagChanges)]);
     let group = open.get(key);
     if (group === undefined || group.length === membersMax) {
       group = [];

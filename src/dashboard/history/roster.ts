@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import type { MemberChange } from "../member-map.ts";
 import type { Member } from "../page/member.ts";
+import { groupServices } from "../page/services.ts";
 import { member as memberSchema } from "../schemas.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
@@ -13,7 +14,7 @@ const record = v.object({ set: v.array(memberSchema), remove: v.array(v.string()
 /**
  * The members that the cluster should have. An agent that restarts learns only of living members, so its list would
  * make an outage look well. A failed member that it has forgotten stays failed here. One that was alive is "missing":
- * it may have failed or left meanwhile.
+ * it may have failed or left meanwhile. One that left is kept only if a service has no other member.
  */
 export class Roster {
   private readonly members = new Map<string, Member>();
@@ -34,7 +35,9 @@ export class Roster {
 
   /** The missing members, and the failed ones that the agent has forgotten. */
   get unlisted(): readonly Member[] {
-    return [...this.members.values()].filter(({ unlistedSinceMs }) => unlistedSinceMs !== undefined);
+    return [...this.members.values()].filter(
+      ({ status, unlistedSinceMs }) => unlistedSinceMs !== undefined && status !== "left",
+    );
   }
 
   note({ kind, members }: MemberChange): void {
@@ -46,17 +49,20 @@ export class Roster {
       );
   }
 
-  /** Returns the agent's list with the failed members that it has forgotten. */
+  /** Returns the agent's list with the failed and left members that are kept for it. */
   complete(list: readonly Member[], mayHaveRestarted: boolean, nowMs: number): readonly Member[] {
     const listed = new Set(list.map(({ name }) => name));
     const absent = () => [...this.members.values()].filter(({ name }) => !listed.has(name));
+    const lastProviders = new Set(
+      mayHaveRestarted ? groupServices([...this.members.values()]).flatMap(({ left }) => left) : [],
+    );
     const forgotten: Member[] = [];
     const gone: string[] = [];
     for (const member of absent()) {
       const { name, status, unlistedSinceMs } = member;
       if (unlistedSinceMs !== undefined) {
         if (nowMs - unlistedSinceMs > unlistedMsMax) gone.push(name);
-      } else if (mayHaveRestarted && (status === "alive" || status === "failed"))
+      } else if (mayHaveRestarted && (status === "alive" || status === "failed" || lastProviders.has(member)))
         forgotten.push({ ...member, unlistedSinceMs: nowMs });
       else gone.push(name);
     }
@@ -87,5 +93,5 @@ export class Roster {
 }
 
 function isMissing(member: Member | undefined): boolean {
-  return member?.unlistedSinceMs !== undefined && member.status !== "failed";
+  return member?.unlistedSinceMs !== undefined && member.status === "alive";
 }

@@ -1,10 +1,12 @@
 import type { MemberFailure } from "../../base/member-failure.ts";
+import type { CheckView } from "../../rpc/checks.ts";
 import type { Member } from "./member.ts";
 import type { Run } from "./run.ts";
+import { explainTagChanges, type TagChange } from "./tag-changes.ts";
 
 /** What `GET /v1/events` sends. Only the history has the kinds "failure" and "run". */
 export type ClusterEvent = { readonly timeMs: number } & (
-  | { readonly kind: MemberEventKind; readonly members: readonly Member[]; readonly tagChanges?: readonly TagChange[] }
+  | MemberEvent
   | {
       readonly kind: "user" | "query";
       readonly name: string;
@@ -18,11 +20,18 @@ export type ClusterEvent = { readonly timeMs: number } & (
   | ({ readonly kind: "run"; readonly summary: string } & Pick<Run, "id" | "name" | "state">)
 );
 
-/** A change that all members of an event have. A new tag has no `from`, and a removed one no `to`. */
-export interface TagChange {
-  readonly tag: string;
-  readonly from?: string;
-  readonly to?: string;
+export interface MemberEvent {
+  readonly timeMs: number;
+  readonly kind: MemberEventKind;
+  readonly members: readonly Member[];
+  readonly tagChanges?: readonly TagChange[];
+  /** Only in the history. They arrive a moment after the event. */
+  readonly checks?: readonly FailedCheck[];
+}
+
+/** Why a check of a member began to fail. */
+export interface FailedCheck extends Pick<CheckView, "name" | "result" | "output"> {
+  readonly member: string;
 }
 
 export type MemberEventKind =
@@ -41,7 +50,7 @@ export interface LogEntry {
 }
 
 /** True for an event about members. */
-export function isMemberEvent(event: ClusterEvent): event is Extract<ClusterEvent, { members: readonly Member[] }> {
+export function isMemberEvent(event: ClusterEvent): event is MemberEvent {
   return "members" in event;
 }
 
@@ -51,13 +60,10 @@ export function membersIn(event: ClusterEvent): readonly string[] {
   return event.kind === "failure" ? [event.name] : [];
 }
 
-function describeTagChange({ from, tag, to }: TagChange): string {
-  if (from === undefined) return `${tag}=${to} added`;
-  return to === undefined ? `${tag}=${from} removed` : `${tag} ${from} → ${to}`;
-}
-
 /** An event in words: who, and what happened. */
 export interface EventText {
+  /** The words before the names: "api on ". */
+  readonly lead?: string;
   readonly names: readonly string[];
   readonly text: string;
   readonly payload?: string;
@@ -89,20 +95,35 @@ export function describeEvent(event: ClusterEvent): EventText {
       return { names: [event.name], text: describeFailure(event.failure) };
     case "run":
       return { names: [event.name], text: event.state === "running" ? "run started" : `run ended: ${event.summary}` };
-    default: {
-      const changes = event.tagChanges?.map(describeTagChange).join(", ") ?? "";
-      const text = describeChange(event.kind, event.members, changes !== "");
-      return { names: event.members.map(({ name }) => name), text: changes === "" ? text : `${text}: ${changes}` };
-    }
+    default:
+      return describeMemberEvent(event);
   }
 }
 
-function describeChange(kind: MemberEventKind, members: readonly Member[], hasTagChanges: boolean): string {
+/** "api on web-2 is down" */
+export function toSentence({ lead = "", names, text }: EventText): string {
+  return `${lead}${names.join(", ")} ${text}`;
+}
+
+function describeMemberEvent({ kind, members, tagChanges = [] }: MemberEvent): EventText {
+  const names = members.map(({ name }) => name);
+  const statements = explainTagChanges(members[0]?.tags ?? {}, tagChanges);
+  const [first, ...others] =
+    kind === "member-update" && statements.length > 0
+      ? statements
+      : [{ services: [], text: describeChange(kind, members) }, ...statements];
+  const { services, text } = first!;
+  const texts = [text, ...others.map((one) => `${one.services.join(", ")} ${one.text}`.trimStart())];
+  return { ...(services.length > 0 && { lead: `${services.join(", ")} on ` }), names, text: texts.join("; ") };
+}
+
+function describeChange(kind: MemberEventKind, members: readonly Member[]): string {
   if (kind === "member-suspicion") return describeSuspicion(members);
-  if (kind !== "member-update" || hasTagChanges) return memberTexts[kind];
-  return members.every(({ unlistedSinceMs }) => unlistedSinceMs !== undefined)
+  if (kind !== "member-update") return memberTexts[kind];
+  if (members.some(({ unlistedSinceMs }) => unlistedSinceMs === undefined)) return "changed";
+  return members.every(({ status }) => status === "failed")
     ? "still failed after a restart"
-    : "changed";
+    : "not listed after a restart";
 }
 
 function describeFailure({ accusers, cause, declaredBy }: MemberFailure): string {
@@ -118,10 +139,12 @@ function describeSuspicion([first]: readonly Member[]): string {
 
 /** Reduces events about several members to one of them. */
 export function historyOf(entries: readonly LogEntry[], name: string): readonly LogEntry[] {
-  return entries.map(({ event, number }) => ({
-    number,
-    event: isMemberEvent(event) ? { ...event, members: event.members.filter((one) => one.name === name) } : event,
-  }));
+  return entries.map(({ event, number }) => {
+    if (!isMemberEvent(event)) return { number, event };
+    const members = event.members.filter((one) => one.name === name);
+    const checks = event.checks?.filter((one) => one.member === name);
+    return { number, event: { ...event, members, ...(checks && { checks }) } };
+  });
 }
 
 /** When members last failed, by name. Members whose failure is older than the entries are absent. */

@@ -1,5 +1,7 @@
 /** The `serf` command lines that do the same as the page. */
 
+import { disturbing } from "./disturbing.ts";
+
 const rpcAddressDefault = "127.0.0.1:7373";
 
 export interface EventToSend {
@@ -47,8 +49,8 @@ function targetFlags({ nodes, tags, timeout }: QueryToSend, rpcAddress: string):
   ];
 }
 
-export function forceLeaveCommand(name: string, rpcAddress: string): string {
-  return commandLine(["force-leave", ...rpcFlag(rpcAddress)], [name]);
+export function forceLeaveCommand(name: string, rpcAddress: string, prune = false): string {
+  return commandLine(["force-leave", ...rpcFlag(rpcAddress), ...(prune ? ["-prune"] : [])], [name]);
 }
 
 function rpcFlag(address: string): readonly string[] {
@@ -64,5 +66,11 @@ function commandLine(flags: readonly string[], args: readonly string[]): string 
 
 /** Quotes for a POSIX shell what it would change. */
 function quote(word: string): string {
-  return /^[\w.,:/=@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return /^[\w.,:/=@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''").replace(disturbing, spell)}'`;
+}
+
+/** A terminal would obey a pasted control character, also between quotes. */
+function spell(character: string): string {
+  const bytes = Array.from(new TextEncoder().encode(character), (byte) => `\\${byte.toString(8)}`);
+  return `'"$(printf '${bytes.join("")}')"'`;
 }

@@ -1,5 +1,5 @@
 import type { ServiceHealth, ServiceInstance } from "../../base/service-instance.ts";
-import { isAvailable, listServices } from "../../base/services.ts";
+import { isAvailable, listServices, servicesOf } from "../../base/services.ts";
 import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */
@@ -8,6 +8,8 @@ export interface Service {
   readonly instances: readonly ServiceInstance[];
   /** How many of them take requests. */
   readonly available: number;
+  /** The members that provided it until they left. Empty while it has an instance. */
+  readonly left: readonly Member[];
 }
 
 /** The shape and colour of each health, the worst first. */
@@ -21,7 +23,7 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
   unchecked: "alive",
 };
 
-/** The services with the smallest share of available instances first. */
+/** The services with the smallest share of available instances first. Those whose members have all left are included. */
 export function groupServices(members: readonly Member[]): readonly Service[] {
   const groups = new Map<string, ServiceInstance[]>();
   for (const instance of listServices(members)) {
@@ -29,7 +31,16 @@ export function groupServices(members: readonly Member[]): readonly Service[] {
     if (group === undefined) groups.set(instance.service, [instance]);
     else group.push(instance);
   }
-  return [...groups]
-    .map(([name, instances]) => ({ name, instances, available: instances.filter(isAvailable).length }))
+  const deserted = new Map<string, Member[]>();
+  for (const member of members.filter(({ status }) => status === "left")) {
+    for (const { service } of servicesOf({ ...member, status: "leaving" })) {
+      if (groups.has(service)) continue;
+      if (deserted.has(service)) deserted.get(service)!.push(member);
+      else deserted.set(service, [member]);
+    }
+  }
+  const provided = [...groups]
+    .map(([name, instances]) => ({ name, instances, available: instances.filter(isAvailable).length, left: [] }))
     .sort((one, other) => one.available / one.instances.length - other.available / other.instances.length);
+  return [...[...deserted].map(([name, left]) => ({ name, instances: [], available: 0, left })), ...provided];
 }

@@ -24,3 +24,9 @@ test("the headline is not green with missing members, or if the list is in doubt
   expect(judgeCluster([alive(up)], 2)).toMatchObject({ state: "suspected", text: "2 members are missing" });
   expect(judgeCluster([alive(up)], 0, "not joined")).toMatchObject({ state: "suspected", more: "not joined" });
 });
+
+test("a service is unavailable if all its members have left, but not if one remains", () => {
+  const left = { ...alive(up), name: "b", status: "left" };
+  expect(judgeCluster([alive({}), left], 0)).toMatchObject({ state: "failed", text: "The service api is unavailable" });
+  expect(judgeCluster([alive(up), left], 0).state).toBe("alive");
+});

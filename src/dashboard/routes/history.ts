@@ -11,7 +11,7 @@ export const listHistory = defineRoute({
   method: "GET",
   path: "/v1/history",
   summary: "List past events, the newest first",
-  description: `Each topic keeps ${historyLimits.topicBytesMax / 1e6} MB for ${historyLimits.ageMsMax / 86_400_000} days, so routine events do not push out failures. \`limit\` is ${limitDefault} by default. For more, give the last \`number\` as \`before\`.`,
+  description: `Each topic keeps ${historyLimits.topicBytesMax / 1e6} MB for ${historyLimits.ageMsMax / 86_400_000} days, so routine events do not push out failures. \`limit\` is ${limitDefault} by default. For more, give the last \`number\` as \`before\`. If a check begins to fail, its event gets \`checks\` with the result and the end of the output.`,
   query: {
     since: v.optional(time),
     until: v.optional(time),
@@ -37,7 +37,8 @@ export const listHistory = defineRoute({
     const found = history.find(choice);
     const head = toJson({ more: found.length > limit, droppedMs: history.droppedMs(choice) });
     const rows = found.slice(0, limit).map(({ json }, i) => (i === 0 ? json : `,${json}`));
-    const headers = { ETag: `W/"${epoch}-${found[0]?.number}-${found.length}"`, "Cache-Control": "private, no-cache" };
+    const etag = `W/"${epoch}-${found[0]?.number}-${found.length}-${history.revision}"`;
+    const headers = { ETag: etag, "Cache-Control": "private, no-cache" };
     return { type: "application/json", headers, body: [`${head.slice(0, -1)},"entries":[`, ...rows, "]}"] };
   },
 });

@@ -81,8 +81,8 @@ export async function sendEvent({ coalesce, name, payload }: EventToSend): Promi
   await request(`/v1/events/${encodeURIComponent(name)}?coalesce=${coalesce}`, { method: "POST", body: payload });
 }
 
-export async function forceLeave(name: string): Promise<void> {
-  await request(`/v1/force-leave/${encodeURIComponent(name)}`, { method: "POST" });
+export async function forceLeave(name: string, prune = false): Promise<void> {
+  await request(`/v1/force-leave/${encodeURIComponent(name)}${prune ? "?prune=true" : ""}`, { method: "POST" });
 }
 
 /** Sends a query. The answers come one by one until the time is up. */

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef } from "preact/hooks";
+import { escapeDisturbing } from "../disturbing.ts";
 import { judgeCluster, type Verdict } from "../verdict.ts";
 import type { Connection } from "./connection.ts";
 import { DoctorPage } from "./doctor-page.tsx";
@@ -41,7 +42,7 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   useEffect(() => {
     // Seen while the page is in the background.
-    document.title = `${alarm}${title} · Serf`;
+    document.title = escapeDisturbing(`${alarm}${title} · Serf`);
   }, [alarm, title]);
   useEffect(() => {
     // Screen readers continue with the new view.
@@ -88,7 +89,8 @@ interface ViewProps {
 function View({ connection, name, parts, verdict, view }: ViewProps): JSX.Element {
   if (view === "") return <Overview verdict={verdict} connection={connection} parts={parts} />;
   if (view === "events") return <EventsPage connection={connection} parts={parts} />;
-  if (view === "services") return <ServicesPage members={connection.view.members} name={name} />;
+  if (view === "services")
+    return <ServicesPage agent={connection.agent} members={connection.view.members} name={name} />;
   if (view === "runs")
     return name === undefined ? (
       <RunsPage agent={connection.agent} />

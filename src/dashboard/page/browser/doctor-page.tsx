@@ -5,6 +5,7 @@ import { clockTime } from "../format.ts";
 import type { Verdict } from "../verdict.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import { MemberLinks } from "./member-link.tsx";
+import { Output } from "./output-view.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
 const verdictStates = { healthy: "alive", incomplete: "suspected", problems: "failed" } as const;
@@ -55,7 +56,7 @@ function FindingView({
         <StateMark state={severityStates[severity]} label={`${severity}:`} /> {title}
       </h2>
       <MemberLinks names={members} />
-      {evidence.length > 0 && <pre>{evidence.join("\n")}</pre>}
+      {evidence.length > 0 && <Output text={evidence.join("\n")} />}
       <p class="text">{remedy}</p>
     </article>
   );

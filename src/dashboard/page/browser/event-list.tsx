@@ -1,9 +1,11 @@
 import type { JSX } from "preact";
-import { type ClusterEvent, describeEvent, isMemberEvent, type LogEntry } from "../cluster-event.ts";
+import { type ClusterEvent, describeEvent, type FailedCheck, isMemberEvent, type LogEntry } from "../cluster-event.ts";
+import { escapeDisturbing } from "../disturbing.ts";
 import { stateOf } from "../member.ts";
 import { runStates } from "../run.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
+import { Output } from "./output-view.tsx";
 import { linkTo } from "./place.ts";
 import { StateShape } from "./state-mark.tsx";
 
@@ -34,13 +36,14 @@ export function EventList({ entries, hasAges = false, isFiltered = false }: Even
 
 function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge: boolean }): JSX.Element {
   const { event } = entry;
-  const { names, payload, text } = describeEvent(event);
+  const { lead, names, payload, text } = describeEvent(event);
   const rest = names.length - namesMax;
   return (
     <li>
       <Moment timeMs={event.timeMs} isAge={hasAge} />
       <EventShape event={event} />
       <span class="what text">
+        {lead}
         {isMemberEvent(event) || event.kind === "failure"
           ? names.slice(0, namesMax).map((name, i) => (
               <span key={name}>
@@ -54,10 +57,19 @@ function EventRow({ entry, hasAge }: { readonly entry: LogEntry; readonly hasAge
               </strong>
             ))}
         {rest > 0 && ` and ${rest} more`} {text}
-        {payload && <code>{payload}</code>}
+        {payload && <Output as="code" text={payload} />}
+        {isMemberEvent(event) &&
+          event.checks
+            ?.slice(0, namesMax)
+            .map((check, i) => <Output key={i} as="code" text={describeCheck(check, names.length > 1)} />)}
       </span>
     </li>
   );
+}
+
+function describeCheck({ member, name, output = "", result }: FailedCheck, namesMember: boolean): string {
+  // The reset keeps a colour of the result out of the output.
+  return `${escapeDisturbing(namesMember ? `${name} on ${member}` : name)}: ${result}\x1b[m${output && `\n${output}`}`;
 }
 
 function EventShape({ event }: { readonly event: ClusterEvent }): JSX.Element {

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Shown, useAnswer } from "./answer.tsx";
 import { getRecords } from "./api.ts";
+import { Coloured } from "./output-view.tsx";
 import { useRows } from "./rows.tsx";
 
 const levels = { debug: "All lines", info: "Without debug lines", warn: "Warnings and errors", err: "Errors" };
@@ -45,7 +46,9 @@ export function LogPage({ wanted }: { readonly wanted: string }): JSX.Element {
             {lines.length === 0 && <li class="muted">No line matches.</li>}
             {lines.map(({ data }, i) => (
               <li key={i} class={colours[data.level]}>
-                <code class="text">{data.line}</code>
+                <code class="text">
+                  <Coloured text={data.line} />
+                </code>
               </li>
             ))}
           </ol>

@@ -57,7 +57,9 @@ export function MapPage({ members, parts }: MapPageProps): JSX.Element {
                   }
                 >
                   {tags.map((one) => (
-                    <option key={one}>{one}</option>
+                    <option key={one} value={one}>
+                      {one}
+                    </option>
                   ))}
                 </select>
               </label>

@@ -9,6 +9,7 @@ import { Shown, useAnswer } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
+import { Output } from "./output-view.tsx";
 import { Instances } from "./services-page.tsx";
 import { StateMark } from "./state-mark.tsx";
 
@@ -118,8 +119,8 @@ function Checks({ name }: { readonly name: string }): JSX.Element {
                       </>
                     )}
                   </span>
-                  {check.result !== "" && <pre>{check.result}</pre>}
-                  {check.output !== undefined && <pre>{check.output}</pre>}
+                  {check.result !== "" && <Output text={check.result} />}
+                  {check.output !== undefined && <Output text={check.output} />}
                 </li>
               ))}
             </ul>

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { count } from "../format.ts";
 import type { QueryLine } from "./api.ts";
 import { MemberLink, MemberLinks } from "./member-link.tsx";
+import { Output } from "./output-view.tsx";
 
 /** The answers to a query so far. */
 export function QueryAnswers({ lines }: { readonly lines: readonly QueryLine[] }): JSX.Element {
@@ -23,7 +24,7 @@ export function QueryAnswers({ lines }: { readonly lines: readonly QueryLine[] }
         {responses.map(({ from, payload }, i) => (
           <li key={`${i} ${from}`}>
             <MemberLink name={from} />
-            <code class="text">{payload}</code>
+            <Output as="code" text={payload} />
           </li>
         ))}
       </ol>

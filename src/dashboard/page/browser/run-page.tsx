@@ -5,6 +5,7 @@ import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";
 import { type AgentInfo, stopRun } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
+import { Output } from "./output-view.tsx";
 import { useRows } from "./rows.tsx";
 import { Headline, StateMark } from "./state-mark.tsx";
 
@@ -41,7 +42,7 @@ function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boo
               <MemberLink name={row.node} /> {row.reason}
             </span>
             <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
-            {row.output !== "" && <pre>{`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`}</pre>}
+            {row.output !== "" && <Output text={`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`} />}
           </li>
         ))}
       </ul>

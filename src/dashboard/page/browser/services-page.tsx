@@ -4,8 +4,10 @@ import { formatEndpoint } from "../../../base/address.ts";
 import type { ServiceInstance } from "../../../base/service-instance.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
+import type { AgentInfo } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
+import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
 import { StateMark } from "./state-mark.tsx";
 
@@ -14,12 +16,13 @@ const collator = new Intl.Collator("en", { numeric: true });
 
 interface ServicesPageProps {
   readonly members: readonly Member[];
+  readonly agent: AgentInfo | undefined;
   /** Shows only this service. */
   readonly name: string | undefined;
 }
 
 /** Which members provide each service, those in trouble first. */
-export function ServicesPage({ members, name }: ServicesPageProps): JSX.Element {
+export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.Element {
   const all = useMemo(() => groupServices(members), [members]);
   const [services, more] = useRows(name === undefined ? all : all.filter((one) => one.name === name), 30);
   return (
@@ -36,7 +39,11 @@ export function ServicesPage({ members, name }: ServicesPageProps): JSX.Element 
             <h2 class="above">
               <ServiceLink name={service.name} /> <Availability service={service} />
             </h2>
-            <Instances instances={service.instances} atFirst={name === undefined ? 8 : 100} />
+            {service.left.length > 0 ? (
+              <RetireService service={service} agent={agent} />
+            ) : (
+              <Instances instances={service.instances} atFirst={name === undefined ? 8 : 100} />
+            )}
           </section>
         ))}
       </div>
@@ -108,6 +115,7 @@ function ServiceLink({ name }: { readonly name: string }): JSX.Element {
 }
 
 function Availability({ service: { available, instances } }: { readonly service: Service }): JSX.Element {
+  if (instances.length === 0) return <StateMark state="failed" label="Unavailable" />;
   const state = available === 0 ? "failed" : available < instances.length ? "suspected" : "alive";
   return (
     <StateMark

@@ -30,7 +30,9 @@ export function TagTable({ members, wanted }: TagTableProps): JSX.Element | null
           Members by{" "}
           <select value={tag} onChange={choose}>
             {tags.map((one) => (
-              <option key={one}>{one}</option>
+              <option key={one} value={one}>
+                {one}
+              </option>
             ))}
           </select>
         </label>

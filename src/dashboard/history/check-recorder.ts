@@ -1,0 +1,56 @@
+import type { ClusterWatch } from "../cluster-watch.ts";
+import type { ConnectionPool } from "../connection-pool.ts";
+import type { FailedCheck, MemberEvent } from "../page/cluster-event.ts";
+import type { Member } from "../page/member.ts";
+import { newlyFailing } from "../page/tag-changes.ts";
+
+/** Each call takes a connection. If more members fail at once, the history has the reasons of the first. */
+const callsAtOnceMax = 16;
+const callMsMax = 6_000;
+/** Members choose what they answer, and must not push the other events out of the history. */
+const checksMax = 4;
+const outputLengthMax = 2_000;
+const lineLengthMax = 300;
+
+/** Adds to the history why checks fail, because a member forgets that when they pass again. */
+export class CheckRecorder {
+  private readonly pool: Pick<ConnectionPool, "use">;
+  private readonly watch: Pick<ClusterWatch, "history" | "isSerfTs">;
+  private readonly closed: AbortSignal;
+  private calls = 0;
+
+  constructor(pool: CheckRecorder["pool"], watch: CheckRecorder["watch"], closed: AbortSignal) {
+    this.pool = pool;
+    this.watch = watch;
+    this.closed = closed;
+  }
+
+  /** Never rejects. */
+  async record(event: MemberEvent, number: number): Promise<void> {
+    const { kind, members, tagChanges = [] } = event;
+    if (!this.watch.isSerfTs || (kind !== "member-update" && kind !== "member-join")) return;
+    const asked = members.map((member) =>
+      this.ask(member, newlyFailing(member.tags, kind === "member-join" ? undefined : tagChanges)),
+    );
+    const checks = (await Promise.all(asked)).flat();
+    if (checks.length > 0 && !this.closed.aborted) this.watch.history.amend(number, { ...event, checks });
+  }
+
+  private async ask({ name: member, status }: Member, services: readonly string[]): Promise<readonly FailedCheck[]> {
+    if (status !== "alive" || services.length === 0 || this.calls >= callsAtOnceMax) return [];
+    this.calls += 1;
+    const checks = await this.pool
+      .use(AbortSignal.timeout(callMsMax), (client) => client.checks(member))
+      .catch(() => []);
+    this.calls -= 1;
+    return checks
+      .filter(({ service, state }) => state === "down" && services.includes(service))
+      .slice(0, checksMax)
+      .map(({ name, output, result }) => ({
+        member,
+        name: name.slice(0, lineLengthMax),
+        result: result.slice(0, lineLengthMax),
+        ...(output && { output: output.length > outputLengthMax ? `…${output.slice(-outputLengthMax)}` : output }),
+      }));
+  }
+}

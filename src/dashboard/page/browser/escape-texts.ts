@@ -1,0 +1,19 @@
+import { options } from "preact";
+import { escapeDisturbing } from "../disturbing.ts";
+
+/** The properties that people read. Values of fields and addresses of links stay exact. */
+const shown = ["children", "title", "aria-label"];
+
+/** Escapes control and direction characters in all that is drawn, so that no view can forget it. */
+export function escapeAllTexts(): void {
+  options.vnode = ({ props }) => {
+    if (typeof props !== "object") return;
+    const properties: Record<string, unknown> = props;
+    for (const name of shown) if (name in properties) properties[name] = escapeStrings(properties[name]);
+  };
+}
+
+function escapeStrings(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(escapeStrings);
+  return typeof value === "string" ? escapeDisturbing(value) : value;
+}

@@ -1,0 +1,31 @@
+import Anser from "anser";
+import { escapeDisturbing } from "./disturbing.ts";
+
+/** A piece of output in one style. Colours are "red, green, blue". */
+export interface OutputPart {
+  readonly text: string;
+  readonly colour?: string;
+  readonly background?: string;
+  /** Such as "bold". */
+  readonly decorations: readonly string[];
+}
+
+const esc = "\x1b";
+/** Styles, and what GCC (`[K`) and tput (`(B`) write beside them. */
+const sequences = new RegExp(`(${esc}(?:\\[[\\d;:]{0,60}m|\\[0?K|\\(B))`);
+/** The styles that the library reads. It can drop the text behind any other sequence. */
+const readable = /^.\[[\d;]*m$/;
+
+/** Reads the colours of a program's output (ANSI SGR). All other control characters become visible. */
+export function readOutput(output: string): readonly OutputPart[] {
+  const pieces = output
+    .replace(/\r\n?/g, "\n")
+    .split(sequences)
+    .map((piece, at) => (at % 2 === 0 ? escapeDisturbing(piece) : readable.test(piece) ? piece : ""));
+  return Anser.ansiToJson(pieces.join(""), { remove_empty: true }).map(({ bg, content, decorations, fg }) => ({
+    text: content,
+    ...(fg && { colour: fg }),
+    ...(bg && { background: bg }),
+    decorations,
+  }));
+}

@@ -1,0 +1,126 @@
+/** What a change of tags means: services, checks and maintenance travel in tags. */
+
+import type { ServiceInstance } from "../../base/service-instance.ts";
+import {
+  hasFailedCheck,
+  healthTag,
+  isCutOff,
+  isRestarting,
+  maintenanceOf,
+  maintenanceTag,
+  restartTag,
+  serviceNamesIn,
+  serviceOf,
+  unreachableTag,
+} from "../../base/services.ts";
+import type { Member } from "./member.ts";
+
+type Tags = Member["tags"];
+
+/** A change that all members of an event have. A new tag has no `from`, and a removed one no `to`. */
+export interface TagChange {
+  readonly tag: string;
+  readonly from?: string;
+  readonly to?: string;
+}
+
+/** "is down", of some services. Without services, of the member. */
+export interface Statement {
+  readonly services: readonly string[];
+  readonly text: string;
+}
+
+/** "role web → db, zone=a added" */
+export function listTagChanges(changes: readonly TagChange[]): string {
+  const describe = ({ from, tag, to }: TagChange): string => {
+    if (from === undefined) return `${tag}=${to} added`;
+    return to === undefined ? `${tag}=${from} removed` : `${tag} ${from} → ${to}`;
+  };
+  return changes.map(describe).join(", ");
+}
+
+/** Returns the most important statement first. `now` are the tags after the changes. */
+export function explainTagChanges(now: Tags, changes: readonly TagChange[]): readonly Statement[] {
+  const old = undo(now, changes);
+  const ofNode = explainNode(old, now);
+  const explained = new Set(ofNode.flatMap(({ tags }) => tags));
+  // Services that are down come first.
+  const groups = new Map<string, string[]>([["is down", []]]);
+  for (const change of changes) {
+    const [service] = serviceNamesIn({ [change.tag]: "" });
+    const text = service && explainService(instanceIn(change, change.from), instanceIn(change, change.to));
+    if (!text) continue;
+    explained.add(change.tag);
+    groups.set(text, [...(groups.get(text) ?? []), service]);
+  }
+  const rest = changes.filter(({ tag }) => !explained.has(tag));
+  return [
+    ...ofNode.map(({ text }) => ({ services: [], text })),
+    ...[...groups].flatMap(([text, services]) =>
+      services.length === 0 ? [] : { services, text: agree(text, services) },
+    ),
+    ...(rest.length === 0 ? [] : [{ services: [], text: `changed tags: ${listTagChanges(rest)}` }]),
+  ];
+}
+
+/** The services whose own checks fail now and did not before the changes. "" stands for the checks of the node. */
+export function newlyFailing(now: Tags, changes?: readonly TagChange[]): readonly string[] {
+  const failing = (tags: Tags): readonly string[] => [
+    ...(hasFailedCheck({ tags }) ? [""] : []),
+    ...Object.entries(tags).flatMap(([tag, value]) => {
+      const instance = instanceIn({ tag }, value);
+      return instance?.health === "down" ? [instance.service] : [];
+    }),
+  ];
+  const before = changes === undefined ? [] : failing(undo(now, changes));
+  return failing(now).filter((service) => !before.includes(service));
+}
+
+function undo(now: Tags, changes: readonly TagChange[]): Tags {
+  const tags = new Map(Object.entries(now));
+  for (const { from, tag } of changes) {
+    if (from === undefined) tags.delete(tag);
+    else tags.set(tag, from);
+  }
+  return Object.fromEntries(tags);
+}
+
+/** Each statement has the tags that it explains. Maintenance also sets the tags that older balancers obey. */
+function explainNode(
+  oldTags: Tags,
+  tags: Tags,
+): readonly { readonly text: string; readonly tags: readonly string[] }[] {
+  const [old, now] = [{ tags: oldTags }, { tags }];
+  const found: { text: string; tags: string[] }[] = [];
+  const add = (text: string, ...explained: string[]) => found.push({ text, tags: explained });
+  const reason = maintenanceOf(now);
+  if (reason !== maintenanceOf(old)) {
+    const text = reason === undefined ? "is out of maintenance" : `is in maintenance${reason && `: ${reason}`}`;
+    add(text, maintenanceTag, healthTag, "weight");
+  }
+  if (isCutOff(now) !== isCutOff(old))
+    add(isCutOff(now) ? "cannot be reached by any member" : "can be reached again", unreachableTag, healthTag);
+  if (hasFailedCheck(now) && !hasFailedCheck(old)) add("fails a check", healthTag);
+  if (hasFailedCheck(old) && tags[healthTag] === "up") add("passes its checks", healthTag);
+  if (isRestarting(now) !== isRestarting(old)) add(isRestarting(now) ? "restarts" : "has restarted", restartTag);
+  return found;
+}
+
+/** The service that one tag announces, with the verdict of its own check. */
+function instanceIn({ tag }: TagChange, value: string | undefined): ServiceInstance | undefined {
+  if (value === undefined) return undefined;
+  const tags = { [tag]: value };
+  const [service] = serviceNamesIn(tags);
+  return service === undefined ? undefined : serviceOf({ name: "", address: "", status: "alive", tags }, service);
+}
+
+/** Empty if the tag announced no service, before or after. */
+function explainService(old: ServiceInstance | undefined, now: ServiceInstance | undefined): string {
+  if (now === undefined) return old === undefined ? "" : "was removed";
+  if (old === undefined) return now.health === "unchecked" ? "was added" : `is ${now.health}`;
+  return `is ${now.health}${old.port === now.port ? "" : ` at port ${now.port}`}`;
+}
+
+function agree(text: string, services: readonly string[]): string {
+  return services.length === 1 ? text : text.replace(/^is/, "are").replace(/^was/, "were");
+}

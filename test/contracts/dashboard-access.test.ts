@@ -92,7 +92,7 @@ describe("with a token", () => {
     for (const url of urls) await askJson(`${url}/v1/members`, { headers: { Cookie: [...jar.values()].join("; ") } });
   });
 
-  test("the cookie of version 0.4.0 still logs a browser in", async () => {
+  test("the cookie of version 0.3.0 still logs a browser in", async () => {
     const { url } = await serveDashboard({ token: "s3cret" });
     const session = createHmac("sha256", "s3cret").update("serf dashboard").digest("base64url");
     await askJson(`${url}/v1/members`, { headers: { Cookie: `serf-dashboard=${session}` } });

@@ -143,7 +143,8 @@ withPeers(
     await see("Checks fail on 1 of 3 members");
     await page.locator(".troubled").getByText("eu/web-2").click();
     await page.locator("pre").getByText("503").waitFor();
-    await see(`svc.api ${apiPort}:up → ${apiPort}:down`);
+    await see("api on eu/web-2 is down");
+    await page.locator(".events code").getByText("503").first().waitFor();
 
     await agents[2]!.process.kill();
     await go("members/web-3");

@@ -114,7 +114,7 @@ test("checks that are added to an event are saved with it, and keep its place", 
   }
 });
 
-test("a history of version 0.4.0 opens whole, and is found by new and by former words", () => {
+test("a history of version 0.3.0 opens whole, and is found by new and by former words", () => {
   const members = [{ ...member("web-2", "alive"), tags: { "svc.api": "9000:down" } }];
   const tagChanges = [{ tag: "svc.api", from: "9000:up", to: "9000:down" }];
   const record = JSON.stringify({ number: 1, event: { timeMs: 1, kind: "member-update", members, tagChanges } });

@@ -6,7 +6,7 @@ import { getCookie, setCookie } from "hono/cookie";
 import { isLoopback } from "../exposure.ts";
 import { Problem } from "../problem.ts";
 
-/** The cookie of 0.4.0 and before. Browsers that have it stay logged in. */
+/** The cookie of 0.3.0 and before. Browsers that have it stay logged in. */
 const formerCookieName = "serf-dashboard";
 
 /** Refuses requests of other web sites, and recognizes clients with the token. */

@@ -28,13 +28,7 @@ export function RetireService({ agent, service: { left, name } }: RetireServiceP
         It is unavailable until they are forgotten, after 24 hours by default. To retire it now, remove them from the
         member list.
       </p>
-      {agent?.readOnly === false && (
-        <Action
-          label={`Retire ${name}`}
-          done="Sent. If the service stays, the agent is too old to remove members."
-          act={retire}
-        />
-      )}
+      {agent?.readOnly === false && <Action label={`Retire ${name}`} done="Sent." act={retire} />}
       {commands.length > 0 && <CommandLine text={commands.join("\n")} />}
     </div>
   );

@@ -16,13 +16,14 @@ import { Coordinates } from "./coordinates.ts";
 import type { Dashboard } from "./dashboard.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { checkExposure, readPublicUrl } from "./exposure.ts";
+import { CheckRecorder } from "./history/check-recorder.ts";
 import { DataDirectory } from "./history/data-directory.ts";
 import { Access } from "./http/access.ts";
 import { createListener } from "./http/app.ts";
 import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
-import { Runs } from "./runs.ts";
+import { ServedRuns } from "./served-runs.ts";
 
 export { readTls } from "./exposure.ts";
 
@@ -108,6 +109,8 @@ async function openDashboard(
   const coordinates = new Coordinates(cluster, watch.members);
   const diagnostics = new Diagnostics(pool, watch, closed);
   watch.onFailed = (names) => void diagnostics.recordFailures(names);
+  const checkRecorder = new CheckRecorder(pool, watch, closed);
+  watch.onMemberEvent = (event, number) => void checkRecorder.record(event, number);
   let warned: string | undefined;
   const keepUp = (): void => {
     watch.history.expire(Date.now());
@@ -136,7 +139,7 @@ async function openDashboard(
     readOnly,
     metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), directory),
     logs: new LogFeed(cluster),
-    runs: new Runs(cluster, watch, closed),
+    runs: new ServedRuns(cluster, watch, closed),
     epoch: randomBytes(4).toString("hex"),
   };
 }

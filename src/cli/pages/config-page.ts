@@ -37,6 +37,7 @@ ${exampleConfig}
 - In a directory, the agent reads the \`.json\` files in alphabetical order. It skips files that \`keyring_file\`,
   \`tags_file\` or \`snapshot_path\` names, and leftovers of editors (\`.#agent.json\`, \`._agent.json\`).
 - On SIGHUP, the agent applies changed options that are marked "Reloads". It lists others, which need a restart.
+- \`serf validate\`, with the flags of the agent, finds mistakes before a reload or a restart.
 
 ## Flags and environment variables
 

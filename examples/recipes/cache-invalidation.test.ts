@@ -5,7 +5,7 @@ import { followInvalidations, invalidate } from "./cache-invalidation.ts";
 
 const createCache = () => new Map(["x", "y", "z"].map((key) => [key, key]));
 
-test("an invalidated key is gone everywhere, the others stay", async () => {
+test("invalidating a key removes it from every member's cache and keeps the other keys", async () => {
   await using cluster = await createTestCluster({ nodes: 3 });
   const caches = cluster.nodes.map((node) => {
     const cache = createCache();
@@ -20,7 +20,7 @@ test("an invalidated key is gone everywhere, the others stay", async () => {
   );
 });
 
-test("a member that was cut off empties its cache when it is back", async () => {
+test("a member empties its cache when it returns from a partition", async () => {
   await using cluster = await createTestCluster({ nodes: 2 });
   const [a, b] = cluster.nodes;
   const cache = createCache();
@@ -33,7 +33,7 @@ test("a member that was cut off empties its cache when it is back", async () => 
   await cluster.until(() => a.member("node-2")?.status === "alive");
 });
 
-test("a reader that is too slow for the events empties its cache", async () => {
+test("a member that reads invalidation events too slowly empties its cache", async () => {
   await using cluster = await createTestCluster({ nodes: 1 });
   const [node] = cluster.nodes;
   const cache = createCache();

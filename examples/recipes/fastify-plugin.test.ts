@@ -4,7 +4,7 @@ import fastify from "fastify";
 import { createTestCluster } from "serf-ts/testing";
 import { serfPlugin } from "./fastify-plugin.ts";
 
-test("the service is ready when it has joined, and leaves when it closes", async () => {
+test("the Fastify service is ready once its node has joined, and leaves the cluster when it closes", async () => {
   await using cluster = await createTestCluster({ nodes: 1, time: "manual" });
   const [other] = cluster.nodes;
   const node = await cluster.createSerf({ nodeName: "web", join: cluster.addresses });

@@ -5,7 +5,7 @@ import { leaderOf, watchLeadership } from "./leader.ts";
 
 const tags = { role: "worker" };
 
-test("the next member by name leads when the leader fails", async () => {
+test("the next member by name becomes the leader when the leader fails", async () => {
   await using cluster = await createTestCluster({
     nodes: [{ nodeName: "a", tags }, { nodeName: "b", tags }, { nodeName: "0" }],
   });
@@ -18,7 +18,7 @@ test("the next member by name leads when the leader fails", async () => {
   assert.deepEqual(changes, [false, true]);
 });
 
-test("both halves of a partition have a leader, which is why this is not a lock", async () => {
+test("each half of a partition has its own leader until the partition heals", async () => {
   await using cluster = await createTestCluster({
     nodes: [
       { nodeName: "a", tags },

@@ -4,7 +4,7 @@ import { Registry } from "prom-client";
 import { createTestCluster } from "serf-ts/testing";
 import { createPrometheusMetrics } from "./prometheus-metrics.ts";
 
-test("a scrape has the traffic and the events of the node, and no names that members chose", async () => {
+test("a Prometheus scrape has the node's traffic and event metrics, but no user event names", async () => {
   const registry = new Registry();
   await using cluster = await createTestCluster({ nodes: [{ metrics: createPrometheusMetrics(registry) }, {}] });
   const [node, other] = cluster.nodes;

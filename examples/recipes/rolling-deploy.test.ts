@@ -7,7 +7,7 @@ const web = { tags: { role: "web", version: "v1" } };
 const names = ["admin", "web-1", "web-2", "web-3"] as const;
 const options = names.map((nodeName) => ({ nodeName, ...(nodeName !== "admin" && web) }));
 
-test("one member after another gets the version", async () => {
+test("a rolling deploy updates one member at a time", async () => {
   await using cluster = await createTestCluster({ nodes: options });
   const [admin, ...members] = cluster.nodes;
   const log: string[] = [];
@@ -24,7 +24,7 @@ test("one member after another gets the version", async () => {
   );
 });
 
-test("a member that fails keeps the others on the old version", async () => {
+test("a rolling deploy stops at a failed member and leaves the remaining members on the old version", async () => {
   await using cluster = await createTestCluster({ nodes: options });
   const [admin, ...members] = cluster.nodes;
   for (const node of members)
@@ -38,7 +38,7 @@ test("a member that fails keeps the others on the old version", async () => {
   );
 });
 
-test("a member that crashes during its deploy ends it", async () => {
+test("a rolling deploy fails if a member crashes during its update", async () => {
   await using cluster = await createTestCluster({ nodes: options });
   const [admin, first] = cluster.nodes;
   acceptDeploys(first!, async () => {

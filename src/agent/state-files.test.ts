@@ -32,18 +32,18 @@ function restore(options: Partial<AgentOptions>, content?: string) {
 }
 
 describe("a tags file", () => {
-  test("gives the tags, and says how many", () => {
+  test("the agent restores its tags from the tags file and logs their number", () => {
     expect(restore({ tagsFile: path }, '{\n  "a": "1",\n  "b": "x"\n}').tags).toEqual({ a: "1", b: "x" });
     expect(log).toEqual([`agent: Restored 2 tag(s) from ${path}`]);
   });
 
-  test("may be missing, and is not created before there are tags", () => {
+  test("a missing tags file means no tags, and is not created at the start", () => {
     expect(restore({ tagsFile: path }).tags).toEqual({});
     expect(readdirSync(folder)).toEqual([]);
     expect(log).toEqual([]);
   });
 
-  test("excludes tags of the configuration, a role too", () => {
+  test("a tags file cannot be combined with tags or a role in the configuration", () => {
     for (const given of [{ tags: { a: "1" } }, { role: "web" }])
       expect(() => restore({ tagsFile: path, ...given })).toThrow("Tags config not allowed while using tag files");
   });
@@ -54,17 +54,17 @@ describe("a tags file", () => {
     ['{"a" "b"}', 'Failed to decode tags file: unexpected "\\"" at line 1, column 6'],
     ['{"a": 1}', "Failed to decode tags file: json: cannot unmarshal number into Go value of type string"],
     ["[]", "Failed to decode tags file: json: cannot unmarshal array into Go value of type map[string]string"],
-  ])("that holds %j is refused", (content, problem) => {
+  ])("a tags file that contains %j is rejected", (content, problem) => {
     expect(() => restore({ tagsFile: path }, content)).toThrow(problem);
   });
 
-  test("that cannot be read is refused", () => {
+  test("an unreadable tags file is an error", () => {
     expect(() => restore({ tagsFile: folder })).toThrow(
       /^Failed to read tags file: read.*: illegal operation on a direc/,
     );
   });
 
-  test("is written as the reference writes it, for its owner alone, and nothing is left beside it", () => {
+  test("the tags file is written in HashiCorp Serf's format, with mode 0600 and no leftover temporary file", () => {
     writeFileSync(path, "{}", { mode: 0o644 });
     writeTagsFile(path, { b: "<x>", a: "1" });
     expect(readFileSync(path, "utf8")).toBe('{\n  "a": "1",\n  "b": "\\u003cx\\u003e"\n}');
@@ -74,7 +74,7 @@ describe("a tags file", () => {
     expect(readdirSync(folder)).toEqual(["file"]);
   });
 
-  test("that cannot be written is an error", () => {
+  test("a tags file that cannot be written is an error", () => {
     expect(() => writeTagsFile(join(folder, "no", "file"), {})).toThrow(
       /^Failed to write tags file: open .*: no such file/,
     );
@@ -82,17 +82,17 @@ describe("a tags file", () => {
 });
 
 describe("a keyring file", () => {
-  test("gives the keys in their order, and says how many", () => {
+  test("the agent restores the keys from the keyring file in order and logs their number", () => {
     const { keys } = restore({ keyringFile: path }, JSON.stringify([key, otherKey]));
     expect(keys.map((bytes) => Buffer.from(bytes).toString("base64"))).toEqual([key, otherKey]);
     expect(log).toEqual([`agent: Restored keyring with 2 keys from ${path}`]);
   });
 
-  test("that is missing is an error", () => {
+  test("a missing keyring file is an error", () => {
     expect(() => restore({ keyringFile: path })).toThrow(`stat ${path}: no such file or directory`);
   });
 
-  test("excludes a key of the configuration", () => {
+  test("a keyring file cannot be combined with an encryption key in the configuration", () => {
     const both = { keyringFile: path, encryptKey: key };
     expect(() => restore(both, "[]")).toThrow("Encryption key not allowed while using a keyring");
   });
@@ -105,20 +105,20 @@ describe("a keyring file", () => {
     ["[1]", "Failed to decode keyring file: json: cannot unmarshal number into Go value of type string"],
     ['["!!"]', "Failed to decode key from keyring: illegal base64 data"],
     ['["aaaa"]', "Failed to restore keyring: key size must be 16, 24 or 32 bytes"],
-  ])("that holds %j is refused", (content, problem) => {
+  ])("a keyring file that contains %j is rejected", (content, problem) => {
     expect(() => restore({ keyringFile: path }, content)).toThrow(problem);
   });
 
-  test("is not needed: a key of the configuration, or none, will do", () => {
+  test("an agent without a keyring file uses the configured encryption key, or none", () => {
     expect(restore({ encryptKey: otherKey }).keys).toEqual([new Uint8Array(16)]);
     expect(restore({}).keys).toEqual([]);
   });
 });
 
-describe("a keyring file that is written", () => {
+describe("writing a keyring file", () => {
   const keys = [otherKey, key].map((text) => Uint8Array.from(Buffer.from(text, "base64")));
 
-  test("holds the keys in their order, for nobody else to read, and is read back", () => {
+  test("the keyring file is written with its keys in order and mode 0600, and can be read back", () => {
     writeFileSync(path, "[]", { mode: 0o644 });
     expect(writeKeyringFile(path, keys)).toBeUndefined();
     expect(readFileSync(path, "utf8")).toBe(`[\n  "${otherKey}",\n  "${key}"\n]`);
@@ -127,7 +127,7 @@ describe("a keyring file that is written", () => {
     expect(restore({ keyringFile: path }).keys).toEqual(keys);
   });
 
-  test("says why it could not be", () => {
+  test("a failed write of the keyring file returns the reason", () => {
     const missing = join(folder, "missing", "file");
     expect(writeKeyringFile(missing, keys)).toMatch(
       /^Failed to write keyring file: open .*: no such file or directory$/,

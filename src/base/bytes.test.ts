@@ -20,7 +20,7 @@ import {
 } from "./bytes.ts";
 
 describe("bytes", () => {
-  test("are copied to be kept where they would keep much more than themselves", () => {
+  test("bytesToKeep copies a view only if it would retain a much larger buffer", () => {
     const alone = new Uint8Array(100);
     expect(bytesToKeep(alone)).toBe(alone);
     const most = alone.subarray(10, 60);
@@ -30,7 +30,7 @@ describe("bytes", () => {
     expect(bytesToKeep(one)).toEqual(one);
   });
 
-  test("are joined and compared", () => {
+  test("byte arrays are concatenated and compared by content", () => {
     const whole = concatBytes(Uint8Array.of(1), new Uint8Array(0), Uint8Array.of(2, 3));
     expect(whole).toEqual(Uint8Array.of(1, 2, 3));
     expect(bytesEqual(whole, Uint8Array.of(1, 2, 3))).toBe(true);
@@ -38,7 +38,7 @@ describe("bytes", () => {
     expect(bytesEqual(whole, Uint8Array.of(1, 2, 4))).toBe(false);
   });
 
-  test("are viewed without copying, as plain Uint8Arrays even from a Buffer", () => {
+  test("viewBytes returns a plain Uint8Array without copying, even for a Buffer", () => {
     const buffer = Buffer.from([1, 2, 3, 4]).subarray(1);
     const view = viewBytes(buffer, 1, 3);
     expect(view.constructor).toBe(Uint8Array);
@@ -46,7 +46,7 @@ describe("bytes", () => {
     expect(view.buffer).toBe(buffer.buffer);
   });
 
-  test("hold big endian integers over their whole range", () => {
+  test("big-endian integers are written and read back over their whole range", () => {
     const bytes = new Uint8Array(5);
     for (const value of [0, 1, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff]) {
       writeUint32(bytes, 1, value);
@@ -57,7 +57,7 @@ describe("bytes", () => {
     expect(readUint16(bytes, 0)).toBe(0x1234);
   });
 
-  test("come back from hex and base64, which are checked", () => {
+  test("bytes survive hex and base64 encoding, and invalid hex or base64 is rejected", () => {
     const bytes = Uint8Array.from({ length: 256 }, (_, i) => i);
     expect(hexDecode(hexEncode(bytes))).toEqual(bytes);
     expect(base64Decode(base64Encode(bytes))).toEqual(bytes);
@@ -66,14 +66,14 @@ describe("bytes", () => {
     for (const bad of ["A", "AAA", "AA=A", "A===", "AA-_", "AAAA\n"]) expect(base64Decode(bad)).toBeUndefined();
   });
 
-  test("are text only if they are UTF-8", () => {
+  test("strict UTF-8 decoding accepts valid text and rejects invalid bytes", () => {
     expect(utf8DecodeStrict(utf8Encode("grün \ufffd 🐟"))).toBe("grün \ufffd 🐟");
     expect(utf8DecodeStrict(Uint8Array.of(0xef, 0xbb, 0xbf, 65))).toBe("\ufeffA");
     for (const bad of [[0xff], [0xc3], [0xc0, 0x80], [0xed, 0xa0, 0x80]])
       expect(utf8DecodeStrict(Uint8Array.from(bad))).toBeUndefined();
   });
 
-  test("that are not UTF-8 come back from a text unchanged", () => {
+  test("bytes that are not valid UTF-8 survive decoding to a string and encoding again", () => {
     const samples = [
       "47 72 fc 6e",
       "ff",
@@ -95,7 +95,7 @@ describe("bytes", () => {
     expect(bytesEqual(utf8Encode(utf8Decode(every)), every)).toBe(true);
   });
 
-  test("of a text are counted without encoding it", () => {
+  test("utf8Length equals the length of the encoded string, even with lone surrogates", () => {
     for (const text of ["", "a", "ä", "€", "🐟", "\ud800", "\udc00\ud800", "Gr\udcfcn", "\udcfc\udc80🐟"]) {
       expect(utf8Length(text)).toBe(utf8Encode(text).length);
       expect(utf8EncodeInto(text, new Uint8Array(20), 2)).toBe(utf8Encode(text).length);

@@ -16,7 +16,7 @@ describe("parseDuration", () => {
     ["100us", 0.1],
     ["100µs", 0.1],
     ["24h0m0s", 86_400_000],
-  ])("reads %j", (text, valueMs) => {
+  ])("parseDuration parses %j", (text, valueMs) => {
     expect(parseDuration(text)).toEqual({ value: valueMs });
   });
 
@@ -31,11 +31,11 @@ describe("parseDuration", () => {
     ["5 s", 'time: unknown unit " s" in duration "5 s"'],
     ["5toString", 'time: unknown unit "toString" in duration "5toString"'],
     ["99999999999h", 'time: invalid duration "99999999999h"'],
-  ])("refuses %j in Go's words", (text, problem) => {
+  ])("parseDuration rejects %j with Go's error message", (text, problem) => {
     expect(parseDuration(text)).toEqual({ problem });
   });
 
-  test("any text gives a value or a problem", () => {
+  test("parseDuration returns a finite value or an error for any string", () => {
     fc.assert(
       fc.property(fc.string(), (text) => {
         const parsed = parseDuration(text);
@@ -60,11 +60,11 @@ describe("formatDuration", () => {
     [86_400_000, "24h0m0s"],
     [-30_000, "-30s"],
     [59_999.999_999_9, "1m0s"],
-  ])("writes %d ms", (valueMs, text) => {
+  ])("formatDuration formats %d ms as Go does", (valueMs, text) => {
     expect(formatDuration(valueMs)).toBe(text);
   });
 
-  test("what it writes is read back as it was", () => {
+  test("a formatted duration is parsed back to the same value", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 ** 11 }), (valueMs) => {
         const parsed = parseDuration(formatDuration(valueMs));

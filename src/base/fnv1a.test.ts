@@ -6,7 +6,7 @@ test.each([
   ["", 0x811c9dc5],
   ["a", 0xe40c292c],
   ["foobar", 0xbf9cf968],
-])("the hash of %j is that of the published test vectors", (text, hash) => {
+])("the FNV-1a hash of %j matches the published test vector", (text, hash) => {
   expect(fnv1a(utf8Encode(text))).toBe(hash);
   expect(fnv1a(utf8Encode(text.slice(2)), fnv1a(utf8Encode(text.slice(0, 2))))).toBe(hash);
 });

@@ -8,7 +8,7 @@ test.each([
   ["YQ==", "a"],
   ["YW\r\nJj\n", "abc"],
   ["YQ=\n=\n", "a"],
-])("base64 %j is read as Go reads it", (text, wanted) => {
+])("the base64 string %j is decoded as in Go", (text, wanted) => {
   expect(goBase64Decode(text)).toEqual({ bytes: new TextEncoder().encode(wanted) });
 });
 
@@ -23,6 +23,6 @@ test.each([
   ["YWI=x", 4],
   ["YWJjé", 4],
   ["Y===", 1],
-])("base64 %j is wrong at byte %i, as Go counts", (text, at) => {
+])("the invalid base64 string %j is rejected at byte %i, as in Go", (text, at) => {
   expect(goBase64Decode(text)).toEqual({ problem: `illegal base64 data at input byte ${at}` });
 });

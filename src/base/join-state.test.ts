@@ -26,19 +26,22 @@ test.each<[string, Partial<JoinFacts>, string, boolean, boolean]>([
     false,
     true,
   ],
-])("a node %s has one state for all readers", (_, facts, state, isSettled, looks) => {
-  const alone = {
-    hasMetMember: false,
-    isReturning: false,
-    isTrying: false,
-    missesFormer: false,
-    seeds: "has none",
-  } as const;
-  expect(judgeJoin({ ...alone, ...facts })).toEqual({ state, isSettled });
-  expect([isLooking(state), whyNotJoined({ join: { state } }) !== undefined]).toEqual([looks, looks]);
-});
+])(
+  "a node %s gets the expected join state, and all checks of that state agree",
+  (_, facts, state, isSettled, looks) => {
+    const alone = {
+      hasMetMember: false,
+      isReturning: false,
+      isTrying: false,
+      missesFormer: false,
+      seeds: "has none",
+    } as const;
+    expect(judgeJoin({ ...alone, ...facts })).toEqual({ state, isSettled });
+    expect([isLooking(state), whyNotJoined({ join: { state } }) !== undefined]).toEqual([looks, looks]);
+  },
+);
 
-test("an agent whose name another node has is not joined, and one that reports no state is", () => {
+test("an agent whose name another node holds counts as not joined, and one without a join state as joined", () => {
   expect(whyNotJoined({ join: { state: "joined" }, serf: { name_held_by: "10.0.0.2:7946" } })).toContain("10.0.0.2");
   expect(whyNotJoined({ serf: {} })).toBeUndefined();
 });

@@ -13,7 +13,7 @@ test.each([
   ["[1, 2] 3", { line: 1, column: 8, found: 'unexpected "3"' }],
   ["[tru]", { line: 1, column: 2, found: 'unexpected "t"' }],
   ["[1}", { line: 1, column: 3, found: 'unexpected "}"' }],
-])("finds the first mistake in %j", (text, problem) => {
+])("the JSON checker locates the first syntax error in %j", (text, problem) => {
   expect(findJsonProblem(text)).toEqual(problem);
 });
 
@@ -26,15 +26,15 @@ test.each([
   ['{"a": 1}\ufeff{}', "line 1, column 9: unexpected U+FEFF"],
   ['{"a": "x\0\0', "line 1, column 9: unexpected zero byte. The file is damaged, perhaps by a power failure"],
   ["[🐟]", 'line 1, column 2: unexpected "🐟"'],
-])("explains how to correct %j", (text, problem) => {
+])("the JSON error message explains the mistake in %j", (text, problem) => {
   expect(parseJson(text)).toEqual({ problem: `not JSON at ${problem}` });
 });
 
-test("returns the value of valid JSON", () => {
+test("parseJson returns the value of valid JSON", () => {
   expect(parseJson('\r\n{"a": [1]}\t')).toEqual({ value: { a: [1] } });
 });
 
-test("finds the first key that stands twice in the outer objects", () => {
+test("the JSON checker finds the first duplicate key in the outer objects", () => {
   const asTyped = (path: KeyPath) => JSON.stringify(path);
   const inAnyCase = (path: KeyPath) => asTyped(path).toLowerCase();
   const text = '{"a": {"x": 1, "X": 2},\n "b": [{"a": 1, "a": 2}], "x": 3, "\\u0061": 4}';
@@ -44,7 +44,7 @@ test("finds the first key that stands twice in the outer objects", () => {
     expect(findRepeatedKey(unique, asTyped)).toBeUndefined();
 });
 
-test("finds the exact line of a control character anywhere in a JSON text", () => {
+test("the JSON checker finds the exact line of a control character anywhere in a document", () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.nat(), (value, at) => {
       const json = JSON.stringify(value, null, 2);
@@ -55,6 +55,6 @@ test("finds the exact line of a control character anywhere in a JSON text", () =
   );
 });
 
-test("reports deep nesting instead of overflowing the call stack", () => {
+test("the JSON checker reports deep nesting instead of overflowing the call stack", () => {
   expect(findJsonProblem("[".repeat(100_000))).toMatchObject({ column: 101, found: "more than 100 open brackets" });
 });

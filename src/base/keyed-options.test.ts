@@ -23,8 +23,8 @@ const declarations = {
   },
 } as const;
 
-describe("options by key", () => {
-  test("come from texts as they are typed, and read back complete", () => {
+describe("keyed options", () => {
+  test("keyed options are stored from typed strings, and read back with their defaults", () => {
     const stored = withTexts(declarations, { mode: "tcp", wait_max: "1s" }, [
       ["wait_max", "1m"],
       ["verbose", "true"],
@@ -60,17 +60,17 @@ describe("options by key", () => {
     [{ pools: {} }, "pools: must be a list of objects"],
     [{ pools: [{}, { port: 0 }] }, "pools: entry 2: port: must be an integer from 1 to 65535, is 0"],
     [{ pools: [{ prt: 1 }] }, 'pools: entry 1: unknown option "prt", did you mean "port"?'],
-  ])("%j are refused", (json, problem) => {
+  ])("the keyed options %j are rejected with an explanation", (json, problem) => {
     expect(readByKeys(declarations, json)).toEqual({ problem });
   });
 
-  test("may be one object where a list of them is wanted", () => {
+  test("a keyed option that takes a list of objects also accepts a single object", () => {
     const stored = withTexts(declarations, {}, [["pools", '{"name": "web"}']]);
     expect(stored).toEqual({ pools: [{ name: "web" }] });
     expect(readByKeys(declarations, stored)).toMatchObject({ value: { pools: [{ name: "web" }] } });
   });
 
-  test("refuse texts that do not fit", () => {
+  test("keyed options reject invalid values and unknown keys", () => {
     expect(() => withTexts(declarations, {}, [["mode", "udp"]])).toThrow("mode: must be http or tcp");
     expect(() => withTexts(declarations, {}, [["pools", "{"]])).toThrow("pools: must be a JSON list of objects");
     expect(() => withTexts({}, {}, [["a", "b"]])).toThrow('unknown option "a"; there are no options');
@@ -83,13 +83,13 @@ describe("options by key", () => {
     '[{"password": "hush]',
     '[{"password": hush}]',
     "hush",
-  ])("tell of a wrong value without repeating a secret: %s", (pools) => {
+  ])("the error for an invalid keyed option does not reveal a secret: %s", (pools) => {
     const refusal = () => withTexts(declarations, {}, [["pools", pools]]);
     expect(refusal).toThrow("pools: ");
     expect(refusal).not.toThrow("hush");
   });
 
-  test("are shown with what is set, and never with a secret", () => {
+  test("the view of keyed options shows the values that are set, and masks secrets", () => {
     const views = viewOptions(declarations, {
       wait_max: "1m",
       token: "hush",

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { isAtLeast, parseLogLevel } from "./log-level.ts";
 
-test("levels are read in any case and are ordered", () => {
+test("log levels are parsed case-insensitively and ordered by severity", () => {
   expect(parseLogLevel("debug")).toBe("DEBUG");
   expect(parseLogLevel("ERROR")).toBeUndefined();
   expect(isAtLeast("WARN", "INFO")).toBe(true);

@@ -6,7 +6,7 @@ function matches(expression: string, name: string): boolean | string {
   return "problem" in filter ? filter.problem : filter.matches({ name, tags: {} });
 }
 
-test("filters are RE2, anchored at both ends", () => {
+test("member filters are RE2 expressions, anchored at both ends", () => {
   expect(matches("we", "web")).toBe(false);
   expect(matches("we.*", "web")).toBe(true);
   expect(matches("(?i)WEB", "web")).toBe(true);
@@ -15,7 +15,7 @@ test("filters are RE2, anchored at both ends", () => {
   expect(matches("(?=web)web", "web")).toMatch(/^error parsing regexp: /);
 });
 
-test("no expression takes more than linear time, where a backtracking one would take years", () => {
+test("a member filter does not backtrack catastrophically on (a+)+", () => {
   expect(matches("(a+)+", `${"a".repeat(10_000)}!`)).toBe(false);
 });
 
@@ -23,7 +23,7 @@ test.each([
   ["whole", "web db"],
   ["anchored", "web db webhook mongodb"],
   ["anywhere", "web db webhook mongodb dbus"],
-] as const)("in the mode %s, web|db selects %s", (mode, expected) => {
+] as const)("in the match mode '%s', the member filter web|db selects the roles %s", (mode, expected) => {
   const filter = compileMemberFilter({ tags: { role: "web|db" } }, mode);
   const roles = ["web", "db", "webhook", "mongodb", "dbus", "cache"];
   const selected = roles.filter((role) => "matches" in filter && filter.matches({ name: "a", tags: { role } }));

@@ -41,23 +41,23 @@ function fromTexts(...given: readonly (readonly [name: string, text: string])[])
   return source;
 }
 
-describe("options given as text", () => {
-  test("a list grows with each flag and pairs are collected", () => {
+describe("options from flags", () => {
+  test("repeated flags append to a list option and merge into a key=value option", () => {
     const source = fromTexts(["join", "a"], ["join", "b"], ["tags", "x=1"], ["tags", "y=a=b"], ["tags", "x="]);
     expect(source).toEqual({ join: ["a", "b"], tags: { x: "", y: "a=b" } });
   });
 
-  test("a flag may say the opposite of its option", () => {
+  test("a negating flag sets its option to the opposite value", () => {
     expect(fromTexts(["compression", "true"])).toEqual({ compression: false });
     expect(fromTexts(["compression", "F"])).toEqual({ compression: true });
   });
 
-  test("numbers, durations, choices and switches are read", () => {
+  test("flag values are parsed as numbers, durations, choices and booleans", () => {
     const source = fromTexts(["retryMax", "7"], ["intervalMs", "1.5s"], ["profile", "wan"], ["replay", "1"]);
     expect(source).toEqual({ retryMax: 7, intervalMs: 1500, profile: "wan", replay: true });
   });
 
-  test("an empty text counts as not given", () => {
+  test("an empty flag value counts as unset", () => {
     expect(fromTexts(["profile", ""], ["retryMax", ""], ["join", ""])).toEqual({});
   });
 
@@ -70,15 +70,15 @@ describe("options given as text", () => {
     ["replay", "yes", 'must be true or false, is "yes"'],
     ["tags", "=x", 'must be key=value, is "=x"'],
     ["tags", "x", 'must be key=value, is "x"'],
-  ])("%s refuses %j", (name, given, problem) => {
+  ])("the option %s rejects the value %j with an explanation", (name, given, problem) => {
     const source: OptionSource = {};
     expect(addText(declarations, source, name, given)).toBe(problem);
     expect(source).toEqual({});
   });
 });
 
-describe("options given in JSON", () => {
-  test("a duration is text there, and null counts as not given", () => {
+describe("options from JSON", () => {
+  test("JSON options take durations as strings, treat null as unset, and reject values of the wrong type", () => {
     const source: OptionSource = {};
     expect(addJson(declarations, source, "intervalMs", "2s")).toBeUndefined();
     expect(addJson(declarations, source, "node", null)).toBeUndefined();
@@ -88,14 +88,14 @@ describe("options given in JSON", () => {
     expect(source).toEqual({ intervalMs: 2000 });
   });
 
-  test("keys are found in any case, flags as they are", () => {
+  test("configuration keys are case-insensitive, and flag names are case-sensitive", () => {
     expect(findOption(declarations, "key", "Start_JOIN")).toBe("join");
     expect(findOption(declarations, "flag", "JOIN")).toBeUndefined();
     expect(findOption(declarations, "flag", "retry-max")).toBe("retryMax");
   });
 });
 
-test("a stronger source wins with false and 0 too, lists follow each other, tags merge", () => {
+test("a later option source overrides even with false or 0, appends to lists and merges tags", () => {
   const merged = mergeSources(declarations, [
     { replay: true, retryMax: 5, join: ["a"], tags: { x: "1", y: "1" } },
     { replay: false, retryMax: 0, join: ["b"], tags: { y: "2" } },
@@ -103,7 +103,7 @@ test("a stronger source wins with false and 0 too, lists follow each other, tags
   expect(merged).toEqual({ replay: false, retryMax: 0, join: ["a", "b"], tags: { x: "1", y: "2" } });
 });
 
-test("what no source gives takes its default, and the result is frozen", () => {
+test("resolved options have their defaults and are frozen, and invalid or unknown options are rejected", () => {
   const options = resolveOptions(declarations, { retryMax: 9 });
   expect(options).toMatchObject({ retryMax: 9, intervalMs: 30_000, compression: true });
   expect(Object.isFrozen(options)).toBe(true);
@@ -111,7 +111,7 @@ test("what no source gives takes its default, and the result is frozen", () => {
   expect(() => resolveOptions(declarations, { nope: 1 } as object)).toThrow('unknown option "nope"');
 });
 
-test("a mistyped word finds the one that was meant, a strange one finds none", () => {
+test("a mistyped option name gets the nearest known name as a suggestion, and an unrelated word gets none", () => {
   const known = ["start_join", "retry_join", "tags", "node_name"];
   expect(nearestWord("retry_jion", known)).toBe("retry_join");
   expect(nearestWord("Tag", known)).toBe("tags");

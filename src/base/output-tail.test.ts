@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { concatBytes } from "./bytes.ts";
 import { OutputTail } from "./output-tail.ts";
 
-test("keeps the last bytes of any sequence of chunks", () => {
+test("the output tail keeps the last bytes of any sequence of chunks", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 20 }), fc.array(fc.uint8Array()), (bytesMax, chunks) => {
       const tail = new OutputTail(bytesMax);

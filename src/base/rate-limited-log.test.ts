@@ -17,7 +17,7 @@ function logOf(subjectsMax = 100) {
 }
 
 describe("the rate-limited log", () => {
-  test("says it once a subject and period, then how often it did not", () => {
+  test("the rate-limited log writes one line per subject and period, then the number of suppressed lines", () => {
     const { log, lines, pass } = logOf();
     for (let i = 0; i < 1_000; i++) log.log("ERR", "10.0.0.1", "wrong key");
     log.log("ERR", "10.0.0.2", "wrong key, too");
@@ -33,7 +33,7 @@ describe("the rate-limited log", () => {
     ]);
   });
 
-  test("begins a new period with each line", () => {
+  test("the rate-limited log starts a new period with each line that it writes", () => {
     const { log, lines, pass } = logOf();
     for (let i = 0; i < 10; i++) {
       log.log("WARN", "a", `${i}`);
@@ -42,7 +42,7 @@ describe("the rate-limited log", () => {
     expect(lines).toHaveLength(5);
   });
 
-  test("gives those beyond its bound one line together", () => {
+  test("subjects beyond the limit of the rate-limited log share one line per period", () => {
     const { log, lines, pass } = logOf(3);
     for (let i = 0; i < 1_000; i++) log.log("ERR", `forged ${i}`, `from ${i}`);
     expect(lines).toEqual(["ERR from 0", "ERR from 1", "ERR from 2", "ERR from 3"]);
@@ -56,7 +56,7 @@ describe("the rate-limited log", () => {
     ]);
   });
 
-  test("makes room by forgetting the subject whose line is longest ago", () => {
+  test("a full rate-limited log evicts the subject whose last line is oldest", () => {
     const { log, lines, pass } = logOf(2);
     log.log("ERR", "a", "a");
     pass(30_000);
@@ -67,7 +67,7 @@ describe("the rate-limited log", () => {
     expect(lines).toEqual(["ERR a", "ERR b", "ERR c"]);
   });
 
-  test("holds a subject that was heard of again for newer than one that was not", () => {
+  test("the rate-limited log treats a subject that is logged again as the newest when it evicts one", () => {
     const { log, lines, pass } = logOf(2);
     for (const subject of ["a", "b", "a"]) {
       log.log("ERR", subject, subject);

@@ -10,7 +10,7 @@ function setUp() {
   return { bucket, pass };
 }
 
-test("a bucket is full at first, and never holds more", () => {
+test("a token bucket never holds more than its capacity", () => {
   const { bucket, pass } = setUp();
   pass(10_000);
   bucket.take(9);
@@ -19,7 +19,7 @@ test("a bucket is full at first, and never holds more", () => {
   expect(bucket.waitMs()).toBe(10);
 });
 
-test("what was taken too much is made up for first", () => {
+test("an overdrawn token bucket repays its debt before it has tokens again", () => {
   const { bucket, pass } = setUp();
   bucket.take(30);
   expect(bucket.waitMs()).toBe(210);
@@ -29,7 +29,7 @@ test("what was taken too much is made up for first", () => {
   expect(bucket.waitMs()).toBe(0);
 });
 
-test("a token is only given away as a whole", () => {
+test("a token bucket hands out only whole tokens", () => {
   const { bucket, pass } = setUp();
   bucket.take(9.5);
   expect(bucket.tryTake()).toBe(false);

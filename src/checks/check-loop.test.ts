@@ -5,7 +5,7 @@ import { HealthCheck } from "./health-check.ts";
 import { checkFields } from "./options.ts";
 import { passed } from "./probes.ts";
 
-test("callers during a run share the next one, and one timer follows", async () => {
+test("requests during a running health check share the next run, and only one timer is left", async () => {
   const ends: (() => void)[] = [];
   const probe = () => new Promise<void>((resolve) => ends.push(resolve)).then(() => passed(`run ${ends.length}`));
   const check = new HealthCheck("web", resolveOptions(checkFields, {}), probe);

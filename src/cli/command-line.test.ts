@@ -20,8 +20,8 @@ async function run(...words: string[]) {
   return { exitCode, out: out.join("\n"), errors: errors.join("\n") };
 }
 
-describe("a command line", () => {
-  test("without a command, or with one that does not exist, is answered by the overview and exit code 127", async () => {
+describe("command line parsing", () => {
+  test("a missing or unknown command prints the command overview and exits with code 127", async () => {
     for (const words of [[], ["nosuch"], ["nosuch", "-h"], ["-version"], [""]]) {
       const { exitCode, out, errors } = await run(...words);
       expect(exitCode).toBe(127);
@@ -31,7 +31,7 @@ describe("a command line", () => {
     }
   });
 
-  test("with -v anywhere prints the version", async () => {
+  test("-v anywhere before -- prints the version", async () => {
     const printed = `${version}\nAgent Protocol: 5 (Understands back to: 2)`;
     for (const words of [["-v"], ["--version"], ["version"], ["members", "-v"], ["event", "x", "-v"]]) {
       expect(await run(...words)).toEqual({ exitCode: 0, out: printed, errors: "" });
@@ -39,7 +39,7 @@ describe("a command line", () => {
     expect(parseCommandLine(["event", "--", "x", "-v"])).toMatchObject({ name: "event", args: ["--", "x", "-v"] });
   });
 
-  test("without a command that exists names the nearest one", async () => {
+  test("the error for an unknown command suggests the closest command", async () => {
     expect((await run("member")).errors).toMatch(/\n\nUnknown command "member"\. Did you mean "members"\?$/);
     expect((await run("jion")).errors).toContain('Did you mean "join"?');
     expect((await run("nosuch")).errors).toMatch(/\n\nUnknown command "nosuch"\.$/);
@@ -63,7 +63,7 @@ describe("a command line", () => {
       ["join", "10.0.0.1", "-repaly"],
       '-replay must stand before "10.0.0.1".\nIf it is not an option, put -- before "10.0.0.1".',
     ],
-  ])("%j: is refused rather than misread", async (words, expected) => {
+  ])("the command line %j is rejected with an error that names the misplaced argument", async (words, expected) => {
     const { exitCode, out, errors } = await run(...words);
     expect([exitCode, errors]).toEqual([1, expected]);
     expect(out).toMatch(/^Usage: serf /);
@@ -75,16 +75,16 @@ describe("a command line", () => {
     [["event", "--", "deploy", "-coalesce=false"]],
     [["force-leave", "--", "-x"]],
     [["rtt", "a", "-x"]],
-  ])("%j: takes words that begin with a dash", async (words) => {
+  ])("the command line %j is accepted although an argument begins with a dash", async (words) => {
     expect((await run(...words)).out).toMatch(/^Error connecting to Serf agent/);
   });
 
-  test("prints the version of the package", () => {
+  test("the version of the CLI equals the version in package.json", () => {
     const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
     expect(version).toBe(manifest.version);
   });
 
-  test("with a help flag anywhere before -- prints help to stderr", async () => {
+  test("a help flag anywhere before -- prints help to stderr", async () => {
     for (const words of [
       ["event", "-h"],
       ["event", "x", "--help"],
@@ -98,16 +98,16 @@ describe("a command line", () => {
     expect(parseCommandLine(["event", "--", "-h"])).toMatchObject({ wantsHelp: false, args: ["--", "-h"] });
   });
 
-  test("with flags before the command is refused", async () => {
+  test("flags before the subcommand are rejected", async () => {
     const { exitCode, out, errors } = await run("--foo", "event");
     expect([exitCode, out]).toEqual([1, ""]);
     expect(errors).toMatch(/^Invalid flags before the subcommand\./);
   });
 });
 
-describe("every command", () => {
+describe("commands", () => {
   test.each(Object.keys(commandLoaders))(
-    "%s: has help with its flags, all documented, and an example",
+    "the help of serf %s documents every flag and has an example",
     async (name) => {
       const command = await commandLoaders[name]!();
       expect(command.name).toBe(name);
@@ -123,7 +123,7 @@ describe("every command", () => {
   );
 
   test.each(Object.keys(commandLoaders))(
-    "%s: says in one line of stderr which flag it does not know, and on stdout where its help is",
+    "serf %s reports an unknown flag on stderr and prints a help hint on stdout",
     async (name) => {
       const { exitCode, out, errors } = await run(name, "-unheard-of", "x");
       expect([exitCode, errors]).toEqual([1, "flag provided but not defined: -unheard-of"]);
@@ -137,7 +137,7 @@ describe("every command", () => {
     [["force-leave"], "A node name must be specified to force leave."],
     [["force-leave", "a", "b"], "A node name must be specified to force leave."],
     [["join"], "At least one address to join must be specified."],
-  ])("%j: says on stdout what is missing, and how to get help", async (words, why) => {
+  ])("the command line %j prints an argument error and a help hint on stdout", async (words, why) => {
     const { exitCode, out, errors } = await run(...words);
     expect([exitCode, errors]).toEqual([1, ""]);
     expect(out).toMatch(new RegExp(`^${why}\n\nUsage: serf ${words[0]} .*\nHelp: serf ${words[0]} -h$`));
@@ -155,12 +155,12 @@ describe("every command", () => {
       ["info", "-rpc-addr=a:b:c"],
       "Error connecting to Serf agent: dial tcp: address a:b:c: too many colons in address",
     ],
-  ])("%j: ends with exit code 1 and the reference's words", async (words, expected) => {
+  ])("the command line %j exits with code 1 and HashiCorp Serf's error message", async (words, expected) => {
     const errors = expected.includes("Invalid tag") ? "Use key=value." : "";
     expect(await run(...words)).toEqual({ exitCode: 1, out: expected, errors });
   });
 
-  test("tags without anything to change prints its help", async () => {
+  test("serf tags without a change prints its usage", async () => {
     const { exitCode, out } = await run("tags");
     expect([exitCode, out.startsWith("Usage: serf tags")]).toEqual([1, true]);
   });
@@ -170,19 +170,19 @@ describe("every command", () => {
     [["-use=a", "-remove=b"]],
     [["-remove=a", "-list"]],
     [["-install=a", "-use=b", "-remove=c", "-list"]],
-  ])("keys refuses to do two things at once: %j", async (words) => {
+  ])("serf keys rejects more than one operation: %j", async (words) => {
     const out = "Only one of -install, -use, -remove, or -list allowed";
     expect(await run("keys", ...words)).toEqual({ exitCode: 1, out, errors: "" });
   });
 
-  test("keys without anything to do prints its help", async () => {
+  test("serf keys without an operation prints its usage", async () => {
     const { exitCode, out } = await run("keys");
     expect(exitCode).toBe(1);
     expect(out).toMatch(/^Usage: serf keys \[options\]\n/);
     expect((await run("keys", "-list")).out).toMatch(/^Error connecting to Serf agent: /);
   });
 
-  test("every command that takes no words refuses one", async () => {
+  test("every command without positional arguments rejects a stray argument", async () => {
     for (const [name, load] of Object.entries(commandLoaders)) {
       if (!["", "[options]"].includes((await load()).usage)) continue;
       const { exitCode, errors } = await run(name, "stray");
@@ -190,7 +190,7 @@ describe("every command", () => {
     }
   });
 
-  test("keygen prints 32 bytes in base64, another time others", async () => {
+  test("serf keygen prints a new 32-byte key in base64 each time", async () => {
     const [one, two] = [await run("keygen"), await run("keygen")];
     expect(Buffer.from(one.out, "base64")).toHaveLength(32);
     expect(two.exitCode).toBe(0);

@@ -22,17 +22,17 @@ const declarations = {
 const parse = (...args: string[]) => parseFlags(declarations, args);
 
 describe("flags", () => {
-  test("take their value after an equals sign or as the next argument, with one dash or two", () => {
+  test("a flag has one or two dashes, and its value follows an equals sign or is the next argument", () => {
     for (const args of [["-rpc-addr=a:1"], ["--rpc-addr=a:1"], ["-rpc-addr", "a:1"], ["--rpc-addr", "a:1"]]) {
       expect(parse(...args)).toEqual({ given: { address: "a:1" }, rest: [] });
     }
   });
 
-  test("keep equals signs and line breaks in a value", () => {
+  test("a flag value keeps its equals signs and line breaks", () => {
     expect(parse("-rpc-addr=a=b\nc", "x")).toEqual({ given: { address: "a=b\nc" }, rest: ["x"] });
   });
 
-  test("take the next argument, but for a flag of the same command: there the value is missing", () => {
+  test("a flag takes the next argument as its value, unless that is another flag of the command", () => {
     expect(parse("-rpc-addr", "-5", "-max", "-")).toMatchObject({ problem: expect.stringContaining("-max") });
     for (const value of ["-5", "-", "--", "-x=1", "-h"])
       expect(parse("-rpc-addr", value)).toEqual({ given: { address: value }, rest: [] });
@@ -44,7 +44,7 @@ describe("flags", () => {
     }
   });
 
-  test("leave the next argument alone if they are switches", () => {
+  test("a boolean flag takes its value only after an equals sign", () => {
     expect(parse("-coalesce", "false")).toEqual({ given: { coalesce: true }, rest: ["false"] });
     expect(parse("-coalesce=false", "x")).toEqual({ given: { coalesce: false }, rest: ["x"] });
     for (const yes of ["1", "t", "T", "TRUE", "true", "True"])
@@ -53,12 +53,12 @@ describe("flags", () => {
       expect(parse(`-coalesce=${no}`)).toMatchObject({ given: { coalesce: false } });
   });
 
-  test("gather repeated lists, and let the last of repeated texts stand", () => {
+  test("a repeated list flag collects all values, and a repeated string flag keeps the last", () => {
     expect(parse("-join=a", "--also", "b", "-join", "c")).toEqual({ given: { join: ["a", "b", "c"] }, rest: [] });
     expect(parse("-rpc-addr=a", "-rpc-addr=b")).toEqual({ given: { address: "b" }, rest: [] });
   });
 
-  test("end at the first argument that is none", () => {
+  test("flag parsing stops at -- or at the first argument that is not a flag", () => {
     expect(parse("-coalesce", "name", "-coalesce=false")).toEqual({
       given: { coalesce: true },
       rest: ["name", "-coalesce=false"],
@@ -77,11 +77,11 @@ describe("flags", () => {
     [["-coalesce=maybe"], 'invalid boolean value "maybe" for -coalesce: parse error'],
     [["-key=mistyped"], "invalid value for flag -key: must be longer"],
     [["-max=x"], 'invalid value "x" for flag -max: use an integer from 0 to 9'],
-  ])("are refused in Go's words: %j", (args, problem) => {
+  ])("the invalid flags %j are rejected with an error in the style of Go's flag package", (args, problem) => {
     expect(parse(...args)).toEqual({ problem });
   });
 
-  test("name the nearest one there is", () => {
+  test("a flag error suggests the closest flag name or a valid duration", () => {
     expect(parse("-colaesce")).toEqual({
       problem: "flag provided but not defined: -colaesce",
       advice: "Did you mean -coalesce?",

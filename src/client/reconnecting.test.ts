@@ -38,8 +38,8 @@ function askedQuery(name: string): QueryEvent & { readonly answers: string[] } {
   };
 }
 
-describe("a client that reconnects", () => {
-  test("goes on with its events after its agent was restarted, and marks the gap", async () => {
+describe("a reconnecting client", () => {
+  test("a reconnecting client resumes its event streams after an agent restart, and reports the gap", async () => {
     const { server, timers, client } = await connect();
     const events = client.events({ filter: "user" });
     const old = await client.stream("user");
@@ -62,7 +62,7 @@ describe("a client that reconnects", () => {
     expect(timers.delays).toEqual([]);
   });
 
-  test("calls its listeners on, and tells them of the gap", async () => {
+  test("a reconnecting client keeps its listeners after an agent restart, and emits a missed event", async () => {
     const { server, timers, client } = await connect();
     const heard: string[] = [];
     const hear = ({ name }: { readonly name: string }): void => void heard.push(name);
@@ -85,7 +85,7 @@ describe("a client that reconnects", () => {
     expect(server.agent.listeners.size).toBe(0);
   });
 
-  test("rejects calls under way, and holds back new ones until it is connected", async () => {
+  test("a reconnecting client rejects in-flight calls, and queues new calls until it is connected", async () => {
     const { server, timers, client } = await connect();
     server.agent.leave = () => new Promise(() => undefined);
     const underWay = client.leave();
@@ -105,7 +105,7 @@ describe("a client that reconnects", () => {
     expect(timers.delays).toEqual([]);
   });
 
-  test("holds back a bounded number of calls for a bounded time", async () => {
+  test("a reconnecting client queues a limited number of calls for a limited time", async () => {
     const { server, timers, client } = await connect({ callWaitMs: 700, callsWaitingMax: 2 });
     server.stop();
     await timers.fire(50);
@@ -127,7 +127,7 @@ describe("a client that reconnects", () => {
     await expect(calls[1]).resolves.toMatchObject({ agent: { name: "one" } });
   });
 
-  test("waits longer after each failed attempt, and gives up when told to", async () => {
+  test("a reconnecting client backs off after each failed attempt, and gives up after attemptsMax", async () => {
     const { server, timers, client } = await connect({ delayMinMs: 100, delayMaxMs: 500, attemptsMax: 5 });
     const events = client.events();
     server.stop();
@@ -141,7 +141,7 @@ describe("a client that reconnects", () => {
     expect(timers.delays).toEqual([]);
   });
 
-  test("waits longer also after connections that do not stay, until one does", async () => {
+  test("a reconnecting client keeps backing off until a connection stays up", async () => {
     const { server, timers, client } = await connect({ delayMaxMs: 3_000 });
     for (const delayMs of [50, 100, 200]) {
       server.stop();
@@ -156,7 +156,7 @@ describe("a client that reconnects", () => {
     expect(await client.members()).toHaveLength(2);
   });
 
-  test("authenticates again, and ends if the key is another now", async () => {
+  test("a reconnecting client authenticates again, and ends with an error if the key has changed", async () => {
     const { server, timers, client } = await connect({}, { authKey: "secret" });
     // Must not cause an unhandled rejection at the end.
     client.on("user", () => undefined);
@@ -174,7 +174,7 @@ describe("a client that reconnects", () => {
     });
   });
 
-  test("ends if the agent asks for a key now, and the client has none", async () => {
+  test("a reconnecting client without a key ends with an error if the restarted agent requires one", async () => {
     const { server, timers, client } = await connect();
     const heard: string[] = [];
     client.on("user", ({ name }) => heard.push(name));
@@ -185,7 +185,7 @@ describe("a client that reconnects", () => {
     expect(await client.ended).toMatchObject({ reason: "error", error: { message: "Authentication required" } });
   });
 
-  test("tries again while the agent takes no more clients", async () => {
+  test("a reconnecting client retries while the agent is at its client limit", async () => {
     const { server, timers, client } = await connect();
     server.stop();
     server.start();
@@ -198,7 +198,7 @@ describe("a client that reconnects", () => {
     expect(await members).toHaveLength(2);
   });
 
-  test("ends everything when it is closed while it dials", async () => {
+  test("closing a client while it reconnects ends its calls, streams and timers", async () => {
     const { server, timers, client } = await connect();
     const events = client.events();
     server.stop();
@@ -211,7 +211,7 @@ describe("a client that reconnects", () => {
     expect(timers.delays).toEqual([]);
   });
 
-  test("asks a query once: its reader learns that the connection broke", async () => {
+  test("a reconnecting client does not resend a query, and its response stream fails with the connection", async () => {
     const { server, timers, client } = await connect();
     const answers = await client.query("load");
     server.agent.asked.acked?.("one");
@@ -225,7 +225,7 @@ describe("a client that reconnects", () => {
     expect(server.agent.calls).toMatchObject([["query", "again", [], {}]]);
   });
 
-  test("answers no new query in the name of an old one", async () => {
+  test("a response to a query from before a reconnect is not applied to a new query", async () => {
     const { server, timers, client } = await connect();
     const events = client.events({ filter: "query" });
     await client.stats();

@@ -9,20 +9,20 @@ const one: Coordinate = { ...plain, vec: [-0.5, 1.3, 2.4] };
 const other: Coordinate = { ...plain, vec: [1.2, -2.3, 3.4] };
 
 describe("the distance between two coordinates", () => {
-  test("is that of the vectors, either way", () => {
+  test("the distance between two coordinates is the Euclidean distance of their vectors, in both directions", () => {
     expect(distanceSeconds(one, other)).toBeCloseTo(euclidean, 12);
     expect(distanceSeconds(other, one)).toBeCloseTo(euclidean, 12);
     expect(distanceSeconds(one, one)).toBe(0);
   });
 
-  test("is longer by both heights and both adjustments", () => {
+  test("the distance between two coordinates includes both heights and both adjustments", () => {
     const high = { ...one, height: 0.7, adjustment: 0.1 };
     const low = { ...other, height: 0.1, adjustment: 0.2 };
     expect(distanceSeconds(high, low)).toBeCloseTo(euclidean + 0.8 + 0.3, 12);
     expect(rawDistanceSeconds(high, low)).toBeCloseTo(euclidean + 0.8, 12);
   });
 
-  test("does without adjustments that would make it negative", () => {
+  test("the distance between two coordinates ignores adjustments that would make it negative", () => {
     expect(distanceSeconds({ ...one, adjustment: -1e6 }, other)).toBeCloseTo(euclidean, 12);
   });
 });

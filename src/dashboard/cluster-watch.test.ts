@@ -7,7 +7,7 @@ import { ClusterWatch } from "./cluster-watch.ts";
 beforeEach(() => void vi.useFakeTimers({ toFake: ["performance", "setTimeout", "clearTimeout"] }));
 afterEach(() => void vi.useRealTimers());
 
-test("asks again soon after the agent did not answer", async () => {
+test("the dashboard polls the agent again soon after a timeout", async () => {
   let isAway = false;
   const stats = async (): Promise<object> => {
     if (!isAway) return {};
@@ -25,7 +25,7 @@ test("asks again soon after the agent did not answer", async () => {
   watch.stop();
 });
 
-test("notices within seconds that the agent is away, however long a member list takes", async () => {
+test("the dashboard notices an unreachable agent within seconds, even if member lists are slow", async () => {
   let isAway = false;
   const stats = async (): Promise<object> => {
     if (isAway) throw new Error("gone");
@@ -45,7 +45,7 @@ test("notices within seconds that the agent is away, however long a member list 
   watch.stop();
 });
 
-test("an event is not undone by a member list from before it", async () => {
+test("an older member list does not undo a newer member event in the dashboard", async () => {
   const two = (status: string): AgentMember => ({ name: "two", status, tags: {} }) as AgentMember;
   const lists = [[two("failed")], [two("failed")], [two("failed")]];
   const members = async (): Promise<readonly AgentMember[]> => {

@@ -9,7 +9,7 @@ afterEach(() => void vi.useRealTimers());
 test.each([
   ["30 seconds", 1, 30_000],
   ["longer if reading them takes long", 1_000, 100_000],
-])("keeps coordinates for %s", async (_, callMs, keptMs) => {
+])("the dashboard's coordinate cache lasts %s", async (_, callMs, keptMs) => {
   const members = new MemberMap();
   members.replace(["a", "b"].map((name) => ({ name, status: "alive", tags: {} }) as AgentMember));
   const coordinate = vi.fn(async () => {

@@ -227,7 +227,7 @@ test.each<[title: string, network: Network, findings: string[], evidence?: strin
     "or the network of a is cut",
   ],
   ["a report of 0.3.0 gets a note", { found: { b: { report: { ...healthy, paths: [] } } } }, ["members-older b"]],
-])("%s", (_, network, expected, evidence) => {
+])("the doctor's diagnosis is correct for the case: %s", (_, network, expected, evidence) => {
   const { findings } = diagnose(network);
   expect(findings.map(({ id, members }) => `${id} ${members}`)).toEqual(expected);
   if (evidence !== undefined) expect(findings.flatMap((finding) => finding.evidence).join("\n")).toContain(evidence);

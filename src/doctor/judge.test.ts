@@ -49,22 +49,22 @@ test.each<[string, Partial<SelfReport>, string[]]>([
     ["plugins-open b", "rpc-open b", "mixed-versions a,b,c,d"],
   ],
   ["another version is noted", { version: "2.0.0" }, ["mixed-versions a,b,c,d"]],
-])("%s", (_, report, expected) => {
+])("in the doctor's findings, %s", (_, report, expected) => {
   expect(findingsWith(report)).toEqual(expected);
 });
 
-test("an agent of 0.3.0 is listed with that version, although it reports 0.1.0", () => {
+test("the doctor lists a serf-ts 0.3.0 agent with that version, although it reports 0.1.0", () => {
   const mixed = judgeWith({ version: "0.1.0" }).find(({ id }) => id === "mixed-versions");
   expect(JSON.stringify(mixed)).toContain("serf-ts 0.3.0");
 });
 
-test("a firewall concerns the member behind it, and a network without UDP all members", () => {
+test("the doctor attributes a firewall to the member behind it, and a network without UDP to all members", () => {
   expect(findingsWith({}, (from, to) => ({ udp: from !== "c" && to !== "c" }))).toEqual(["udp-blocked c"]);
   expect(findingsWith({}, (from) => (from === "c" ? { tcp: "refused" } : {}))).toEqual(["tcp-blocked c"]);
   expect(findingsWith({}, () => ({ udp: false }))).toEqual(["udp-blocked a,b,c,d"]);
 });
 
-test("a check that fails during maintenance leaves only a note", () => {
+test("the doctor reports only the maintenance for a check that fails during maintenance", () => {
   const faults = [{ kind: "check-failed", detail: "" }];
   expect(findingsWith({ faults })).toEqual(["check-failed b"]);
   expect(findingsWith({ faults }, undefined, { "serf.maint": "" })).toEqual(["maintenance a,b,c,d"]);

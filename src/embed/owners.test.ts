@@ -12,12 +12,12 @@ test.each([
   ["größe", ["node-6", "node-12", "node-9", "node-7"]],
   ["🔑", ["node-0", "node-11", "node-14", "node-15"]],
   ["node-3", ["node-6", "node-15", "node-8", "node-10"]],
-])("the owners of %j never change", (key, owners) => {
+])("the owners of the key %j match the fixed test vector", (key, owners) => {
   for (const count of [0, 1, 2, 4]) expect(ownersOf(key, names, count)).toEqual(owners.slice(0, count));
   expect(ownersOf(key, names.toReversed(), 99).slice(0, 4)).toEqual(owners);
 });
 
-test("members get even shares, and only the keys of a failed member move", () => {
+test("members own about equal shares of the keys, and only the keys of a failed member move", () => {
   const members = names.map((name) => ({ name, status: name === "node-7" ? "failed" : "alive" }));
   const before = keys.map((key) => ownersOf(key, names)[0]);
   for (const name of names) expect(Math.abs(before.filter((owner) => owner === name).length - 500)).toBeLessThan(75);

@@ -48,26 +48,26 @@ describe.each(machines)("$name", ({ has, start, via, join = start, unreached = j
   const sources = via === undefined ? [] : [via];
   const at = (current: string) => ({ listensOn: "::", sources, current, own: locate(current, machine.interfaces) });
 
-  test(`starts with ${start}, and joins with ${join}`, () => {
+  test(`the node advertises ${start} at the start, and ${join} when it joins`, () => {
     expect(chooseAddress(machine, { listensOn: "::" }).address).toBe(start);
     expect(chooseAddress(machine, at(start)).address).toBe(join);
     expect(chooseAddress(machine, at(join)).address).toBe(join);
   });
 
-  test(`keeps its address as a member, and has ${unreached} if nothing arrives`, () => {
+  test(`a member keeps its advertised address, and uses ${unreached} if no traffic reaches it`, () => {
     expect(chooseAddress(machine, { ...at(join), isMember: true }).address).toBe(join);
     for (const current of [join, unreached])
       expect(chooseAddress(machine, { ...at(current), isMember: true, isUnreached: true }).address).toBe(unreached);
   });
 });
 
-describe("the address a node advertises", () => {
-  test("is a public one where there is no private one", () => {
+describe("the advertised address", () => {
+  test("a node advertises a public address if it has no private one", () => {
     const machine = machineOf("link 169.254.1.1/16; wan0 203.0.113.5/24");
     expect(chooseAddress(machine, { listensOn: "0.0.0.0" }).address).toBe("203.0.113.5");
   });
 
-  test("is not of IPv6 if the node listens only on IPv4", () => {
+  test("a node that listens only on IPv4 does not advertise an IPv6 address", () => {
     expect(chooseAddress(machineOf("eth0 2001:db8::1/64"), { listensOn: "0.0.0.0" }).address).toBe("127.0.0.1");
   });
 });

@@ -7,7 +7,7 @@ test.each<[doing: "read" | "write", path: string, told: string]>([
   ["read", "/", "Cannot read /: it is a directory"],
   ["read", "/dev/null/plan.json", "Cannot read /dev/null/plan.json: not a directory"],
   ["write", "/nowhere/page.html", "Cannot write /nowhere/page.html: no such directory"],
-])("to %s %s fails in plain words", (doing, path, told) => {
+])("a failure to %s %s is explained in plain words", (doing, path, told) => {
   let problem = "";
   try {
     if (doing === "read") readFileSync(path);

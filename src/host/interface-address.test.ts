@@ -19,7 +19,7 @@ test.each([
   ["lo", "0.0.0.0", "127.0.0.1"],
   ["eth0", "10.0.0.4", "10.0.0.4"],
   ["eth0", "169.254.0.9", "169.254.0.9"],
-])("interface %s with bind address %s listens at %s", (name, bind, expected) => {
+])("an agent with the interface %s and the bind address %s listens on %s", (name, bind, expected) => {
   expect(chooseInterfaceAddress(name, bind, { interfaces })).toBe(expected);
 });
 
@@ -28,7 +28,7 @@ test.each([
   ["../eth0", "0.0.0.0", "Invalid network interface: there is no '../eth0', there are lo, eth0, eth1, link0"],
   ["link0", "0.0.0.0", "Failed to find usable address for interface 'link0'"],
   ["eth1", "10.0.0.3", "Interface 'eth1' has no '10.0.0.3' address, it has fe80::2, 2001:db8::2"],
-])("interface %s with bind address %s is refused", (name, bind, problem) => {
+])("the interface %s with the bind address %s is rejected with the reason", (name, bind, problem) => {
   expect(() => chooseInterfaceAddress(name, bind, { interfaces }, () => undefined)).toThrow(
     new SerfError("INVALID_ADDRESS", problem),
   );
@@ -40,11 +40,11 @@ test("an interface without an address is not reported as unknown", () => {
   );
 });
 
-test("an interface without a carrier gives its address", () => {
+test("the address of an interface without a carrier can still be chosen", () => {
   expect(chooseInterfaceAddress("eth0", "0.0.0.0", { interfaces: {} }, () => ["fd00::1", "10.0.0.1"])).toBe("10.0.0.1");
 });
 
-test("an interface gives its stable address, not a temporary or floating one that stands before it", () => {
+test("an interface's stable address is preferred to a temporary or floating one that is listed first", () => {
   const ipv4 = ["10.0.0.100/32", "10.0.0.3/24"].map((cidr) => ({ ...entry(cidr.split("/")[0]!), cidr }));
   const machine = { interfaces: { eth0: [...ipv4, entry("fd00::abcd"), entry("fd00::3")] }, expiring: ["fd00::abcd"] };
   expect(chooseInterfaceAddress("eth0", "0.0.0.0", machine)).toBe("10.0.0.3");

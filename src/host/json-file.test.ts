@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readJsonFile } from "./json-file.ts";
 
-test("a JSON file is read in any encoding that can be told, and a mistake has its place", () => {
+test("a JSON file is read as UTF-8 or UTF-16, and an error reports its line and column", () => {
   const folder = mkdtempSync(join(tmpdir(), "serf-ts-json-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const path = join(folder, "a.json");

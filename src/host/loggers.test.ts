@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createLogger, guardMetrics, silentLogger, singleLineLogger, toLogger } from "./loggers.ts";
 
-test("a logger hands on its level and what is graver", () => {
+test("a logger passes on messages at or above its level", () => {
   const written: string[] = [];
   const logger = createLogger("WARN", (level, message) => written.push(`[${level}] ${message}`));
   for (const level of ["TRACE", "DEBUG", "INFO", "WARN", "ERR"] as const) {
@@ -12,7 +12,7 @@ test("a logger hands on its level and what is graver", () => {
   expect(written).toEqual(["[WARN] serf: text", "[ERR] serf: text"]);
 });
 
-test("a peer's name cannot write a log line of its own", () => {
+test("a peer's name cannot inject a line into the log", () => {
   const written: string[] = [];
   const logger = singleLineLogger(createLogger("INFO", (level, message) => written.push(`[${level}] ${message}`)));
   expect([logger.enabled("DEBUG"), logger.enabled("INFO")]).toEqual([false, true]);
@@ -21,7 +21,7 @@ test("a peer's name cannot write a log line of its own", () => {
   expect(written).toEqual(["[INFO] serf: EventMemberJoin: web\\n[ERR] agent: \\x1b[31mforged 10.0.0.1"]);
 });
 
-test("objects with a method for each level are loggers, as pino and console are", () => {
+test("an object with one method per level, such as pino or console, works as a logger", () => {
   const written: string[] = [];
   const write = (name: string) => (message: string) => void written.push(`${name} ${message}`);
   const pino = {
@@ -43,7 +43,7 @@ test("objects with a method for each level are loggers, as pino and console are"
   expect(toLogger(silentLogger)).toBe(silentLogger);
 });
 
-test("a logger or metrics that throw cost their message, and one warning of the process", async () => {
+test("a logger or metrics sink that throws is contained, and causes one process warning", async () => {
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
   onTestFinished(() => warn.mockRestore());
   const fail = () => {

@@ -11,32 +11,32 @@ function entry(cidr: string, internal = false): NetworkInterfaceInfo {
 const lo = [entry("127.0.0.1/8", true), entry("::1/128", true)];
 const eth0 = [entry("10.0.0.5/24"), entry("10.9.0.5/24"), entry("fe80::5/64"), entry("2001:db8::5/64")];
 
-describe("the links of a machine", () => {
-  test("are the interfaces with an address of the family", () => {
+describe("multicast links", () => {
+  test("multicast uses the interfaces that have an address of the requested IP family", () => {
     const interfaces = { lo, eth0, tun0: [entry("fe80::7/64")] };
     expect(listLinks(interfaces, "ipv4", "").map(({ handle }) => handle)).toEqual(["10.0.0.5"]);
     expect(listLinks(interfaces, "ipv6", "").map(({ handle }) => handle)).toEqual(["::%eth0", "::%tun0"]);
   });
 
-  test("include loopback where there is no other, or where it is asked for", () => {
+  test("multicast uses loopback if it is the only interface or is requested by name", () => {
     expect(listLinks({ lo }, "ipv4", "").map(({ name }) => name)).toEqual(["lo"]);
     expect(listLinks({ lo, eth0 }, "ipv4", "lo").map(({ name }) => name)).toEqual(["lo"]);
   });
 
-  test("are the one that is asked for, or none", () => {
+  test("multicast uses only the requested interface, or none if it is missing or lacks the IP family", () => {
     const interfaces = { lo, eth0, eth1: [entry("192.168.0.5/24")] };
     expect(listLinks(interfaces, "ipv4", "eth1").map(({ handle }) => handle)).toEqual(["192.168.0.5"]);
     expect(listLinks(interfaces, "ipv6", "eth1")).toEqual([]);
     expect(listLinks(interfaces, "ipv4", "eth2")).toEqual([]);
   });
 
-  test("have the neighbours of all addresses of the interface", () => {
+  test("a multicast link accepts neighbours from every subnet of its interface", () => {
     const [link] = listLinks({ eth0 }, "ipv4", "");
     const isNeighbour = (address: string) => link!.neighbours.check(address, "ipv4");
     expect(["10.0.0.77", "10.9.0.77", "10.1.0.77"].map(isNeighbour)).toEqual([true, true, false]);
   });
 
-  test("are 32 at most", () => {
+  test("multicast uses at most 32 interfaces", () => {
     const many = Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`eth${n}`, [entry(`10.0.${n}.5/24`)]]));
     expect(listLinks(many, "ipv4", "")).toHaveLength(32);
   });

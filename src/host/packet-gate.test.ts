@@ -46,8 +46,8 @@ class Socket {
   }
 }
 
-describe("the gate of packets", () => {
-  test("admits all while the socket is empty now and then", () => {
+describe("the packet gate", () => {
+  test("the packet gate admits all packets as long as the socket is drained now and then", () => {
     const socket = new Socket();
     for (let round = 0; round < 20; round++) {
       expect(socket.flood(400, "flooder").flooder).toBe(400 * 31);
@@ -56,7 +56,7 @@ describe("the gate of packets", () => {
     expect(socket.floods).toBe(0);
   });
 
-  test("tells no turns apart as long as few packets come, also if many come one by one", () => {
+  test("the packet gate rarely tracks event loop turns, and detects no flood, while traffic is light", () => {
     const socket = new Socket();
     for (let round = 0; round < 1_000; round++) {
       socket.turn(Array<string>(16).fill("other"));
@@ -68,7 +68,7 @@ describe("the gate of packets", () => {
     expect(socket.floods).toBe(0);
   });
 
-  test("in a flood a stranger gets no more than strangers' share, and members all they send", () => {
+  test("the packet gate limits a flooding non-member to its share, and still admits a member's packets", () => {
     const socket = new Socket();
     socket.members = ["other"];
     socket.flood(501, "flooder");
@@ -80,7 +80,7 @@ describe("the gate of packets", () => {
     expect(other).toBeGreaterThanOrEqual(320);
   });
 
-  test("a member that floods uses up its own share and no other's", () => {
+  test("the packet gate limits a flooding member to its own share, and still admits other members", () => {
     const socket = new Socket();
     socket.members = ["flooder", "other"];
     socket.flood(501, "flooder");
@@ -89,7 +89,7 @@ describe("the gate of packets", () => {
     expect(other).toBeGreaterThanOrEqual(320);
   });
 
-  test("admits all again once there is little to refuse", () => {
+  test("the packet gate admits all packets again after a flood subsides", () => {
     const socket = new Socket();
     socket.flood(600, "flooder");
     for (let turn = 0; turn < 200; turn++) socket.turn(["flooder"]);
@@ -98,7 +98,7 @@ describe("the gate of packets", () => {
     expect(socket.floods).toBe(2);
   });
 
-  test("admits a packet of each member, however many there are and whether this node ever sent to them", () => {
+  test("the packet gate admits a packet from each of 1,000 members during a flood", () => {
     const socket = new Socket();
     socket.flood(501, "flooder");
     socket.members = Array.from({ length: 1_000 }, (_, number) => `member-${number}`);
@@ -110,7 +110,7 @@ describe("the gate of packets", () => {
     expect(admitted.flat()).toEqual(socket.members);
   });
 
-  test("no longer knows a member that was forgotten", () => {
+  test("the packet gate treats a removed member as a non-member during a flood", () => {
     const socket = new Socket();
     socket.members = ["former"];
     socket.flood(501, "flooder");

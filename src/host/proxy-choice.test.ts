@@ -20,7 +20,7 @@ describe("the proxy of a request", () => {
     ["http://localhost:8080/", { http_proxy: proxy }, undefined],
     ["http://127.1.2.3/", { http_proxy: proxy }, undefined],
     ["http://[::1]/", { http_proxy: proxy }, undefined],
-  ])("to %s with %j is %s", (url, environment, expected) => {
+  ])("the proxy for %s with the environment %j is %s", (url, environment, expected) => {
     expect(choose(url, environment)).toBe(expected);
   });
 
@@ -41,12 +41,12 @@ describe("the proxy of a request", () => {
     ["fd00::/8", "http://[fd12::1]/", false],
     ["[fd00::1]:80", "http://[fd00::1]/", false],
     ["fd00::1", "http://[fd00::2]/", true],
-  ])("with no_proxy=%s to %s is used: %s", (entries, url, isUsed) => {
+  ])("with no_proxy=%s, a request to %s uses the proxy: %s", (entries, url, isUsed) => {
     for (const name of ["no_proxy", "NO_PROXY"])
       expect(choose(url, { http_proxy: proxy, [name]: entries })).toBe(isUsed ? proxy : undefined);
   });
 
-  test("must be one that is supported, and its password stays out of the message", () => {
+  test("an unsupported or invalid proxy URL is rejected without revealing its password", () => {
     expect(() => choose("http://a.example/", { http_proxy: "socks5://user:hush@proxy" })).toThrow(
       "proxies with socks5:// are not supported: use an http:// or https:// proxy",
     );

@@ -21,19 +21,19 @@ function socketWith(...codes: (string | null)[]) {
   return { sent, failures, run };
 }
 
-test("a packet that pays for the refusal of an earlier one is sent again", () => {
+test("a packet whose send fails with ECONNREFUSED from an earlier packet is sent again", () => {
   const { sent, failures, run } = socketWith("ECONNREFUSED", "ECONNREFUSED");
   run();
   expect([sent, failures]).toEqual([["ping to 10.0.0.1:7946"], []]);
 });
 
-test("any other error is told at once", () => {
+test("a send error other than ECONNREFUSED is reported without a retry", () => {
   const { sent, failures, run } = socketWith("EMSGSIZE");
   run();
   expect([sent, failures]).toEqual([[], ["EMSGSIZE"]]);
 });
 
-test("a packet that is refused again and again is given up", () => {
+test("a packet whose send keeps failing with ECONNREFUSED is dropped, and the error is reported", () => {
   const { sent, failures, run } = socketWith(...new Array<string>(10).fill("ECONNREFUSED"));
   run();
   expect([sent, failures]).toEqual([[], ["ECONNREFUSED"]]);

@@ -33,7 +33,7 @@ function handlerOf(closed: (failure?: TransportFailure) => void): StreamHandler 
   return { opened: () => undefined, received: () => undefined, ended: () => undefined, closed };
 }
 
-test("a partition loses packets and streams that would cross it, and only those, until it is healed", async () => {
+test("a partition drops only the packets and streams that cross it, until it is healed", async () => {
   const [inner, partition] = [new RecordingTransport(), new Partition()];
   const transport = new CutTransport(inner, partition);
   partition.cut([[a, b], [c]]);
@@ -51,7 +51,7 @@ test("a partition loses packets and streams that would cross it, and only those,
   expect(inner.passed).toContain("packet to 7948");
 });
 
-test("a stream that is given up says nothing more", async () => {
+test("a stream across a partition reports no failure after it is destroyed", async () => {
   const partition = new Partition();
   partition.cut([[a], [c]]);
   const failures: unknown[] = [];

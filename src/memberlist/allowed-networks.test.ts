@@ -27,11 +27,11 @@ describe("allowed networks", () => {
     [" 10.0.0.0/8 ", "10.0.0.1", true],
     ["10.0.0.0/8", "web-1", false],
     ["10.0.0.0/8", "", false],
-  ])("%s and %s: %s", (cidr, address, allowed) => {
+  ])("the allowed network '%s' contains the address '%s': %s", (cidr, address, allowed) => {
     expect(new AllowedNetworks([cidr]).allows(address)).toBe(allowed);
   });
 
-  test("allow whatever one of them allows", () => {
+  test("an address is allowed if any of the allowed networks contains it", () => {
     const networks = new AllowedNetworks(["10.0.0.0/8", "fd00::/8"]);
     expect(["10.0.0.1", "fd00::1", "192.168.0.1"].map((address) => networks.allows(address))).toEqual([
       true,
@@ -40,7 +40,7 @@ describe("allowed networks", () => {
     ]);
   });
 
-  test("allow every address where there are none", () => {
+  test("an empty list of allowed networks does not restrict addresses", () => {
     expect(new AllowedNetworks([]).allows("1.2.3.4")).toBe(true);
   });
 
@@ -56,7 +56,7 @@ describe("allowed networks", () => {
     "10.0.0.0/8/8",
     "web/8",
     "10.0.0.0/8x",
-  ])("cannot be %j", (cidr) => {
+  ])("%j is rejected as an allowed network", (cidr) => {
     const expected = new SerfError("INVALID_OPTION", `"${cidr}" is not a network such as 10.0.0.0/8 or fd00::/8`);
     expect(() => new AllowedNetworks([cidr])).toThrow(expected);
   });

@@ -15,20 +15,20 @@ function codeOf(action: () => unknown): { code: string; message: string } | unde
 }
 
 describe("a keyring", () => {
-  test("keeps the first key as the primary one, and each key once", () => {
+  test("a keyring uses its first key as the primary key and drops duplicates", () => {
     const keyring = new Keyring([b, a, b, c, a]);
     expect(keyring.keys()).toEqual([b, a, c]);
     expect(keyring.primary).toEqual(b);
   });
 
-  test("adds a key behind the others, once", () => {
+  test("a keyring appends a new key and ignores a duplicate", () => {
     const keyring = new Keyring([a]);
     keyring.add(b);
     keyring.add(key(2, 24));
     expect(keyring.keys()).toEqual([a, b]);
   });
 
-  test("puts the key to use in front, and the former behind it", () => {
+  test("a keyring moves the new primary key to the front and keeps the other keys in order", () => {
     const keyring = new Keyring([a, b, c]);
     keyring.use(key(3, 32));
     expect(keyring.keys()).toEqual([c, a, b]);
@@ -36,7 +36,7 @@ describe("a keyring", () => {
     expect(keyring.keys()).toEqual([c, a, b]);
   });
 
-  test("removes any key but the primary one", () => {
+  test("a keyring removes any key except the primary key", () => {
     const keyring = new Keyring([a, b, c]);
     keyring.remove(b);
     keyring.remove(key(9));
@@ -48,7 +48,7 @@ describe("a keyring", () => {
     expect(keyring.keys()).toEqual([a, c]);
   });
 
-  test("uses no key that it does not have", () => {
+  test("a keyring refuses to use a key that is not installed", () => {
     const keyring = new Keyring([a]);
     expect(codeOf(() => keyring.use(b))).toEqual({
       code: "INVALID_KEY",
@@ -56,7 +56,7 @@ describe("a keyring", () => {
     });
   });
 
-  test.each([0, 1, 15, 17, 23, 25, 31, 33, 64])("takes no key of %i bytes", (bytes) => {
+  test.each([0, 1, 15, 17, 23, 25, 31, 33, 64])("a keyring rejects a key of %i bytes", (bytes) => {
     const expected = { code: "INVALID_KEY", message: "key size must be 16, 24 or 32 bytes" };
     const keyring = new Keyring([a]);
     expect(codeOf(() => keyring.add(key(1, bytes)))).toEqual(expected);
@@ -64,11 +64,11 @@ describe("a keyring", () => {
     expect(keyring.keys()).toEqual([a]);
   });
 
-  test("is not made without a key", () => {
+  test("a keyring cannot be created without a key", () => {
     expect(codeOf(() => new Keyring([]))?.code).toBe("INVALID_KEY");
   });
 
-  test("never changes the keys somebody is reading", () => {
+  test("a key list returned by the keyring is immutable and unaffected by later changes", () => {
     const keyring = new Keyring([a, b]);
     const before = keyring.keys();
     keyring.add(c);
@@ -78,7 +78,7 @@ describe("a keyring", () => {
     expect(() => (before as Uint8Array[]).push(c)).toThrow();
   });
 
-  test("keeps its own copy of the bytes", () => {
+  test("a keyring keeps its own copy of each key", () => {
     const given = key(7);
     const keyring = new Keyring([given]);
     given.fill(0);

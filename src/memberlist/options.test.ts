@@ -2,12 +2,12 @@ import { describe, expect, test } from "vitest";
 import { resolveOptions } from "../base/options.ts";
 import { memberlistOptions, memberlistProfiles, resolveMemberlistOptions } from "./options.ts";
 
-describe("the profiles", () => {
+describe("the timing profiles", () => {
   test.each([
     ["lan", [1_000, 500, 200, 3, 30_000, 4, 6, 4, 3, 10_000, 30_000]],
     ["wan", [5_000, 3_000, 500, 4, 60_000, 6, 6, 4, 3, 30_000, 60_000]],
     ["local", [1_000, 200, 100, 3, 15_000, 3, 6, 2, 1, 1_000, 15_000]],
-  ] as const)("%s has the reference's times and counts", (profile, expected) => {
+  ] as const)("the %s profile has the same timings and counts as in HashiCorp Serf", (profile, expected) => {
     const options = resolveMemberlistOptions({ nodeName: "a", ...memberlistProfiles[profile] });
     expect([
       options.probeIntervalMs,
@@ -25,8 +25,8 @@ describe("the profiles", () => {
   });
 });
 
-describe("the options of a memberlist", () => {
-  test("are documented, and their defaults are values they accept", () => {
+describe("memberlist options", () => {
+  test("every memberlist option is documented and accepts its own default", () => {
     for (const [name, option] of Object.entries(memberlistOptions)) {
       expect(option.doc.length, name).toBeGreaterThan(20);
       if (option.default === undefined) continue;
@@ -35,7 +35,7 @@ describe("the options of a memberlist", () => {
     }
   });
 
-  test("can be resolved again, with the same result", () => {
+  test("resolving memberlist options a second time gives the same result", () => {
     const advertise = { address: "::FFFF:10.0.0.1", port: 7 };
     const once = resolveMemberlistOptions({ nodeName: "a", advertise, keys: [new Uint8Array(16)] });
     expect(once.advertise).toEqual({ address: "10.0.0.1", port: 7 });
@@ -72,11 +72,11 @@ describe("the options of a memberlist", () => {
       'option "delegateProtocolCurrent" must be between "delegateProtocolMin" and "delegateProtocolMax", they are 0, 3 and 0',
     ],
     ["packetBytesMax", 100, 'option "packetBytesMax" must be an integer from 512 to 65507, is 100'],
-  ])("say what is wrong with %s", (name, value, message) => {
+  ])("an invalid value for the memberlist option %s is rejected with an explanation", (name, value, message) => {
     expect(() => resolveMemberlistOptions({ nodeName: "a", [name]: value })).toThrow(message);
   });
 
-  test("can be changed by nobody who gave them", () => {
+  test("resolved memberlist options do not change when the caller modifies the arrays it passed", () => {
     const keys = [new Uint8Array(16).fill(1)];
     const networks = ["10.0.0.0/8"];
     const options = resolveOptions(memberlistOptions, { keys, allowedNetworks: networks });

@@ -24,16 +24,19 @@ describe("the suspicion timeout", () => {
     [1_000, 12_000],
     [9_999, 15_996],
     [10_000, 16_000],
-  ])("of %i nodes with multiplier 4 and probes every second is %i ms", (nodeCount, timeoutMs) => {
-    expect(suspicionTimeoutMs(4, nodeCount, 1_000)).toBe(timeoutMs);
-  });
+  ])(
+    "the suspicion timeout for %i nodes, with multiplier 4 and a 1 s probe interval, is %i ms",
+    (nodeCount, timeoutMs) => {
+      expect(suspicionTimeoutMs(4, nodeCount, 1_000)).toBe(timeoutMs);
+    },
+  );
 
-  test("grows with the multiplier and the probe interval", () => {
+  test("the suspicion timeout scales with the multiplier and the probe interval", () => {
     expect(suspicionTimeoutMs(6, 100, 5_000)).toBe(60_000);
   });
 });
 
-describe("the confirmations wanted", () => {
+describe("the expected confirmations of a suspicion", () => {
   test.each([
     [4, 1, 0],
     [4, 2, 0],
@@ -45,7 +48,7 @@ describe("the confirmations wanted", () => {
     [3, 3, 1],
     [2, 100, 0],
     [1, 100, 0],
-  ])("with multiplier %i and %i nodes are %i", (mult, nodeCount, wanted) => {
+  ])("a suspicion with multiplier %i among %i nodes expects %i confirmations", (mult, nodeCount, wanted) => {
     expect(confirmationsWanted(mult, nodeCount)).toBe(wanted);
   });
 });
@@ -59,7 +62,7 @@ describe("the timeout after confirmations", () => {
     [4, 3, 2_000],
     [0, 1, 30_000],
     [1, 1, 2_000],
-  ])("after %i of %i, between 2 s and 30 s, is %i ms", (confirmations, wanted, timeoutMs) => {
+  ])("a suspicion timeout of 2 to 30 s, after %i of %i confirmations, is %i ms", (confirmations, wanted, timeoutMs) => {
     expect(confirmedTimeoutMs(confirmations, wanted, 2_000, 30_000)).toBe(timeoutMs);
   });
 });
@@ -75,7 +78,7 @@ describe("the retransmit limit", () => {
     [999, 12],
     [1_000, 16],
     [10_000, 20],
-  ])("of %i nodes with multiplier 4 is %i", (nodeCount, limit) => {
+  ])("the retransmit limit for %i nodes with multiplier 4 is %i", (nodeCount, limit) => {
     expect(retransmitLimit(4, nodeCount)).toBe(limit);
   });
 });
@@ -91,7 +94,7 @@ describe("the push/pull interval", () => {
     [129, 120_000],
     [1_000, 180_000],
     [10_000, 300_000],
-  ])("of %i nodes is %i ms", (nodeCount, intervalMs) => {
+  ])("the push/pull interval for %i nodes is %i ms", (nodeCount, intervalMs) => {
     expect(pushPullIntervalMs(30_000, nodeCount)).toBe(intervalMs);
   });
 });

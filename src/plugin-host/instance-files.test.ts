@@ -20,7 +20,7 @@ function write(name: string, content: string | Uint8Array): void {
   writeFileSync(join(folder, name), content);
 }
 
-test("instances are read in every form in which editors save them", () => {
+test("plugin instance files are read as UTF-8 or UTF-16, with a BOM or CRLF line endings", () => {
   write("a.json", sample);
   write("b.json", `\ufeff${sample.replaceAll("\n", "\r\n")}`);
   write("c.json", Buffer.from(`\ufeff${sample}`, "utf16le"));
@@ -32,7 +32,7 @@ test("instances are read in every form in which editors save them", () => {
   });
 });
 
-test("files that are no instances are named with what is wrong", () => {
+test("invalid plugin instance files are reported with the cause", () => {
   write("a.json", Buffer.from(sample, "latin1"));
   write("b.json", '{\n  "plugin": "hosts",\n}');
   write("c.json", '{"plugin": "hosts"\0\0\0');
@@ -48,14 +48,14 @@ test("files that are no instances are named with what is wrong", () => {
   ]);
 });
 
-test("an instance that is written is read back as it was", () => {
+test("a saved plugin instance is read back unchanged", () => {
   const files = filesIn(join(folder, "new"));
   const instance: InstanceConfig = { name: "web", ...config, origin: { kind: "package", package: "x" } };
   files.write(instance);
   expect(files.read()).toEqual({ configs: [instance], broken: [] });
 });
 
-test("new instances go to the data directory, and those next to the configuration stay there", () => {
+test("new plugin instances are saved in the data directory, and those beside the configuration stay there", () => {
   const state = join(folder, "state");
   write("old.json", sample);
   mkdirSync(join(folder, "data/old"), { recursive: true });
@@ -69,7 +69,7 @@ test("new instances go to the data directory, and those next to the configuratio
   expect([files.dataFolder("old"), files.packagesFolder("old")]).toEqual([`${folder}/data/old`, `${folder}/packages`]);
 });
 
-test("a file next to the configuration replaces an installed instance, and a removal deletes both", () => {
+test("an instance file beside the configuration overrides an installed one, and removal deletes both", () => {
   const files = filesIn(join(folder, "state"), folder);
   files.write({ ...config, name: "a", enabled: false } as InstanceConfig);
   write("a.json", sample);

@@ -137,8 +137,8 @@ function configOf(name: string): InstanceConfig {
   return { name, plugin: name, origin: { kind: "built-in" }, enabled: true, options: {} };
 }
 
-describe("a plugin that fails", () => {
-  test("is started again after 1, 2, 4 ... 60 seconds, and after a minute of health after 1 again", async () => {
+describe("plugin failures", () => {
+  test("a crashed plugin restarts with a backoff of 1 to 60 seconds, which resets after a healthy minute", async () => {
     const { run, threads, threadOf, advance, timers } = world();
     const instance = run("web");
     const waits: number[] = [];
@@ -164,7 +164,7 @@ describe("a plugin that fails", () => {
   test.each([
     ["does not answer", 12_000, "it blocks its thread: no answer for 10 s"],
     ["answers with too many buffers", 0, "its buffers use more than 512 MiB of memory"],
-  ])("by being one that %s", async (_, waitMs, problem) => {
+  ])("a plugin that %s is marked as failed", async (_, waitMs, problem) => {
     const { run, threadOf, advance } = world();
     const instance = run("web");
     threadOf("web").start();
@@ -173,7 +173,7 @@ describe("a plugin that fails", () => {
     expect([instance.state, instance.problem]).toEqual(["failed", problem]);
   });
 
-  test("and that Node cannot end, by an error in the log", async () => {
+  test("the agent logs an error if Node cannot terminate a blocked plugin thread", async () => {
     const { run, log, threadOf, advance } = world();
     run("web");
     threadOf("web").start();
@@ -186,7 +186,7 @@ describe("a plugin that fails", () => {
     expect(log).toContain(line);
   });
 
-  test("says so itself, and has ten seconds to stop", async () => {
+  test("a plugin that reports its own failure has ten seconds to stop", async () => {
     const { run, threadOf, advance } = world();
     const instance = run("web");
     threadOf("web").start();
@@ -198,7 +198,7 @@ describe("a plugin that fails", () => {
     expect([threadOf("web").isAlive, instance.state, instance.problem]).toEqual([false, "failed", "no disk"]);
   });
 
-  test("to load or to start in time", async () => {
+  test("a plugin that does not load within 30 seconds fails", async () => {
     const { host, log, threadOf, advance } = world();
     host.add(configOf("web")).begin();
     const pong = () => threadOf("web").listener.received({ kind: "pong", bufferBytes: 0 });
@@ -210,8 +210,8 @@ describe("a plugin that fails", () => {
   });
 });
 
-describe("a plugin that builds on another", () => {
-  test("starts when that one runs, and again when it does again", async () => {
+describe("plugin dependencies", () => {
+  test("a plugin starts once its dependency runs, and restarts when the dependency restarts", async () => {
     const { run, threadOf, settle, advance } = world();
     run("base");
     const web = run("web", ["base"]);
@@ -233,7 +233,7 @@ describe("a plugin that builds on another", () => {
     expect([web.state, web.restarts]).toEqual(["starting", 0]);
   });
 
-  test("fails where that one is not there, or builds on it", async () => {
+  test("a plugin fails if its dependency is missing or circular", async () => {
     const { run, threadOf, advance } = world();
     const web = run("web", ["nothing"]);
     await advance(10_000);
@@ -245,7 +245,7 @@ describe("a plugin that builds on another", () => {
   });
 });
 
-describe("a plugin of the box that others build on", () => {
+describe("built-in plugins as dependencies", () => {
   function admin() {
     const it = world();
     const pump = async (): Promise<void> => {
@@ -266,7 +266,7 @@ describe("a plugin of the box that others build on", () => {
     return { ...it, admin: new PluginAdmin(it.host), until, views };
   }
 
-  test("runs for them, and is gone after the last of them", async () => {
+  test("a built-in plugin starts automatically as a dependency, and is removed with its last dependent", async () => {
     const { host, until, views, admin: operator } = admin();
     host.add(configOf("web")).begin();
     await until(Promise.resolve());
@@ -281,7 +281,7 @@ describe("a plugin of the box that others build on", () => {
     expect(views()).toEqual([]);
   });
 
-  test("counts as installed once it is configured, but not where that fails", async () => {
+  test("an automatically started plugin counts as installed only after it is configured successfully", async () => {
     const { host, until, views, admin: operator } = admin();
     host.add(configOf("web")).begin();
     await until(Promise.resolve());
@@ -297,8 +297,8 @@ describe("a plugin of the box that others build on", () => {
   });
 });
 
-describe("updates", () => {
-  test("are sent one at a time, with merged member changes and a bounded number of events", async () => {
+describe("updates to plugin threads", () => {
+  test("a plugin gets one update at a time, with merged member changes and at most 1,024 events", async () => {
     const { run, threadOf, setMember, members, tell, advance } = world();
     run("web");
     const thread = threadOf("web");
@@ -322,7 +322,7 @@ describe("updates", () => {
     expect([second?.events.length, second?.events[0]]).toMatchObject([1024, { kind: "user", event: { name: "e76" } }]);
   });
 
-  test("include queries that it answers, and its answer goes to who asked", async () => {
+  test("a plugin receives only the queries that it answers, and its answer is sent as the response", async () => {
     const { run, threadOf, tell } = world();
     run("web");
     const thread = threadOf("web");
@@ -347,7 +347,7 @@ describe("updates", () => {
   });
 });
 
-test("a plugin that asks too much is let through slowly, and refused beyond", async () => {
+test("a plugin's requests to the agent are rate limited, and refused when the queue is full", async () => {
   const { run, threadOf, advance } = world();
   run("web");
   const thread = threadOf("web");
@@ -362,7 +362,7 @@ test("a plugin that asks too much is let through slowly, and refused beyond", as
   expect(count("granted")).toBeLessThanOrEqual(1001);
 });
 
-test("stopping the host stops what builds on others first", async () => {
+test("the plugin host stops dependent plugins before their dependencies", async () => {
   const { host, run, threadOf, settle } = world();
   run("base");
   run("web", ["base"]);

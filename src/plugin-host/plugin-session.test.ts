@@ -43,7 +43,7 @@ function startSession() {
 }
 
 test.each([["a text"], [null], [7], [{ kind: "hello" }], [{ kind: "notice" }], [{ kind: "no-result", id: 1 }]])(
-  "a thread that sends %j ends its run at most, not the agent",
+  "a plugin thread that sends the invalid message %j does not crash the agent",
   async (message) => {
     const { session, send, ended } = startSession();
     send(message);
@@ -79,7 +79,7 @@ const nearlyMessage = fc.record(
   { requiredKeys: ["kind"] },
 );
 
-test("no messages of a thread throw into the agent, and its run comes to an end", async () => {
+test("random messages from a plugin thread never throw in the agent, and the run always ends", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.oneof(nearlyMessage, fc.anything()), { maxLength: 8 }), async (messages) => {
       const { session, send, ended } = startSession();

@@ -46,8 +46,8 @@ const frame = fc.dictionary(
   fc.oneof(leaf, fc.array(leaf, { maxLength: 20 }), fc.dictionary(key, leaf)),
 ) as fc.Arbitrary<Record<string, FrameValue>>;
 
-describe("framing", () => {
-  test("reads back any frames, however they are cut into chunks", () => {
+describe("RPC framing", () => {
+  test("the RPC frame reader decodes any frames, however they are split into chunks", () => {
     fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 5 }),
@@ -60,7 +60,7 @@ describe("framing", () => {
     );
   });
 
-  test("takes any bytes without an exception, and holds no more memory than it needs", () => {
+  test("the RPC frame reader never throws on arbitrary bytes, and its memory stays bounded", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 400 }), { maxLength: 40 }), (chunks) => {
         const reader = new FrameReader(1_024);
@@ -78,7 +78,7 @@ describe("framing", () => {
     );
   });
 
-  test("refuses a frame from the length it announces, before its bytes arrive", () => {
+  test("the RPC frame reader rejects an oversized frame by its declared length, before the data arrives", () => {
     const announcesText = Uint8Array.of(0x81, 0xa1, 0x61, 0xdb, 0x7f, 0xff, 0xff, 0xff);
     const announcesEntries = Uint8Array.of(0xdf, 0xff, 0xff, 0xff, 0xff);
     const announcesNested = Uint8Array.of(0x81, 0xa1, 0x61, 0xdd, 0xff, 0xff, 0xff, 0xff);
@@ -87,7 +87,7 @@ describe("framing", () => {
     }
   });
 
-  test("refuses what nests too deeply, is no map, or has an extension type", () => {
+  test("the RPC frame reader rejects a frame that nests too deeply, is not a map or has an extension type", () => {
     const deep = Uint8Array.of(0x81, 0xa1, 0x61, ...new Array<number>(20).fill(0x91), 0xc0);
     expect(readAll([deep])).toMatchObject([{ reason: "too-large" }]);
     expect(readAll([Uint8Array.of(0x93, 1, 2, 3)])).toMatchObject([{ reason: "malformed" }]);
@@ -98,7 +98,7 @@ describe("framing", () => {
     }
   });
 
-  test("stays closed after a refusal", () => {
+  test("the RPC frame reader accepts no more frames after a rejection", () => {
     const reader = new FrameReader(limit);
     reader.push(Uint8Array.of(0xc0));
     expect(reader.next()).toMatchObject({ reason: "malformed" });
@@ -107,7 +107,7 @@ describe("framing", () => {
     expect(reader.heldBytes).toBe(0);
   });
 
-  test("gives its memory back after a large frame", () => {
+  test("the RPC frame reader releases its buffer after a large frame", () => {
     const reader = new FrameReader(2 ** 20);
     const large = encodeFrame({ Payload: new Uint8Array(500_000) });
     reader.push(large);
@@ -118,7 +118,7 @@ describe("framing", () => {
     expect(decodeFrame(reader.next() as Uint8Array)).toEqual({ Seq: 1 });
   });
 
-  test("reads bytes that an old client wrote as raw, and text that it wrote as raw 16", () => {
+  test("the RPC decoder reads bytes and strings in the raw formats that old clients write", () => {
     const payload = [0xff, 0x00, 0x80];
     const raw = Buffer.from([0x82, 0xa1, 0x50, 0xa3, ...payload, 0xa1, 0x4e, 0xda, 0x00, 0x02, 0x68, 0x69]);
     const [frame] = readAll([raw]);
@@ -128,7 +128,7 @@ describe("framing", () => {
     });
   });
 
-  test("keeps the bytes of text and keys that are not UTF-8", () => {
+  test("RPC frames preserve strings and keys that are not valid UTF-8", () => {
     const long = "x".repeat(300);
     const many = Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, i]));
     const value = (text: string) => ({
@@ -143,7 +143,7 @@ describe("framing", () => {
     expect(latin1(stray)).toContain("\xa4Gr\xfcn");
   });
 
-  test("writes the bytes that the reference writes", () => {
+  test("RPC frames are encoded to the same bytes as in HashiCorp Serf", () => {
     const hex = (value: Record<string, FrameValue>): string => Buffer.from(encodeFrame(value)).toString("hex");
     expect(hex({ Error: "", Seq: 0 })).toBe("82a54572726f72a0a353657100");
     expect(hex({ Error: "Stream with given sequence exists", Seq: 2 })).toBe(

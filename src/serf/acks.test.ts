@@ -18,8 +18,8 @@ function createCoordinates(disableCoordinates = false) {
   return { host, acks, coordinates: acks.coordinates!, answer, counter, log };
 }
 
-describe("coordinates", () => {
-  test("send this node's own with every ack, and what this node does beyond others", () => {
+describe("network coordinates in acks", () => {
+  test("an ack carries the node's current coordinate and announces its support for pulls", () => {
     const { coordinates, answer } = createCoordinates();
     expect(decodePingPayload(coordinates.ackPayload())).toEqual({ coordinate: origin, supportsPull: true });
     answer("a", 50, encodePingPayload(origin));
@@ -28,7 +28,7 @@ describe("coordinates", () => {
     expect(decodePingPayload(coordinates.ackPayload())).toEqual({ coordinate: moved, supportsPull: true });
   });
 
-  test("keep what a member said last, until it is forgotten", () => {
+  test("a node keeps a member's latest coordinate until it forgets the member", () => {
     const { coordinates, answer, host } = createCoordinates();
     expect(coordinates.find("a")).toBeUndefined();
     const theirs = { ...origin, vec: [0.01, 0, 0, 0, 0, 0, 0, 0], error: 0.5 };
@@ -40,14 +40,14 @@ describe("coordinates", () => {
     expect(coordinates.find("a")).toBeUndefined();
   });
 
-  test("of who is no member are not kept", () => {
+  test("a coordinate from a node that is not a member is ignored", () => {
     const { coordinates, answer } = createCoordinates();
     answer("stranger", 50, encodePingPayload(origin));
     expect(coordinates.find("stranger")).toBeUndefined();
     expect(coordinates.find("self")).toEqual(origin);
   });
 
-  test("do without those of a member that sends none", () => {
+  test("an ack without a payload stores no coordinate and logs nothing", () => {
     const { coordinates, answer, log } = createCoordinates();
     answer("a", 50, new Uint8Array(0));
     expect(coordinates.find("a")).toBeUndefined();
@@ -59,7 +59,7 @@ describe("coordinates", () => {
     ["NaN", { ...origin, vec: [Number.NaN, 0, 0, 0, 0, 0, 0, 0] }, 50],
     ["infinity", { ...origin, height: Number.POSITIVE_INFINITY }, 50],
     ["a round trip that is too long", origin, 10_001],
-  ])("with %s are refused and counted", (_, theirs, roundTripMs) => {
+  ])("a coordinate update with %s is rejected and counted", (_, theirs, roundTripMs) => {
     const { coordinates, answer, counter } = createCoordinates();
     answer("a", roundTripMs, encodePingPayload(theirs));
     expect(counter("serf.coordinate.rejected")).toBe(1);
@@ -67,7 +67,7 @@ describe("coordinates", () => {
     expect(coordinates.find("self")).toEqual(origin);
   });
 
-  test("tell serf-ts members from HashiCorp agents, once an ack has come", () => {
+  test("a node distinguishes serf-ts members from HashiCorp Serf members by their acks", () => {
     const { acks, answer } = createCoordinates();
     const known = (name: string) => [acks.supportsPull(name), acks.isHashicorp(name)];
     expect(known("a")).toEqual([false, false]);
@@ -81,14 +81,14 @@ describe("coordinates", () => {
     expect(known("a")).toEqual([false, false]);
   });
 
-  test("a node without coordinates still recognizes HashiCorp agents, and does not mistake its own kind for them", () => {
+  test("a node with coordinates disabled recognizes HashiCorp Serf, and does not mistake its own acks for it", () => {
     const { acks, answer } = createCoordinates(true);
     answer("a", 50, encodePingPayload(origin));
     answer("b", 50, acks.ackPayload());
     expect([acks.isHashicorp("a"), acks.isHashicorp("b"), acks.ackPayload().length]).toEqual([true, false, 0]);
   });
 
-  test("that cannot be read are complained of once a minute", () => {
+  test("repeated unreadable ack payloads from one member are logged only once", () => {
     const { answer, counter, log } = createCoordinates();
     for (let i = 0; i < 3; i++) answer("a", 50, Uint8Array.of(2, 0x80));
     answer("b", 50, Uint8Array.of(1, 0x84, 0xa3));
@@ -98,7 +98,7 @@ describe("coordinates", () => {
     expect(log()[1]).toMatch(/^ERR serf: Failed to decode coordinate from ping: /);
   });
 
-  test("take a round trip of no measurable time, and count it", () => {
+  test("a coordinate with a round-trip time of zero is accepted and counted", () => {
     const { coordinates, answer, counter } = createCoordinates();
     answer("a", 0, encodePingPayload(origin));
     expect(counter("serf.coordinate.zero-rtt")).toBe(1);

@@ -18,8 +18,8 @@ function createBroadcasts() {
   return { host, broadcasts, message, take };
 }
 
-describe("the broadcasts", () => {
-  test("put intents before queries, and queries before events", () => {
+describe("Serf's broadcast queues", () => {
+  test("intents are broadcast before queries, and queries before user events", () => {
     const { broadcasts, message, take } = createBroadcasts();
     broadcasts.events.queue(message(3, 100));
     broadcasts.queries.queue(message(2, 100));
@@ -27,7 +27,7 @@ describe("the broadcasts", () => {
     expect(take(2, 1400)).toEqual([1, 2, 3]);
   });
 
-  test("share one packet: what intents take is not there for the others", () => {
+  test("intents, queries and user events share the space of one gossip packet", () => {
     const { host, broadcasts, message, take } = createBroadcasts();
     broadcasts.intents.queue(message(1, 500));
     broadcasts.queries.queue(message(2, 500));
@@ -38,7 +38,7 @@ describe("the broadcasts", () => {
     expect(host.metrics.samples.get("serf.msgs.sent")).toEqual({ count: 4, sum: 1594, max: 500 });
   });
 
-  test("are bounded also between two checks of their depth", () => {
+  test("the query and event broadcast queues stay bounded between two depth checks", () => {
     const { broadcasts, message } = createBroadcasts();
     for (let index = 0; index < 20_000; index++) broadcasts.queries.queue(message(1, 10));
     expect(broadcasts.queries.length).toBe(16_384);
@@ -47,7 +47,7 @@ describe("the broadcasts", () => {
   });
 });
 
-test("an event has room if it leaves directly, or until the queue is full", () => {
+test("a user event is accepted while the broadcast queue has space, or if it is sent directly", () => {
   const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
   let sendsDirectly = false;
   const options = { ...nowhere, retransmitMult: 4, nodeCount: () => 10, sendsDirectly: () => sendsDirectly };

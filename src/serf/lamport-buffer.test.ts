@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
 import { LamportBuffer } from "./lamport-buffer.ts";
 
-describe("the buffer of Lamport times", () => {
+describe("the Lamport buffer", () => {
   const createBuffer = () => new LamportBuffer<string>(4, (a, b) => a === b);
 
-  test("admits an item once", () => {
+  test("the Lamport buffer accepts an item once and recognizes its duplicate", () => {
     const buffer = createBuffer();
     expect(buffer.admit(1, 2, "deploy")).toBe("new");
     expect(buffer.admit(1, 2, "deploy")).toBe("seen");
   });
 
-  test("keeps different items of one time apart", () => {
+  test("the Lamport buffer distinguishes different items with the same Lamport time", () => {
     const buffer = createBuffer();
     expect(buffer.admit(1, 2, "deploy")).toBe("new");
     expect(buffer.admit(1, 2, "restart")).toBe("new");
@@ -18,25 +18,25 @@ describe("the buffer of Lamport times", () => {
     expect(buffer.admit(2, 3, "deploy")).toBe("new");
   });
 
-  test("refuses what is older than its reach, because it could be a duplicate", () => {
+  test("the Lamport buffer rejects an item older than its window, because it could be a duplicate", () => {
     const buffer = createBuffer();
     expect(buffer.admit(9, 10, "now")).toBe("new");
     expect(buffer.admit(6, 10, "just within reach")).toBe("new");
     expect(buffer.admit(5, 10, "beyond reach")).toBe("too-old");
   });
 
-  test("takes everything while the clock has not passed its reach", () => {
+  test("the Lamport buffer accepts time 0 while the clock has not exceeded the buffer size", () => {
     expect(createBuffer().admit(0, 4, "first")).toBe("new");
   });
 
-  test("forgets a time when its slot is taken by a later one", () => {
+  test("the Lamport buffer forgets a Lamport time when a later one reuses its slot", () => {
     const buffer = createBuffer();
     buffer.admit(1, 2, "deploy");
     expect(buffer.admit(5, 6, "deploy")).toBe("new");
     expect(buffer.between(0, 9).map(({ time }) => time)).toEqual([5]);
   });
 
-  test("lists what it holds in Lamport order, whatever the order of arrival", () => {
+  test("the Lamport buffer lists its items in Lamport order, whatever their order of arrival", () => {
     const buffer = createBuffer();
     for (const time of [7, 5, 6]) buffer.admit(time, 8, `event ${time}`);
     expect(buffer.between(0, 9)).toEqual([
@@ -46,7 +46,7 @@ describe("the buffer of Lamport times", () => {
     ]);
   });
 
-  test("bounds how many items may claim one time", () => {
+  test("the Lamport buffer holds at most 1,024 items with the same Lamport time", () => {
     const buffer = createBuffer();
     for (let index = 0; index < 1024; index++) expect(buffer.admit(1, 2, `event ${index}`)).toBe("new");
     expect(buffer.admit(1, 2, "one too many")).toBe("full");

@@ -2,18 +2,18 @@ import { describe, expect, test } from "vitest";
 import { LamportClock } from "./lamport-clock.ts";
 
 describe("the Lamport clock", () => {
-  test("starts at 1, so that 0 means never", () => {
+  test("the Lamport clock starts at 1", () => {
     expect(new LamportClock().time).toBe(1);
   });
 
-  test("moves on by one with every message that bears its own time", () => {
+  test("the Lamport clock advances by one when it witnesses its own time", () => {
     const clock = new LamportClock();
     clock.witness(clock.time);
     clock.witness(clock.time);
     expect(clock.time).toBe(3);
   });
 
-  test("is after every time it witnessed, and ignores older ones", () => {
+  test("the Lamport clock moves past every time that it witnesses, and ignores older times", () => {
     const clock = new LamportClock();
     clock.witness(41);
     expect(clock.time).toBe(42);
@@ -24,7 +24,7 @@ describe("the Lamport clock", () => {
     expect(clock.time).toBe(43);
   });
 
-  test("stands still at its maximum instead of losing whole numbers", () => {
+  test("the Lamport clock stops below the largest safe integer", () => {
     const clock = new LamportClock();
     clock.witness(Number.MAX_SAFE_INTEGER);
     expect(clock.time).toBe(Number.MAX_SAFE_INTEGER - 1);

@@ -27,7 +27,7 @@ const golden = {
     "0286aa4576656e744c54696d6509a64576656e747393c082a64576656e74739282a44e616d65a66465706c6f79a75061796c6f6164a2763182a44e616d65a470696e67a75061796c6f6164c0a54c54696d6508c0a54c54696d6507ab4c6566744d656d6265727391a162aa51756572794c54696d6501ac5374617475734c54696d657381a16103",
 };
 
-test("a user event is read in whatever order and form its fields come, and refused where they are cut off", () => {
+test("a user event is decoded with its fields in any order or encoding, and rejected if truncated", () => {
   const event = { kind: "user-event", lamportTime: 1, name: "x", payload: utf8Encode("v1"), coalesce: true };
   const [coalesce, time, name, payload] = ["a24343c3", "a54c54696d6501", "a44e616d65a178", "a75061796c6f6164a27631"];
   for (const fields of [
@@ -45,8 +45,8 @@ test("a user event is read in whatever order and form its fields come, and refus
     expect(isRejected(decodeSerfMessage(hex(whole.slice(0, digits)))), whole.slice(0, digits)).toBe(true);
 });
 
-describe("messages that the reference wrote", () => {
-  test("are written alike", () => {
+describe("messages encoded by HashiCorp Serf", () => {
+  test("leave, join and user event messages are encoded to the same bytes as in HashiCorp Serf", () => {
     const { leave, join, userEvent, emptyUserEvent } = golden;
     expect(hexEncode(encodeSerfMessage({ kind: "leave", lamportTime: 300, node: "node-a", prune: true }))).toBe(leave);
     expect(hexEncode(encodeSerfMessage({ kind: "join", lamportTime: 70_000, node: "node-b" }))).toBe(join);
@@ -56,7 +56,7 @@ describe("messages that the reference wrote", () => {
     expect(hexEncode(encodeSerfMessage({ ...empty, coalesce: false }))).toBe(emptyUserEvent);
   });
 
-  test("are written, of queries, to the same bytes", () => {
+  test("queries and query responses are encoded to the same bytes as in HashiCorp Serf", () => {
     const read = decodeSerfMessage(hex(golden.query));
     expect(isRejected(read)).toBe(false);
     expect(hexEncode(encodeSerfMessage(read as QueryMessage))).toBe(golden.query);
@@ -66,13 +66,13 @@ describe("messages that the reference wrote", () => {
     expect(hexEncode(encodeSerfMessage(plain))).toContain(`${hexEncode(utf8Encode("Filters"))}c0`);
   });
 
-  test("are written, of relays, to what is read again", () => {
+  test("a relay message survives encoding and decoding", () => {
     const destination = { address: "10.0.0.1", port: 7946 };
     const relay = { kind: "relay", destination, destinationName: "a", message: Uint8Array.of(5, 0x80) } as const;
     expect(decodeSerfMessage(encodeSerfMessage(relay))).toEqual(relay);
   });
 
-  test("are read", () => {
+  test("leave, query and user event messages from HashiCorp Serf are decoded", () => {
     expect(decodeSerfMessage(hex(golden.leave))).toEqual({
       kind: "leave",
       lamportTime: 300,
@@ -102,7 +102,7 @@ describe("messages that the reference wrote", () => {
     });
   });
 
-  test("a push/pull loses its empty slots", () => {
+  test("decoding a push/pull from HashiCorp Serf drops its empty event slots", () => {
     expect(decodePushPull(hex(golden.pushPull))).toEqual({
       kind: "push-pull",
       lamportTime: 7,
@@ -128,8 +128,8 @@ describe("messages that the reference wrote", () => {
   });
 });
 
-describe("a relay", () => {
-  test("carries the message for its destination as it is", () => {
+describe("relay messages", () => {
+  test("a decoded relay message contains its destination and the unchanged inner message", () => {
     expect(decodeSerfMessage(hex(`${golden.relayV4}0583`))).toEqual({
       kind: "relay",
       destination: { address: "10.0.0.1", port: 7946 },
@@ -138,13 +138,13 @@ describe("a relay", () => {
     });
   });
 
-  test("to no address is rejected", () => {
+  test("a relay message with an invalid destination address is rejected", () => {
     expect(decodeSerfMessage(hex("0981a8446573744164647281a24950a10a"))).toMatchObject({ reason: "malformed" });
   });
 });
 
-describe("any bytes", () => {
-  test("are a message or are rejected, never an exception", () => {
+describe("decoding arbitrary bytes", () => {
+  test("the Serf message and push/pull decoders never throw on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 }), fc.uint8Array({ maxLength: 128 }), (type, body) => {
         const bytes = Uint8Array.of(type, ...body);
@@ -154,7 +154,7 @@ describe("any bytes", () => {
     );
   });
 
-  test("of no message, or of a type nobody defined, are rejected", () => {
+  test("an empty Serf message or one of an unknown type is rejected", () => {
     expect(decodeSerfMessage(new Uint8Array(0))).toMatchObject({ reason: "truncated" });
     expect(decodeSerfMessage(Uint8Array.of(200))).toMatchObject({ reason: "unknown-kind" });
     expect(decodePushPull(new Uint8Array(0))).toMatchObject({ reason: "truncated" });

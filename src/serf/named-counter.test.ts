@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { NamedCounter } from "./named-counter.ts";
 
-test("names that a peer makes up without end do not become counters without end", () => {
+test("the number of per-name counters is limited to 1,024, however many names a peer invents", () => {
   const counters = new Map<string, number>();
   const increment = (name: string): void => {
     counters.set(name, (counters.get(name) ?? 0) + 1);

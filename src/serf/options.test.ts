@@ -4,7 +4,7 @@ import { serfOptions, userEventBytesHardMax } from "./options.ts";
 
 const secondMs = 1_000;
 
-test("the defaults are the reference's times and limits", () => {
+test("the default Serf timeouts and limits match those of HashiCorp Serf", () => {
   expect(resolveOptions(serfOptions, {})).toMatchObject({
     protocolVersion: 5,
     broadcastTimeoutMs: 5 * secondMs,

@@ -80,8 +80,8 @@ function merge(remote: PushPullMessage, state: ExchangedState, replay = true): s
   return passedOn;
 }
 
-describe("the local state", () => {
-  test("tells clocks, status times, who left, and recent events in order", () => {
+describe("the local push/pull state", () => {
+  test("the local push/pull state contains the clocks, status times, left members and ordered recent events", () => {
     const { membership, events, queries } = createState("self");
     membership.memberJoined(memberlistMember("leaver"));
     membership.receiveLeaveIntent({ kind: "leave", node: "leaver", lamportTime: 6, prune: false });
@@ -107,13 +107,13 @@ describe("the local state", () => {
   });
 });
 
-describe("the state that a push/pull begins with", () => {
+describe("the push/pull request", () => {
   const hear = ({ events }: ExchangedState, times: readonly number[]) => {
     for (const lamportTime of times)
       events.receive({ kind: "user-event", lamportTime, name: "x", payload: utf8Encode("1"), coalesce: true });
   };
 
-  test("has a digest, and the answer brings what is missing, however old; a join asks for nothing old", () => {
+  test("a push/pull request carries a digest that fetches missing old events, but a join carries none", () => {
     const [lagging, other] = [createState("lagging", 4_096), createState("other", 4_096)];
     hear(other, range(1, 1_000));
     hear(
@@ -144,7 +144,7 @@ describe("a large remote state", () => {
     ["who left", { leftMembers: names }, 4],
     ["events of many times", { events: names.map((name, time) => slot(time, name)) }, 12],
     ["events of one time", { events: oneSlot }, 4],
-  ])("is read and merged in slices: %s", (_title, overrides, slicesMin) => {
+  ])("a large push/pull state is read and merged in slices: %s", (_title, overrides, slicesMin) => {
     const state = createState("self");
     const encoded = encodePushPull(remoteState(overrides));
     function* readAndMerge() {
@@ -156,7 +156,7 @@ describe("a large remote state", () => {
     expect([...readAndMerge()].length).toBeGreaterThanOrEqual(slicesMin);
   });
 
-  test("is refused as a whole if a part cannot be read, and if a flood of events is in no order", () => {
+  test("a push/pull state is rejected if a part is malformed, or if a huge event list is unsorted", () => {
     const broken = encodePushPull(remoteState({ statusTimes: new Map([["web", 5]]), leftMembers: ["left"] }));
     broken[broken.length - 1] = 0xa0;
     expect(decodePushPull(broken)).toMatchObject({ reason: "malformed" });
@@ -168,13 +168,13 @@ describe("a large remote state", () => {
 });
 
 describe("merging a remote state", () => {
-  test("brings the clocks to where the other's are, not beyond", () => {
+  test("merging a push/pull state advances the clocks exactly to the remote values", () => {
     const state = createState("self");
     merge(remoteState({ lamportTime: 20, eventTime: 30, queryTime: 40 }), state);
     expect([state.membership.clock.time, state.events.clock.time, state.queries.clock.time]).toEqual([20, 30, 40]);
   });
 
-  test("makes a failed member left, one later than the status time told", () => {
+  test("a push/pull that lists a failed member as left marks it as left, at its status time plus one", () => {
     const state = createState("self");
     state.membership.memberJoined(memberlistMember("web"));
     state.membership.receiveJoinIntent({ kind: "join", node: "web", lamportTime: 5 });
@@ -184,7 +184,7 @@ describe("merging a remote state", () => {
     expect(state.membership.statusTimes().get("web")).toBe(6);
   });
 
-  test("passes on the leave of a member that is alive here, once, and no other", () => {
+  test("a leave learned from a push/pull is rebroadcast once, and only for a member that is alive locally", () => {
     const state = createState("self");
     for (const name of ["alive", "failed"]) state.membership.memberJoined(memberlistMember(name));
     state.membership.memberLeft(memberlistMember("failed"));
@@ -194,7 +194,7 @@ describe("merging a remote state", () => {
     expect(merge(left, state)).toEqual([]);
   });
 
-  test("does not raise the time of a leave that is known already, at however many exchanges", () => {
+  test("repeated push/pulls do not raise the status time of a known leave", () => {
     const [a, b] = [createState("a"), createState("b")];
     for (const { membership } of [a, b]) {
       membership.memberJoined(memberlistMember("web"));
@@ -209,7 +209,7 @@ describe("merging a remote state", () => {
     expect(b.membership.statusTimes().get("web")).toBe(5);
   });
 
-  test("says once more that this node is here, where a status time of it is later than its own word", () => {
+  test("a node reannounces itself if a push/pull has a newer status time for it than its own", () => {
     const { refutations, ...state } = createState("self");
     merge(remoteState({ statusTimes: new Map([["self", 0]]) }), state);
     expect(refutations()).toEqual([]);
@@ -219,7 +219,7 @@ describe("merging a remote state", () => {
     expect(state.membership.statusTimes().get("self")).toBe(0);
   });
 
-  test("takes over the status times of the others as joins", () => {
+  test("a newer status time in a push/pull acts as a join intent", () => {
     const state = createState("self");
     state.membership.memberJoined(memberlistMember("web"));
     state.membership.receiveLeaveIntent({ kind: "leave", node: "web", lamportTime: 5, prune: false });
@@ -228,20 +228,20 @@ describe("merging a remote state", () => {
     expect(state.membership.clock.time).toBe(10);
   });
 
-  test("events are told in Lamport order, however the ring lies", () => {
+  test("events from a push/pull are delivered in Lamport order, even if the ring buffer has wrapped", () => {
     const state = createState("self");
     const events = [slot(513, "fourth"), slot(514, "fifth"), slot(3, "first", "second"), slot(512, "third")];
     merge(remoteState({ eventTime: 515, events }), state);
     expect(state.userEvents()).toEqual(["3 first", "3 second", "512 third", "513 fourth", "514 fifth"]);
   });
 
-  test("tells events so that no coalescer holds them back", () => {
+  test("events from a push/pull are delivered with coalescing disabled", () => {
     const state = createState("self");
     merge(remoteState({ eventTime: 4, events: [slot(3, "deploy")] }), state);
     expect(state.told.at(-1)).toMatchObject({ name: "deploy", coalesce: false });
   });
 
-  test("without replay tells no event from before, now or later", () => {
+  test("a join without replay never delivers earlier events, even in a later push/pull", () => {
     const state = createState("self");
     merge(remoteState({ eventTime: 4, events: [slot(3, "deploy")] }), state, false);
     merge(remoteState({ eventTime: 5, events: [slot(3, "deploy"), slot(4, "restart")] }), state);

@@ -5,7 +5,7 @@ import type { ForecastReport } from "./forecast.ts";
 const report = (formedAfterMs: number | undefined, falsePositives: number) =>
   ({ formedAfterMs, falsePositives }) as ForecastReport;
 
-test("tells a difference from chance", () => {
+test("a comparison of simulation reports distinguishes a clear difference from noise", () => {
   const before = [report(100, 0), report(110, 5), report(120, 1)];
   const after = [report(200, 1), report(210, 4), report(220, 2)];
   expect(compareReports(before, after)).toEqual([
@@ -14,7 +14,7 @@ test("tells a difference from chance", () => {
   ]);
 });
 
-test("leaves out what a run did not measure, and believes no single run", () => {
+test("a comparison of simulation reports omits unmeasured values and never trusts a single run", () => {
   expect(compareReports([report(undefined, 0)], [report(5, 9)])).toEqual([
     {
       name: "falseFailures",

@@ -20,8 +20,8 @@ function forecast(more: Partial<ForecastOptions> = {}): Forecast {
   return run;
 }
 
-describe("a forecast", () => {
-  test("shows how a cluster forms, hears of an event, and notices failures", () => {
+describe("forecasts", () => {
+  test("a forecast reports cluster formation, event dissemination and failure detection", () => {
     const { report, observations } = forecast();
     expect(report.phase).toBe("done");
     expect(report.formedAfterMs).toBeGreaterThan(0);
@@ -37,25 +37,25 @@ describe("a forecast", () => {
     expect(forecast({ loss: 0 }).report.quietLoad!.packetsPerSecond).toBeCloseTo(2, 1);
   });
 
-  test("is the same for the same seed, and another for another", () => {
+  test("a forecast is identical for the same seed and differs for another seed", () => {
     const first = forecast();
     expect(forecast().report).toEqual(first.report);
     expect(forecast({ seed: 6 }).report.traceHash).not.toBe(first.report.traceHash);
   });
 
-  test("shows what a setting changes", () => {
+  test("a forecast shows slower failure detection with a higher suspicionMult", () => {
     const patient = forecast({ powerLoss: true, memberlist: { suspicionMult: 30 } });
     const usual = forecast({ powerLoss: true });
     expect(patient.report.failures!.firstMs!.min).toBeGreaterThan(2 * usual.report.failures!.firstMs!.max);
   });
 
-  test("kills processes, whose machines refuse and so show it, or has machines lose their power", () => {
+  test("a forecast detects killed processes faster than machines that lose power", () => {
     const { firstMs } = forecast().report.failures!;
     expect(firstMs!.max).toBeLessThan(1_500);
     expect(forecast({ powerLoss: true }).report.failures!.firstMs!.min).toBeGreaterThan(2 * firstMs!.max);
   });
 
-  test("counts living members that are called failed", () => {
+  test("a forecast counts false failure reports under heavy packet loss", () => {
     const { report } = forecast({
       loss: 0.7,
       kill: 0,
@@ -66,7 +66,7 @@ describe("a forecast", () => {
     expect(report.falsePositives).toBeGreaterThan(0);
   });
 
-  test("gives a cluster that formed long ago the push/pulls of its size", () => {
+  test("a forecast of an already formed cluster has the push/pull rate for its size", () => {
     // 66 nodes each begin one in three intervals of 15 s.
     const quiet = { loss: 0, kill: 0, event: false, quietMs: 15_000, memberlist: { fastFailure: false } };
     const { streams } = forecast({ ...quiet, formed: true, nodes: 66 }).simulation.network.traffic;
@@ -74,7 +74,7 @@ describe("a forecast", () => {
     expect(streams).toBeLessThan(33);
   });
 
-  test("does not count the streams that a new cluster opens as idle traffic", () => {
+  test("a forecast does not count the streams that a new cluster opens as idle traffic", () => {
     const idleBytes = (fastFailure: boolean) => {
       const memberlist = { fastFailure, pushPullIntervalMs: 0 };
       return forecast({ loss: 0, kill: 0, event: false, formed: true, memberlist }).report.quietLoad!.bytesPerSecond;
@@ -82,19 +82,19 @@ describe("a forecast", () => {
     expect(idleBytes(true) / idleBytes(false)).toBeCloseTo(1, 1);
   });
 
-  test("can be looked at before its end", () => {
+  test("a forecast's report can be read before the run has finished", () => {
     const run = new Forecast(options);
     expect(run.advance()).toBe(true);
     expect(run.report).toMatchObject({ phase: "forming", formedAfterMs: undefined, failures: undefined });
     expect(run.observations.agreement).toBeGreaterThan(0);
   });
 
-  test("needs somebody who survives", () => {
+  test("a forecast refuses to kill all nodes", () => {
     expect(() => new Forecast({ ...options, kill: 12 })).toThrow("at most 11 of 12 nodes can be killed");
   });
 });
 
-test("a distribution names values that were there", () => {
+test("the percentiles of a distribution are values from the sample", () => {
   expect(distributionOf([])).toBeUndefined();
   expect(distributionOf([3, 1, 2, 4])).toEqual({ count: 4, min: 1, median: 2, p90: 4, p99: 4, max: 4 });
 });

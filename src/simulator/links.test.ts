@@ -27,7 +27,7 @@ const mean = (numbers: readonly number[]) => numbers.reduce((sum, number) => sum
 const arrived = (delays: readonly (number | undefined)[]) => delays.filter((delay) => delay !== undefined);
 
 describe("latency", () => {
-  test("is drawn as it was described", () => {
+  test("simulated latency follows the configured distribution", () => {
     expect(new Set(draw(20))).toEqual(new Set([20]));
     const uniform = draw({ kind: "uniform", minMs: 10, maxMs: 30 });
     expect(uniform[0]).toBeGreaterThanOrEqual(10);
@@ -42,13 +42,13 @@ describe("latency", () => {
     expect(new Set(draw({ kind: "table", ms: [1, 5, 9] }))).toEqual(new Set([1, 5, 9]));
   });
 
-  test("is never negative", () => {
+  test("simulated latency is never negative", () => {
     expect(draw({ kind: "normal", meanMs: 1, deviationMs: 10 })[0]).toBe(0);
   });
 });
 
-describe("links", () => {
-  test("draw nothing for what is switched off", () => {
+describe("simulated links", () => {
+  test("simulated links draw no random numbers for faults that are disabled", () => {
     let drawn = 0;
     const counting = { fraction: () => ++drawn, below: () => ++drawn, fill: (target: Uint8Array) => target };
     const links = new Links(counting);
@@ -59,7 +59,7 @@ describe("links", () => {
     expect(drawn).toBe(0);
   });
 
-  test("lose, duplicate and hold back the shares they were told to", () => {
+  test("simulated links lose, duplicate and reorder packets at the configured rates", () => {
     const links = linksWith({ loss: 0.2, duplication: 0.1, reordering: 0.3, reorderingMs: 50 });
     const delays = arrived(send(links, 10_000));
     expect(delays.length / 10_000).toBeCloseTo(0.8, 1);
@@ -70,7 +70,7 @@ describe("links", () => {
     expect(links.counts).toMatchObject({ packets: 10_000, duplicated: twice.length, lost: 10_000 - delays.length });
   });
 
-  test("lose a packet of several fragments more easily, or always where fragments are dropped", () => {
+  test("simulated links lose fragmented packets more often, and always if fragments are dropped", () => {
     const links = linksWith({ loss: 0.1, mtuBytes: 1_500 });
     expect(arrived(send(links, 10_000, 1_400)).length / 10_000).toBeCloseTo(0.9, 1);
     expect(arrived(send(links, 10_000, 60_000)).length / 10_000).toBeCloseTo(0.9 ** 41, 1);
@@ -80,14 +80,14 @@ describe("links", () => {
     expect(links.counts.tooLong).toBe(10);
   });
 
-  test("make what is sent at once wait for its turn, and lose what finds the queue full", () => {
+  test("a simulated link with limited bandwidth queues packets, and drops them when the queue is full", () => {
     const links = linksWith({ latency: 0, bytesPerSecond: 12_800, queueBytesMax: 640 });
     expect(send(links, 7)).toEqual([10, 20, 30, 40, 50, undefined, undefined]);
     expect(send(links, 1, 100, 50)).toEqual([10]);
     expect(links.counts.queueFull).toBe(2);
   });
 
-  test("differ from one another where a rule says so, one way, the later rule first", () => {
+  test("a rule for a simulated link applies in one direction, and a later rule takes precedence", () => {
     const links = linksWith({ latency: 1 });
     links.addRule(["a"], ["b"], { latency: 30, loss: 1 });
     links.addRule(["a"], undefined, { loss: 0 });
@@ -97,7 +97,7 @@ describe("links", () => {
     expect(links.packetDelayMs("a", "b", 1, 0)).toBe(1);
   });
 
-  test("refuse conditions that make no sense", () => {
+  test("simulated links reject invalid conditions", () => {
     const links = linksWith({});
     for (const wrong of [{ loss: 1.1 }, { latency: -1 }, { mtuBytes: 100 }, { duplication: Number.NaN }] as const)
       expect(() => links.set(wrong)).toThrow(/^condition "/);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { Schedule } from "./schedule.ts";
 
 describe("schedule", () => {
-  test("fires in the order of time, and at one time in the order of adding", () => {
+  test("the schedule fires events in time order, and simultaneous events in insertion order", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 300 }), (delays) => {
         const schedule = new Schedule();
@@ -16,7 +16,7 @@ describe("schedule", () => {
     );
   });
 
-  test("never fires what was cancelled, however much of it there is", () => {
+  test("the schedule never fires cancelled events", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(50), fc.boolean()), { minLength: 200, maxLength: 400 }), (planned) => {
         const schedule = new Schedule();
@@ -32,13 +32,13 @@ describe("schedule", () => {
     );
   });
 
-  test("forgets cancelled events long before they were due", () => {
+  test("the schedule frees cancelled events long before they are due", () => {
     const schedule = new Schedule();
     for (let i = 0; i < 10_000; i++) schedule.cancel(schedule.after(1_000_000, () => undefined));
     expect((schedule as unknown as { heap: unknown[] }).heap.length).toBeLessThan(200);
   });
 
-  test("cancelling what has fired does nothing", () => {
+  test("cancelling a scheduled event that has already fired does nothing", () => {
     const schedule = new Schedule();
     const event = schedule.after(1, () => schedule.cancel(event));
     schedule.after(2, () => undefined);
@@ -47,7 +47,7 @@ describe("schedule", () => {
     expect(schedule.length).toBe(1);
   });
 
-  test("time stands still while an event fires and ends where it was asked to", () => {
+  test("simulated time stands still while an event fires, and stops at the requested time", () => {
     const schedule = new Schedule();
     const seen: number[] = [];
     schedule.after(3.5, () => {

@@ -6,7 +6,7 @@ function draws(random: SeededRandom, count = 8): number[] {
 }
 
 describe("seeded random", () => {
-  test("gives the same numbers on every machine", () => {
+  test("the seeded random generator returns a fixed sequence for a given seed", () => {
     expect(draws(new SeededRandom(42), 4)).toMatchInlineSnapshot(`
       [
         3774986537,
@@ -17,7 +17,7 @@ describe("seeded random", () => {
     `);
   });
 
-  test("differs by seed, also beyond 32 bits, and by stream", () => {
+  test("seeded random sequences differ by seed, even beyond 32 bits, and by stream", () => {
     const firsts = [
       new SeededRandom(1),
       new SeededRandom(2),
@@ -28,7 +28,7 @@ describe("seeded random", () => {
     expect(new Set(firsts).size).toBe(firsts.length);
   });
 
-  test("fills bytes of any length and touches nothing beyond", () => {
+  test("the seeded random generator fills bytes evenly and writes nothing beyond the target", () => {
     for (let length = 0; length < 10; length++) {
       const all = new Uint8Array(12);
       new SeededRandom(7).fill(all.subarray(0, length));

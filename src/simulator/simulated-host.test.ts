@@ -38,8 +38,8 @@ const send = (from: SimulatedHost, to: SimulatedHost, text: string) =>
 const open = (from: SimulatedHost, to: SimulatedHost, seen: string[], timeoutMs = 10_000) =>
   from.transport.openStream(to.transport.bound, timeoutMs, handlerOf(from, seen));
 
-describe("a stalled process", () => {
-  test("sends and hears nothing until it goes on, and its timers fire in time", () => {
+describe("stalled processes", () => {
+  test("a stalled simulated process sends and receives nothing until it resumes, but its timers fire", () => {
     const { network, a, b, seen } = twoHosts();
     b.timers.after(5, () => seen.push(`b timer at ${network.nowMs}`));
     b.stall();
@@ -52,7 +52,7 @@ describe("a stalled process", () => {
     expect(seen.slice(1)).toEqual(["b packet in at 100", "a packet out at 100.5"]);
   });
 
-  test("opens no stream until it goes on", () => {
+  test("a stalled simulated process opens no stream until it resumes", () => {
     const { network, a, b, seen } = twoHosts();
     b.stall();
     open(b, a, seen);
@@ -64,8 +64,8 @@ describe("a stalled process", () => {
   });
 });
 
-describe("a paused process", () => {
-  test("finds everything that waited when it goes on, and not what was cancelled meanwhile", () => {
+describe("paused processes", () => {
+  test("a paused simulated process gets its pending packets and uncancelled timers when it resumes", () => {
     const { network, a, b, seen } = twoHosts();
     b.timers.after(5, () => seen.push(`b timer at ${network.nowMs}`));
     const cancelled = b.timers.after(6, () => seen.push("b cancelled"));
@@ -80,7 +80,7 @@ describe("a paused process", () => {
     expect(seen.indexOf("b packet 1 at 100")).toBeLessThan(seen.indexOf("b packet 2 at 100"));
   });
 
-  test("loses the packets that its receive buffer has no room for", () => {
+  test("a paused simulated process loses the packets that overflow its receive buffer", () => {
     const { network, a, b, seen } = twoHosts();
     b.process.receiveBufferBytes = 3;
     b.pause();
@@ -91,7 +91,7 @@ describe("a paused process", () => {
     expect(b.process.droppedCount).toBe(1);
   });
 
-  test("has its kernel accept streams, and take no more bytes than fit", () => {
+  test("the kernel of a paused simulated process accepts streams and buffers a limited number of bytes", () => {
     const { network, a, b, seen } = twoHosts();
     b.pause();
     const stream = open(a, b, seen);
@@ -106,7 +106,7 @@ describe("a paused process", () => {
     expect(seen.slice(1, 3)).toEqual(["b accepted", "b received 65536"]);
   });
 
-  test("that crashes finds nothing any more", () => {
+  test("a paused simulated process that crashes loses its pending packets", () => {
     const { network, a, b, seen } = twoHosts();
     b.pause();
     send(a, b, "1");
@@ -117,8 +117,8 @@ describe("a paused process", () => {
   });
 });
 
-describe("a clock", () => {
-  test("that drifts shows another time, and its timers fire by it", () => {
+describe("simulated clocks", () => {
+  test("a drifting simulated clock runs at its own rate, and timers follow it", () => {
     const { network, a, seen } = twoHosts();
     network.run(1_000);
     a.clock.drift(2);
@@ -130,7 +130,7 @@ describe("a clock", () => {
     expect(a.clock.monotonicMs()).toBe(4_000);
   });
 
-  test("that is set shows another time of day, and goes on as before", () => {
+  test("a jump of the simulated wall clock leaves the monotonic clock unchanged", () => {
     const { a } = twoHosts();
     const before = a.clock.wallMs();
     a.clock.jump(-86_400_000);
@@ -139,8 +139,8 @@ describe("a clock", () => {
   });
 });
 
-describe("a machine without power", () => {
-  test("tells nobody that its streams are gone, and answers nothing, until something is started on it", () => {
+describe("power loss", () => {
+  test("a simulated machine without power stays silent, and resets its old streams after a restart", () => {
     const { network, a, b, seen } = twoHosts();
     const stream = open(a, b, seen);
     network.run(10);
@@ -155,7 +155,7 @@ describe("a machine without power", () => {
     expect(seen.at(-1)).toBe("a closed reset");
   });
 
-  test("has lost what was not synced", () => {
+  test("a simulated machine that loses power loses its unsynced writes", () => {
     const { network, a } = twoHosts();
     const opened = a.storage.open("file");
     if ("error" in opened) throw new Error(opened.error);
@@ -168,8 +168,8 @@ describe("a machine without power", () => {
   });
 });
 
-describe("streams", () => {
-  test("keep their order whatever the latency of their segments", () => {
+describe("simulated streams", () => {
+  test("a simulated stream delivers bytes in order despite varying latency and loss", () => {
     const { network, a, b, seen } = twoHosts({
       latencyMs: { kind: "uniform", minMs: 1, maxMs: 100 },
       streamChunkBytesMax: 10,
@@ -191,7 +191,7 @@ describe("streams", () => {
     expect(seen.at(-1)).toBe("b ended");
   });
 
-  test("break at any byte, half of them without a word", () => {
+  test("simulated streams break at random offsets, either with a reset or silently", () => {
     const ends = new Map<string, number>();
     const lengths = new Set<number>();
     for (let seed = 0; seed < 60; seed++) {

@@ -41,7 +41,7 @@ function open(from: SimulatedHost, to: SimulatedHost, received: string[], timeou
 const text = (message: string) => new TextEncoder().encode(message);
 
 describe("simulated network", () => {
-  test("a packet arrives after the latency, and without sharing memory", () => {
+  test("a simulated packet arrives after the latency, as a copy of the sent bytes", () => {
     const { network, a, b, received } = twoHosts();
     const packet = text("hello");
     a.transport.sendPacket({ address: b.address, port: b.port }, packet);
@@ -52,7 +52,7 @@ describe("simulated network", () => {
     expect(received).toEqual(["b<-hello from 10.0.0.1 at 0.5"]);
   });
 
-  test("loses about the share of packets it was told to", () => {
+  test("the simulated network loses about the configured share of packets", () => {
     const { network, a, b, received } = twoHosts();
     network.setLoss(0.3);
     for (let i = 0; i < 1_000; i++) a.transport.sendPacket({ address: b.address, port: b.port }, text("x"));
@@ -61,7 +61,7 @@ describe("simulated network", () => {
     expect(received.length).toBeLessThan(750);
   });
 
-  test("a cut is one way, a partition both, and heal ends both", () => {
+  test("a simulated cut blocks one direction, a partition blocks both, and heal restores them", () => {
     const { network, a, b, received } = twoHosts();
     const exchange = () => {
       received.length = 0;
@@ -80,7 +80,7 @@ describe("simulated network", () => {
     expect(exchange()).toEqual(["b<-1", "a<-2"]);
   });
 
-  test("a stream to a crashed process is refused, to a partitioned or unknown address it times out", () => {
+  test("a simulated stream is refused by a crashed process, and times out to an unreachable address", () => {
     const { network, a, b, received } = twoHosts();
     network.partition([a], [b]);
     open(a, b, received);
@@ -101,7 +101,7 @@ describe("simulated network", () => {
     expect(received.slice(2)).toEqual(["nobody: timeout"]);
   });
 
-  test("a cut delays the bytes of an open stream and loses none", () => {
+  test("a simulated cut delays the bytes of an open stream and loses none", () => {
     const { network, a, b, received } = twoHosts();
     const stream = open(a, b, received);
     network.run(1);
@@ -115,7 +115,7 @@ describe("simulated network", () => {
     expect(received).toEqual(["a: opened", "b<-late"]);
   });
 
-  test("a crash stops timers, ends streams without what was not sent, and frees the port", () => {
+  test("a simulated crash stops timers, ends streams without their unsent bytes, and frees the port", () => {
     const { network, a, b, received } = twoHosts();
     const stream = open(b, a, received);
     network.run(2);
@@ -133,7 +133,7 @@ describe("simulated network", () => {
     expect(received.at(-1)).toMatch(/^b2<-hi/);
   });
 
-  test("names resolve to what was set, and unknown ones to an error", () => {
+  test("the simulated resolver returns configured names and services, and an error for unknown ones", () => {
     const { network, a } = twoHosts();
     network.setName("web.example", ["10.0.0.2", "::2"]);
     const answers: unknown[] = [];
@@ -152,7 +152,7 @@ describe("simulated network", () => {
     ]);
   });
 
-  test("runUntil stops at the instant at which the condition came true, or at its limit", () => {
+  test("runUntil stops as soon as the condition holds, or at its time limit", () => {
     const { network, a } = twoHosts();
     let ticks = 0;
     const tick = () => {
@@ -166,7 +166,7 @@ describe("simulated network", () => {
     expect(network.nowMs).toBe(80);
   });
 
-  test("the same seed gives the same run, another seed another", () => {
+  test("the simulated network repeats a run for the same seed, and differs for another seed", () => {
     const run = (seed: number) => {
       const { network, a, b, received } = twoHosts(seed);
       network.setLoss(0.5);
@@ -184,7 +184,7 @@ describe("simulated network", () => {
     expect(run(5).length).toBeGreaterThan(50);
   });
 
-  test("the log keeps the newest lines and metrics add up", () => {
+  test("a simulated host keeps the newest log lines and accumulates metrics", () => {
     const network = new SimulatedNetwork({ seed: 1, logLinesMax: 2 });
     const host = network.createHost({ address: "10.0.0.1" });
     for (const message of ["one", "two", "three"]) host.logger.log("INFO", message);

@@ -9,7 +9,7 @@ const namesOf = (node: SerfNode, role: string) =>
     .filter(({ status, tags }) => status === "alive" && tags["role"] === role)
     .map(({ name }) => name);
 
-test("has the members that the test says, and events of their changes", async () => {
+test("a fake node lists the members that the test sets, and emits events when they change", async () => {
   const node = createFakeNode({
     tags: { role: "db" },
     members: [{ name: "db-1", tags: { role: "db" } }, { name: "web-1" }],
@@ -38,7 +38,7 @@ test("has the members that the test says, and events of their changes", async ()
   ]);
 });
 
-test("receives user events and queries", async () => {
+test("a fake node receives user events and answers queries", async () => {
   const node = createFakeNode();
   const heard = node.once("user");
   node.receiveUserEvent("deploy", "v1");
@@ -49,7 +49,7 @@ test("receives user events and queries", async () => {
   expect(await node.receiveQuery("double", "ab")).toBe("abab");
 });
 
-test("asks members, whose answers the test gives", async () => {
+test("a fake node's query returns the responses that the test provides", async () => {
   const node = createFakeNode({ answer: (name, payload) => ({ "db-1": `${name} ${payload}` }) });
   const answers: string[] = [];
   for await (const answer of node.query("count", "users"))
@@ -57,7 +57,7 @@ test("asks members, whose answers the test gives", async () => {
   expect(answers).toEqual(["db-1: count users"]);
 });
 
-test("joins, changes its tags, sends and leaves as any node", async () => {
+test("a fake node joins, sets tags, sends user events and leaves like a real node", async () => {
   const node = createFakeNode();
   expect((await node.join(["10.0.0.9"])).joined).toBe(1);
   await node.setTags({ role: "web" });

@@ -21,7 +21,7 @@ test("a listener that wipes its payload does not change what the cluster sees", 
   expect(received).toEqual(["secret"]);
 });
 
-test("a sender can reuse its buffer while its events still wait", async () => {
+test("a sender can reuse its payload buffer while its user events are still queued", async () => {
   const { cluster, a, received } = await pair();
   const buffer = Buffer.alloc(4);
   const sent = Array.from({ length: 600 }, (_, index) => String(1000 + index));
@@ -61,7 +61,7 @@ test("a removed listener does not get the other events of the same packet", asyn
   expect(names).toEqual(["1"]);
 });
 
-test("a listener gets the events after it was added, also if another listener added it", async () => {
+test("a listener gets only events raised after it was added, even if another listener added it", async () => {
   const node = createFakeNode();
   const names: string[] = [];
   const listen = () => node.once("user", ({ name }) => names.push(name) && listen());
@@ -72,7 +72,7 @@ test("a listener gets the events after it was added, also if another listener ad
   expect(names).toEqual(["1", "2", "3"]);
 });
 
-test("a listener that is removed by off no longer listens to its signal", async () => {
+test("removing a listener with off also removes its abort listener from the signal", async () => {
   const node = createFakeNode();
   const { signal } = new AbortController();
   const listener = () => undefined;
@@ -82,7 +82,7 @@ test("a listener that is removed by off no longer listens to its signal", async 
   await node.shutdown();
 });
 
-test("a running node does not keep an event that was awaited", async () => {
+test("a running node lets an awaited event be garbage collected", async () => {
   setFlagsFromString("--expose-gc");
   const node = createFakeNode();
   const awaited = node.once("user").then((event) => new WeakRef(event));

@@ -20,8 +20,8 @@ const countAlive = (node: TestCluster["nodes"][number]) =>
   node.members().filter(({ status }) => status === "alive").length;
 const statusOf = (node: TestCluster["nodes"][number], name: string) => node.member(name)?.status;
 
-describe("a test cluster", () => {
-  test("has nodes that see each other, and whose promises resolve by themselves", async () => {
+describe("test cluster", () => {
+  test("the nodes of a test cluster see each other, and their calls resolve without advancing time by hand", async () => {
     const { nodes } = await start(createTestCluster({ nodes: 3 }));
     const [a, b, c] = nodes;
     expect(
@@ -38,7 +38,7 @@ describe("a test cluster", () => {
     expect(statusOf(a, "node-2")).toBe("left");
   });
 
-  test("answers queries from listeners", async () => {
+  test("query listeners in a test cluster answer the queries that match their node's tags", async () => {
     const { nodes } = await start(
       createTestCluster({ nodes: [{ nodeName: "a" }, { nodeName: "b", tags: { role: "db" } }] }),
     );
@@ -51,7 +51,7 @@ describe("a test cluster", () => {
     expect(await results.ended).toBe("complete");
   });
 
-  test("finds crashed nodes failed, and both halves of a partition until it heals", async () => {
+  test("a test cluster marks crashed and partitioned nodes as failed, and recovers after a heal", async () => {
     const cluster = await start(createTestCluster({ nodes: 4 }));
     const [a, b, c, d] = cluster.nodes;
     cluster.crash(d);
@@ -63,7 +63,7 @@ describe("a test cluster", () => {
     await cluster.until(() => [a, b, c].every((node) => countAlive(node) === 3));
   });
 
-  test("gives the same run for the same seed, and another for another", async () => {
+  test("a test cluster repeats a run for the same seed, and differs for another seed", async () => {
     const detectedMs = async (seed: number) => {
       const cluster = await start(createTestCluster({ nodes: 5, seed }));
       const [a, b] = cluster.nodes;
@@ -76,7 +76,7 @@ describe("a test cluster", () => {
     expect(await detectedMs(2)).not.toBe(first);
   });
 
-  test("takes further nodes, with their metrics", async () => {
+  test("a node can be added to a running test cluster, with its own metrics", async () => {
     const cluster = await start(createTestCluster({ nodes: 1 }));
     const counted = new Set<string>();
     const metrics = {
@@ -91,7 +91,7 @@ describe("a test cluster", () => {
     expect([...counted]).toContain("memberlist.tcp.connect");
   });
 
-  test("gives nodes to code that creates them itself", async () => {
+  test("a test cluster's createSerf works for code that creates its own node", async () => {
     const startService = async (create: typeof createSerf) => {
       const node = await create({ bind: "0.0.0.0:7946", nodeName: undefined, join: ["10.0.0.1"], logger: silent });
       await node.joined;
@@ -102,7 +102,7 @@ describe("a test cluster", () => {
     expect(node.members().map(({ name }) => name)).toEqual(["node-2", "node-1"]);
   });
 
-  test("says which condition did not hold", async () => {
+  test("a test cluster's until rejects with the source of the condition that timed out", async () => {
     const cluster = await start(createTestCluster({ nodes: 1 }));
     const waiting = cluster.until(() => cluster.nodes[0].members().length === 2, { limitMs: 1000 });
     await expect(waiting).rejects.toThrow(
@@ -110,21 +110,21 @@ describe("a test cluster", () => {
     );
   });
 
-  test("refuses nodes that cannot join", async () => {
+  test("createTestCluster rejects if its nodes cannot join each other", async () => {
     const creating = createTestCluster({ nodes: [{}, { memberlist: { label: "other" } }] });
     await expect(creating).rejects.toMatchObject({ code: "TIMEOUT" });
   });
 });
 
-describe("time", () => {
-  test("virtual: passes though the test runner's timers are fake", async () => {
+describe("time in a test cluster", () => {
+  test("virtual time in a test cluster passes even if the test runner fakes timers", async () => {
     vi.useFakeTimers();
     const { nodes } = await start(createTestCluster());
     await nodes[2].leave();
     expect(statusOf(nodes[0], "node-3")).toBe("left");
   });
 
-  test("virtual: stops some time after the last use, and goes on with the next", async () => {
+  test("virtual time in a test cluster stops when it is idle, and resumes with the next call", async () => {
     const cluster = await start(createTestCluster());
     const [a, b] = cluster.nodes;
     await turnsUntil(() => cluster.network.nowMs >= 600_000);
@@ -135,7 +135,7 @@ describe("time", () => {
     expect(statusOf(a, "node-2")).toBe("left");
   });
 
-  test("manual: passes only when told to", async () => {
+  test("manual time in a test cluster passes only when the test advances it", async () => {
     const cluster = await start(createTestCluster({ nodes: 2, time: "manual" }));
     const [a, b] = cluster.nodes;
     const startMs = cluster.network.nowMs;
@@ -148,7 +148,7 @@ describe("time", () => {
     expect((await failed).members[0]?.name).toBe("node-2");
   });
 
-  test("real: follows the clock", async () => {
+  test("real time in a test cluster runs no faster than the wall clock", async () => {
     const createdMs = Date.now();
     const cluster = await start(createTestCluster({ time: "real" }));
     const [a, b] = cluster.nodes;
@@ -160,7 +160,7 @@ describe("time", () => {
     expect(cluster.network.nowMs - joinedMs).toBeLessThanOrEqual(Date.now() - createdMs);
   });
 
-  test("real: follows fake timers", async () => {
+  test("real time in a test cluster follows fake timers", async () => {
     vi.useFakeTimers();
     const cluster = await start(createTestCluster({ time: "real" }));
     const [a, b] = cluster.nodes;

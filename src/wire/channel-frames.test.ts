@@ -20,7 +20,7 @@ function read(codec: FrameCodec, ...chunks: Uint8Array[]) {
   });
 }
 
-test("a frame has the bytes that PROTOCOL.md describes", () => {
+test("an encrypted channel frame is encoded as PROTOCOL.md describes", () => {
   const derived = createHmac("sha256", key)
     .update("serf-ts channel opener")
     .update(filled(1))
@@ -34,7 +34,7 @@ test("a frame has the bytes that PROTOCOL.md describes", () => {
   );
 });
 
-test("frames can arrive byte by byte", () => {
+test("channel frames are decoded when they arrive byte by byte", () => {
   const bytes = [...first, ...second].map((byte) => Uint8Array.of(byte));
   expect(read(codecOf("acceptor"), ...bytes).filter(Boolean)).toEqual([frame, frame]);
 });
@@ -48,11 +48,11 @@ test.each([
   ["from another cluster", codecOf("acceptor", [1, 2], "green"), [first]],
   ["not encrypted", codecOf("acceptor"), [...codecOf("opener").seal(frame, undefined)]],
   ["announced as too long", codecOf("acceptor"), [Uint8Array.of(0x86, 1, 0, 1, 0, 0, 0, 0)]],
-])("a frame is rejected if it is %s", (_, codec, chunks) => {
+])("a channel frame is rejected if it is %s", (_, codec, chunks) => {
   expect(read(codec, ...chunks).at(-1)?.kind).toBe("rejected");
 });
 
-test("no frame with a changed bit is accepted", () => {
+test("an encrypted channel frame with any single bit flipped is never accepted", () => {
   for (let bit = 0; bit < 8 * first.length; bit++) {
     const changed = first.with(bit >> 3, first[bit >> 3]! ^ (1 << (bit & 7)));
     expect(read(codecOf("acceptor"), changed)[0]?.kind ?? "rejected").toBe("rejected");

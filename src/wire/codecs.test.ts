@@ -38,57 +38,63 @@ const messages: readonly PacketMessage[] = [
   { kind: "user", payload: utf8Encode("hello") },
 ];
 
-describe("a message", () => {
-  test.each(messages.map((message) => [message.kind, message] as const))("%s comes back as it was", (_, message) => {
-    expect(decodeMessage(encodeMessage(message))).toEqual(message);
-  });
+describe("memberlist messages", () => {
+  test.each(messages.map((message) => [message.kind, message] as const))(
+    "a memberlist message of the type %s survives encoding and decoding",
+    (_, message) => {
+      expect(decodeMessage(encodeMessage(message))).toEqual(message);
+    },
+  );
 
-  test("without a type byte is rejected", () => {
+  test("a memberlist message without a type byte is rejected", () => {
     expect(decodeMessage(new Uint8Array(0))).toMatchObject({ kind: "rejected", reason: "truncated" });
   });
 
-  test("of an unknown type is rejected", () => {
+  test("a memberlist message of an unknown type is rejected", () => {
     for (const type of [6, 7, 9, 10, 12, 13, 14, 243, 244, 255])
       expect(decodeMessage(Uint8Array.of(type, 0x80))).toMatchObject({ kind: "rejected", reason: "unknown-kind" });
   });
 
-  test("that pings carries where to answer, and the ack any payload", () => {
+  test("a ping carries its reply address, and an ack carries an arbitrary payload", () => {
     expect(decodeMessage(encodeMessage(messages[1]!))).toMatchObject({ sourceAddress: "10.0.0.1", sourcePort: 7946 });
     const coordinate = Uint8Array.of(1, 0x84, 0xa3, 0x56, 0x65, 0x63);
     const ack = { kind: "ack", sequence: 1, payload: coordinate } as const;
     expect(decodeMessage(encodeMessage(ack))).toEqual(ack);
   });
 
-  test("leaves out the sender of a ping when it is not given", () => {
+  test("an encoded ping omits the source fields if they are empty", () => {
     expect(hexEncode(encodeMessage(messages[0]!))).toBe("0082a44e6f6465a162a55365714e6f01");
   });
 
-  test("has a ping ask for a stream that stays open by one key more", () => {
+  test("a ping requests a held stream with one extra key, Hold", () => {
     const ping = { ...messages[0]!, hold: true } as PacketMessage;
     expect(hexEncode(encodeMessage(ping))).toBe("0083a4486f6c64c3a44e6f6465a162a55365714e6f01");
     expect(decodeMessage(encodeMessage(ping))).toEqual(ping);
   });
 
-  test.each([0, 1, 2, 3, 4, 5])("alive with a version array of %i is one without versions", (length) => {
-    const decoded = decodeMessage(aliveWith({ Addr: [127, 0, 0, 1], Vsn: [1, 5, 2, 2, 5, 4].slice(0, length) }));
-    expect(decoded).toMatchObject({ kind: "alive", address: "127.0.0.1", versions: undefined });
-  });
+  test.each([0, 1, 2, 3, 4, 5])(
+    "an alive message with a version array of length %i is decoded without versions",
+    (length) => {
+      const decoded = decodeMessage(aliveWith({ Addr: [127, 0, 0, 1], Vsn: [1, 5, 2, 2, 5, 4].slice(0, length) }));
+      expect(decoded).toMatchObject({ kind: "alive", address: "127.0.0.1", versions: undefined });
+    },
+  );
 
-  test("alive with a longer version array keeps the first six", () => {
+  test("an alive message with more than six version bytes keeps the first six", () => {
     expect(decodeMessage(aliveWith({ Addr: [127, 0, 0, 1], Vsn: [1, 5, 2, 2, 5, 4, 9] }))).toMatchObject({ versions });
   });
 
-  test.each([0, 1, 3, 5, 15, 17])("alive with an address of %i bytes is rejected", (length) => {
+  test.each([0, 1, 3, 5, 15, 17])("an alive message with an address of %i bytes is rejected", (length) => {
     const decoded = decodeMessage(aliveWith({ Addr: new Array<number>(length).fill(1), Vsn: [] }));
     expect(decoded).toMatchObject({ kind: "rejected", reason: "malformed" });
   });
 
-  test("alive with Go's 16-byte form of an IPv4 address is the IPv4 address", () => {
+  test("an alive message with Go's 16-byte form of an IPv4 address is decoded as the IPv4 address", () => {
     const mapped = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 10, 0, 0, 1];
     expect(decodeMessage(aliveWith({ Addr: mapped, Vsn: [] }))).toMatchObject({ address: "10.0.0.1" });
   });
 
-  test("cut off anywhere is rejected, never thrown", () => {
+  test("a memberlist message truncated at any byte is rejected without an exception", () => {
     for (const message of messages) {
       const encoded = encodeMessage(message);
       if (message.kind === "user") continue;
@@ -97,7 +103,7 @@ describe("a message", () => {
     }
   });
 
-  test("may be followed by other bytes, as in the reference", () => {
+  test("trailing bytes after a memberlist message are ignored, as in HashiCorp Serf", () => {
     const encoded = concatBytes(encodeMessage(messages[4]!), Uint8Array.of(1, 2, 3));
     expect(decodeMessage(encoded)).toEqual(messages[4]);
   });

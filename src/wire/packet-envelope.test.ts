@@ -34,13 +34,13 @@ function open(packet: Uint8Array, changes: Partial<Opening> = {}) {
 
 const encoded = [suspect, nack, user].map(encodeMessage);
 
-describe("a sealed packet", () => {
+describe("sealing a packet", () => {
   for (const label of ["", "blue"])
     for (const keys of [[], [key], [otherKey, key]])
       for (const encryptionVersion of [0, 1] as const)
         for (const compressed of [false, true])
           for (const checksum of [false, true])
-            test(`opens: label "${label}", ${keys.length} keys, version ${encryptionVersion}, compressed ${compressed}, checksum ${checksum}`, () => {
+            test(`a sealed packet opens: label "${label}", ${keys.length} keys, version ${encryptionVersion}, compressed ${compressed}, checksum ${checksum}`, () => {
               const layers = { label: createLabel(label), keys };
               const packet = sealPacket(
                 encoded,
@@ -51,7 +51,7 @@ describe("a sealed packet", () => {
               expect(opened).toEqual({ messages: [suspect, nack, user], problem: undefined });
             });
 
-  test("is layered outward as compound, compression, checksum, encryption, label", () => {
+  test("a packet's layers are, from the inside out: compound, compression, checksum, encryption, label", () => {
     const inside = addChecksum(compress(encodeCompound(encoded)));
     expect(sealPacket(encoded, sealing({ compress: true }), true)).toEqual(inside);
     const labelled = sealPacket(encoded, sealing({ compress: true, label: createLabel("blue"), keys: [key] }), true);
@@ -59,16 +59,16 @@ describe("a sealed packet", () => {
     expect(labelled.length).toBe(6 + 1 + 12 + inside.length + 16);
   });
 
-  test("of one message is not a compound", () => {
+  test("a packet with a single message is not wrapped in a compound message", () => {
     expect(sealPacket([encoded[1]!], sealing(), false)).toEqual(encoded[1]);
   });
 
-  test("is compressed only if that makes it smaller", () => {
+  test("a packet is compressed only if that makes it smaller", () => {
     expect(sealPacket([encoded[1]!], sealing({ compress: true }), false)[0]).toBe(messageTypes.nack);
     expect(sealPacket([encoded[2]!], sealing({ compress: true }), false)[0]).toBe(messageTypes.compress);
   });
 
-  test("is not compressed if it is small", () => {
+  test("a packet below the minimum size for compression is not compressed", () => {
     const { length } = encoded[2]!;
     const seal = (compressedPacketBytesMin: number) =>
       sealPacket([encoded[2]!], sealing({ compress: true, compressedPacketBytesMin }), false);
@@ -77,14 +77,14 @@ describe("a sealed packet", () => {
   });
 });
 
-describe("an opened packet", () => {
-  test("authenticates the label with the cipher", () => {
+describe("opening a packet", () => {
+  test("an encrypted packet fails to decrypt if its label is changed", () => {
     const packet = sealPacket([encoded[1]!], sealing({ label: createLabel("blue"), keys: [key] }), false);
     const relabelled = concatBytes(createLabel("grey").header, packet.subarray(6));
     expect(open(relabelled, { label: createLabel("grey"), keys: [key] }).problem?.reason).toBe("undecryptable");
   });
 
-  test("is refused with a wrong, missing or unexpected label", () => {
+  test("a packet with a wrong, missing or unexpected label is rejected", () => {
     const labelled = sealPacket([encoded[1]!], sealing({ label: createLabel("blue") }), false);
     expect(open(labelled).problem?.reason).toBe("wrong-label");
     expect(open(labelled, { label: createLabel("grey") }).problem?.reason).toBe("wrong-label");
@@ -92,20 +92,20 @@ describe("an opened packet", () => {
     expect(open(labelled, { label: createLabel("blue", true) }).problem?.reason).toBe("wrong-label");
   });
 
-  test("is taken without a label where something before has removed it", () => {
+  test("a packet whose label was already stripped is accepted if the label check is skipped", () => {
     const keys = [key];
     const packet = sealPacket([encoded[1]!], sealing({ label: createLabel("blue"), keys }), false);
     const removed = packet.subarray(6);
     expect(open(removed, { label: createLabel("blue", true), keys }).messages).toEqual([nack]);
   });
 
-  test("with a label that is cut off or empty is refused", () => {
+  test("a packet with a truncated or empty label is rejected", () => {
     expect(open(Uint8Array.of(244)).problem?.reason).toBe("truncated");
     expect(open(Uint8Array.of(244, 0, 11)).problem?.reason).toBe("wrong-label");
     expect(open(Uint8Array.of(244, 9, 65), { label: createLabel("A") }).problem?.reason).toBe("truncated");
   });
 
-  test("in plain text is refused while encryption is on, unless incoming is not verified", () => {
+  test("a plaintext packet is rejected while encryption is on, unless incoming verification is off", () => {
     for (const packet of encoded) {
       const refused = open(packet, { keys: [key] });
       expect(refused.messages).toEqual([]);
@@ -115,19 +115,19 @@ describe("an opened packet", () => {
     expect(open(encoded[0]!, { keys: [key], verifyIncoming: false }).messages).toEqual([suspect]);
   });
 
-  test("under an unknown key is refused", () => {
+  test("a packet encrypted with an unknown key is rejected", () => {
     const packet = sealPacket(encoded, sealing({ keys: [otherKey] }), false);
     expect(open(packet, { keys: [key] }).problem?.reason).toBe("undecryptable");
     expect(open(packet).messages).toEqual([]);
   });
 
-  test("with a wrong checksum is refused", () => {
+  test("a packet with a wrong checksum is rejected", () => {
     const packet = sealPacket(encoded, sealing(), true);
     packet[packet.length - 1]! ^= 1;
     expect(open(packet).problem?.reason).toBe("bad-checksum");
   });
 
-  test("whose compressed part inflates to nothing is refused", () => {
+  test("a packet that decompresses to zero bytes is rejected", () => {
     const part = compressedSchema.encode(
       { algorithm: 0, bytes: compressLzw(new Uint8Array(0)) },
       messageTypes.compress,
@@ -135,7 +135,7 @@ describe("an opened packet", () => {
     expect(open(part).problem?.reason).toBe("truncated");
   });
 
-  test("is refused beyond 64 KiB inflated, also as many parts", () => {
+  test("a packet may decompress to at most 64 KiB, counted over all of its parts", () => {
     const bomb = compress(new Uint8Array(70_000));
     expect(bomb.length).toBeLessThan(1000);
     expect(open(bomb).problem?.reason).toBe("too-large");
@@ -145,14 +145,14 @@ describe("an opened packet", () => {
     expect(opened.messages.map(({ kind }) => kind)).toEqual(["user", "nack"]);
   });
 
-  test("gets no further inflating once a part went over the bound", () => {
+  test("a packet's remaining compressed parts are skipped once one part exceeds the decompression limit", () => {
     const bomb = compress(new Uint8Array(70_000));
     const opened = open(encodeCompound([compress(encoded[0]!), bomb, compress(encoded[1]!), encoded[2]!]));
     expect(opened.messages).toEqual([suspect, user]);
     expect(opened.problem?.reason).toBe("too-large");
   });
 
-  test("whose encryption version was changed on the way is refused: the padding makes no sense", () => {
+  test("a packet whose encryption version byte was changed to 0 is rejected", () => {
     for (const message of [encoded[1]!, new Uint8Array(40).fill(200), new Uint8Array(40), Uint8Array.of(16)]) {
       const packet = sealPacket([message], sealing({ keys: [key] }), false);
       packet[0] = 0;
@@ -160,27 +160,27 @@ describe("an opened packet", () => {
     }
   });
 
-  test("whose compound counts more parts than it has bytes is refused", () => {
+  test("a compound packet that declares more parts than it contains is rejected", () => {
     expect(open(Uint8Array.of(7, 1, 0, 0)).problem?.reason).toBe("truncated");
     expect(open(Uint8Array.of(7, 255, 0, 1, 8)).problem?.reason).toBe("truncated");
     expect(open(Uint8Array.of(7)).problem?.reason).toBe("truncated");
   });
 
-  test("cut off inside a compound still gives the messages that are whole", () => {
+  test("a truncated compound packet still delivers its complete messages", () => {
     const packet = sealPacket(encoded, sealing(), false);
     const opened = open(packet.subarray(0, packet.length - 1));
     expect(opened.messages).toEqual([suspect, nack]);
     expect(opened.problem?.reason).toBe("truncated");
   });
 
-  test("nested deeper than anybody nests is refused", () => {
+  test("a packet with more than four nested compound messages is rejected", () => {
     let packet = encoded[1]!;
     for (let i = 0; i < 4; i++) packet = encodeCompound([packet]);
     expect(open(packet).messages).toEqual([nack]);
     expect(open(encodeCompound([packet])).problem?.reason).toBe("too-large");
   });
 
-  test("without any bytes, or nothing but an envelope, is refused", () => {
+  test("an empty packet, or one with only a checksum or encryption layer, is rejected", () => {
     expect(open(new Uint8Array(0)).problem?.reason).toBe("truncated");
     expect(open(addChecksum(new Uint8Array(0))).problem?.reason).toBe("truncated");
     expect(

@@ -37,15 +37,15 @@ function reasonOf(result: unknown): Rejected["reason"] | undefined {
   return isRejected(result) ? result.reason : undefined;
 }
 
-describe("a struct", () => {
-  test("is a map of its fields sorted by key, behind a message type if given", () => {
+describe("MessagePack structs", () => {
+  test("a struct is encoded as a map sorted by key, after the message type if one is given", () => {
     const encoded = "84a24343c3a54c54696d65cd012ca44e616d65a66465706c6f79a75061796c6f6164a27631";
     expect(hexEncode(event.encode(value))).toBe(encoded);
     expect(hexEncode(event.encode(value, 3))).toBe(`03${encoded}`);
     expect(event.decode(hex(`03${encoded}`), 1)).toEqual(value);
   });
 
-  test("is read with its keys in any order, twice, unknown, of other types, or in a longer form", () => {
+  test("a struct is decoded with reordered, repeated, unknown, non-string or long-form keys", () => {
     const cases = [
       "84 a44e616d65a66465706c6f79 a75061796c6f6164a27631 a24343c3 a54c54696d65cd012c",
       "85 a44e616d65a178 a24343c3 a54c54696d65cd012c a44e616d65a66465706c6f79 a75061796c6f6164a27631",
@@ -55,43 +55,43 @@ describe("a struct", () => {
     for (const encoded of cases) expect(event.decode(hex(encoded))).toEqual(value);
   });
 
-  test("is read in the dialect of gossip (raw) and in that of RPC (str8, bin8)", () => {
+  test("a struct is also decoded from the str8 and bin8 forms that RPC uses", () => {
     const inNewDialect = "84a24343c3a54c54696d65cd012ca44e616d65d9066465706c6f79a75061796c6f6164c4027631";
     expect(event.decode(hex(inNewDialect))).toEqual(value);
   });
 
-  test("writes strings and bytes from 32 on in raw16, never in str8 or bin8", () => {
+  test("strings and byte arrays of 32 bytes or more are encoded as raw16, not as str8 or bin8", () => {
     const encoded = event.encode({ ...value, name: "n".repeat(32), payload: new Uint8Array(255) });
     expect(hexEncode(encoded)).toContain(`a44e616d65da0020${"6e".repeat(32)}`);
     expect(hexEncode(encoded)).toContain("a75061796c6f6164da00ff00");
   });
 
-  test("has zero values for what is missing or nil", () => {
+  test("missing or nil struct fields are decoded as zero values", () => {
     const zero = { time: 0, name: "", payload: new Uint8Array(0), coalesce: false };
     expect(event.decode(hex("80"))).toEqual(zero);
     expect(event.decode(hex("c0"))).toEqual(zero);
     expect(event.decode(hex("84a24343c0a54c54696d65c0a44e616d65c0a75061796c6f6164c0"))).toEqual(zero);
   });
 
-  test("gives objects of one shape whatever was sent", () => {
+  test("a decoded struct always has the same keys in the same order", () => {
     for (const encoded of ["80", "82a44e616d65a161a24343c3"])
       expect(Object.keys(event.decode(hex(encoded)))).toEqual(["time", "name", "payload", "coalesce"]);
   });
 
-  test("keeps a key like __proto__ out of the object", () => {
+  test("a MessagePack key named __proto__ does not change the prototype of the decoded object", () => {
     const decoded = event.decode(hex("81a95f5f70726f746f5f5f81a161a162"));
     expect(Object.getPrototypeOf(decoded)).toBe(Object.prototype);
     expect(map(text).decode(hex("81a95f5f70726f746f5f5fa162"))).toEqual(new Map([["__proto__", "b"]]));
   });
 
-  test("leaves out optional fields that are zero", () => {
+  test("an encoded struct omits optional fields that have their zero value", () => {
     const schema = struct({ a: optionalField("A", u8), b: field("B", u8), c: optionalField("C", list(u8)) });
     expect(hexEncode(schema.encode({ a: 0, b: 0, c: [] }))).toBe("81a14200");
     expect(hexEncode(schema.encode({ a: 1, b: 0, c: [2] }))).toBe("83a14101a14200a1439102");
   });
 });
 
-describe("a number", () => {
+describe("MessagePack numbers", () => {
   test.each([
     [0, "00"],
     [127, "7f"],
@@ -107,17 +107,17 @@ describe("a number", () => {
     [-32_769, "d2ffff7fff"],
     [-2_147_483_649, "d3ffffffff7fffffff"],
     [Number.MIN_SAFE_INTEGER, "d3ffe0000000000001"],
-  ])("%i is %s", (number, encoded) => {
+  ])("the integer %i is encoded in MessagePack as %s and decoded again", (number, encoded) => {
     expect(hexEncode(i64.encode(number))).toBe(encoded);
     expect(i64.decode(hex(encoded))).toBe(number);
   });
 
-  test("is read from the signed forms that newer memberlists write for lengths", () => {
+  test("a positive integer is decoded from the signed forms that newer memberlist versions write", () => {
     for (const encoded of ["d1024d", "d20000024d", "d3000000000000024d"]) expect(i64.decode(hex(encoded))).toBe(589);
     expect(u16.decode(hex("d1024d"))).toBe(589);
   });
 
-  test("outside the range of its field is rejected", () => {
+  test("an integer field rejects a value that is out of range or of another type", () => {
     for (const [schema, encoded] of [
       [u8, "cd0100"],
       [u16, "ce00010000"],
@@ -135,7 +135,7 @@ describe("a number", () => {
       expect(reasonOf(schema.decode(hex(encoded)))).toBe("malformed");
   });
 
-  test("with a fraction is a float64, and read from float32 and integers too", () => {
+  test("a float is encoded as float64, and decoded from float64, float32 or an integer", () => {
     expect(hexEncode(f64.encode(1.5))).toBe("cb3ff8000000000000");
     for (const encoded of ["cb3ff8000000000000", "ca3fc00000"]) expect(f64.decode(hex(encoded))).toBe(1.5);
     expect(f64.decode(hex("05"))).toBe(5);
@@ -143,15 +143,15 @@ describe("a number", () => {
   });
 });
 
-describe("a text", () => {
-  test("that names something must be UTF-8; others keep any bytes", () => {
+describe("MessagePack strings", () => {
+  test("a strict string field rejects invalid UTF-8, and a loose one preserves the bytes", () => {
     expect(reasonOf(text.decode(hex("a2c328")))).toBe("malformed");
     expect(looseText.decode(hex("a2c328"))).toBe("\udcc3(");
     expect(hexEncode(looseText.encode("\udcc3("))).toBe("a2c328");
     expect(text.decode(hex("a2c3a4"))).toBe("ä");
   });
 
-  test("is the same whether it was seen before or not, and however often others took its place", () => {
+  test("strings are decoded correctly whether they are new, cached or evicted from the cache", () => {
     for (let round = 0; round < 3; round++)
       for (let i = 0; i < 5000; i++) {
         const name = `node-${i}`;
@@ -160,8 +160,8 @@ describe("a text", () => {
   });
 });
 
-describe("a container", () => {
-  test("that announces more than is there is rejected before anything is allocated", () => {
+describe("MessagePack containers", () => {
+  test("a list, map or byte array that declares more data than is present is rejected as truncated", () => {
     for (const encoded of ["dd7fffffff", "dc000301", "9f00"])
       expect(reasonOf(list(u8).decode(hex(encoded)))).toBe("truncated");
     for (const encoded of ["df7fffffff", "de0002a16100", "8fa16100"])
@@ -170,28 +170,28 @@ describe("a container", () => {
       expect(reasonOf(bytes.decode(hex(encoded)))).toBe("truncated");
   });
 
-  test("is refused by its head alone, and says how many bytes it would need", () => {
+  test("the MessagePack reader rejects a truncated list by its header and reports the bytes it needs", () => {
     const reader = new MsgpackReader(hex("dd00000100"));
     expect(reader.listLength()).toBe(0);
     expect(reader.failure?.reason).toBe("truncated");
     expect(reader.neededBytes).toBe(5 + 256);
   });
 
-  test("may hold nil entries", () => {
+  test("a MessagePack list can contain nil entries", () => {
     const schema = list(nullable(u8));
     expect(schema.decode(hex("9301c003"))).toEqual([1, undefined, 3]);
     expect(hexEncode(schema.encode([1, undefined, 3]))).toBe("9301c003");
     expect(schema.decode(hex("c0"))).toEqual([]);
   });
 
-  test("nested ten thousand deep is stepped over without recursion", () => {
+  test("the MessagePack reader skips a list nested 10,000 deep without overflowing the stack", () => {
     const reader = new MsgpackReader(Uint8Array.from({ length: 10_001 }, (_, i) => (i === 10_000 ? 0xc0 : 0x91)));
     reader.skip();
     expect(reader.failure).toBeUndefined();
     expect(reader.position).toBe(10_001);
   });
 
-  test("of every type is stepped over", () => {
+  test("the MessagePack reader skips values of every type, and rejects the unused type byte", () => {
     const values =
       "00 7f 80 90 a0 bf" +
       "61".repeat(31) +

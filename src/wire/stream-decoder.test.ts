@@ -70,12 +70,12 @@ function reasonOf(result: StreamMessage | Rejected | undefined): string | undefi
   return isRejected(result) ? result.reason : undefined;
 }
 
-describe("a stream", () => {
+describe("the stream decoder", () => {
   for (const [name, message, encoded] of messages)
     for (const label of ["", "blue"])
       for (const keys of [[], [key]])
         for (const compressed of [false, true])
-          test(`gives a ${name}, in any chunks: label "${label}", ${keys.length} keys, compressed ${compressed}`, () => {
+          test(`a stream decodes ${name} in any chunks: label "${label}", ${keys.length} keys, compressed ${compressed}`, () => {
             const sealed = sealStreamMessage(
               encoded,
               sealing({ label: createLabel(label), keys, compress: compressed }),
@@ -90,13 +90,13 @@ describe("a stream", () => {
               ).toEqual(message);
           });
 
-  test("is compressed even if that makes it larger", () => {
+  test("a stream message is compressed even if that makes it larger", () => {
     const sealed = sealStreamMessage(Uint8Array.of(messageTypes.ping, 0x80), sealing({ compress: true }));
     expect(sealed[0]).toBe(messageTypes.compress);
     expect(sealed.length).toBeGreaterThan(2);
   });
 
-  test("authenticates its frame head and its label", () => {
+  test("an encrypted stream fails to decrypt if its label or frame header is changed", () => {
     const sealed = sealStreamMessage(messages[2]![2], sealing({ keys: [key], label: createLabel("blue") }));
     const [header, frame] = [sealed.slice(0, 6), sealed.slice(6)];
     expect(frame[0]).toBe(messageTypes.encrypt);
@@ -109,12 +109,12 @@ describe("a stream", () => {
     expect(reasonOf(decode(longer, { keys: [key], label: createLabel("blue") }))).toBe("undecryptable");
   });
 
-  test("of encryption version 0 opens too", () => {
+  test("a stream with encryption version 0 is decrypted", () => {
     const sealed = sealStreamMessage(messages[0]![2], sealing({ keys: [key], encryptionVersion: 0 }));
     expect(decode(sealed, { keys: [key] })).toEqual(exchange);
   });
 
-  test("in plain text is refused while encryption is on, unless incoming is not verified", () => {
+  test("a plaintext stream is rejected while encryption is on, unless incoming verification is off", () => {
     for (const compressed of [false, true]) {
       const sealed = sealStreamMessage(messages[0]![2], sealing({ compress: compressed }));
       expect(reasonOf(decode(sealed, { keys: [key] }))).toBe("not-encrypted");
@@ -122,13 +122,13 @@ describe("a stream", () => {
     }
   });
 
-  test("encrypted for others is refused", () => {
+  test("a stream encrypted with an unknown key is rejected", () => {
     const sealed = sealStreamMessage(messages[0]![2], sealing({ keys: [key] }));
     expect(reasonOf(decode(sealed))).toBe("undecryptable");
     expect(reasonOf(decode(sealed, { keys: [otherKey] }))).toBe("undecryptable");
   });
 
-  test("with a wrong, missing, empty or cut off label is refused", () => {
+  test("a stream with a wrong, missing, empty or truncated label is rejected", () => {
     const sealed = sealStreamMessage(messages[2]![2], sealing({ label: createLabel("blue") }));
     expect(reasonOf(decode(sealed))).toBe("wrong-label");
     expect(reasonOf(decode(sealed, { label: createLabel("grey") }, 1))).toBe("wrong-label");
@@ -138,7 +138,7 @@ describe("a stream", () => {
       expect(reasonOf(decode(sealed.slice(0, length), { label: createLabel("blue") }))).toBe("truncated");
   });
 
-  test("that announces too much is refused before it is held", () => {
+  test("a stream that declares an excessive size is rejected before its data arrives", () => {
     const frame = Uint8Array.of(messageTypes.encrypt, 0x7f, 0xff, 0xff, 0xff);
     expect(reasonOf(decode(frame, { keys: [key] }))).toBe("too-large");
     for (const bytes of [-1, 20 * 1024 * 1024 + 1, Number.MAX_SAFE_INTEGER]) {
@@ -150,7 +150,7 @@ describe("a stream", () => {
     expect(reasonOf(decode(record))).toBe("too-large");
   });
 
-  test("that announces as much as is allowed and sends little holds little", () => {
+  test("the stream decoder buffers nothing for a header that only declares the maximum sizes", () => {
     const decoder = new StreamDecoder(opening());
     decoder.push(stateHeader({ nodes: 1024 * 1024, userStateBytes: 20 * 1024 * 1024 }));
     expect(decoder.next()).toBeUndefined();
@@ -158,7 +158,7 @@ describe("a stream", () => {
     expect(decoder.end()?.reason).toBe("truncated");
   });
 
-  test("that inflates to nothing is refused", () => {
+  test("a stream that decompresses to zero bytes is rejected", () => {
     const nothing = compressedSchema.encode(
       { algorithm: 0, bytes: compressLzw(new Uint8Array(0)) },
       messageTypes.compress,
@@ -166,7 +166,7 @@ describe("a stream", () => {
     expect(reasonOf(decode(nothing))).toBe("truncated");
   });
 
-  test("is refused beyond 40 MiB inflated, a slice at a time", () => {
+  test("a stream is decompressed in slices and rejected when it exceeds 40 MiB", () => {
     const bomb = compress(new Uint8Array(40 * 1024 * 1024 + 1));
     const decoder = new StreamDecoder(opening());
     decoder.push(bomb);
@@ -177,18 +177,18 @@ describe("a stream", () => {
     expect(slices).toBeGreaterThan(30);
   });
 
-  test("holds nothing of an encrypted frame without content", () => {
+  test("an encrypted stream frame without content is rejected as truncated", () => {
     const sealed = sealStreamMessage(new Uint8Array(0), sealing({ keys: [key] }));
     expect(reasonOf(decode(sealed, { keys: [key] }))).toBe("truncated");
   });
 
-  test("with an unknown or misplaced message type is refused", () => {
+  test("a stream with an unknown or misplaced message type is rejected", () => {
     for (const type of [1, 3, 4, 5, 7, 10, 11, 12, 14, 255])
       expect(reasonOf(decode(Uint8Array.of(type, 0x80)))).toMatch(/unknown-kind|undecryptable/);
     expect(reasonOf(decode(compress(compress(messages[2]![2]))))).toBe("unknown-kind");
   });
 
-  test("leaves out nodes without a usable address or of a state nobody defined, and keeps the others", () => {
+  test("the stream decoder skips push/pull nodes with an invalid address, name or state, and keeps the rest", () => {
     const odd = [
       { ...nodes[0]!, address: "" },
       { ...nodes[0]!, name: "" },
@@ -200,7 +200,7 @@ describe("a stream", () => {
     expect(result).toMatchObject({ kind: "push-pull", nodes: [nodes[1]] });
   });
 
-  test("reads a large state in slices", () => {
+  test("the stream decoder reads a large push/pull state in slices", () => {
     const many = Array.from({ length: 12_000 }, (_, i) => ({ ...nodes[0]!, name: `node-${i}` }));
     const encoded = encodeStateExchange({ join: false, nodes: many, userState: utf8Encode("end") });
     const decoder = new StreamDecoder(opening());
@@ -213,7 +213,7 @@ describe("a stream", () => {
     expect(decoder.isBusy).toBe(false);
   });
 
-  test("that ended early says so; after a message the rest is ignored", () => {
+  test("the stream decoder reports an early end as truncation, and ignores bytes after a complete message", () => {
     const encoded = messages[0]![2];
     for (const length of [0, 1, 20, encoded.length - 1])
       expect(reasonOf(decode(encoded.slice(0, length)))).toBe("truncated");

@@ -28,12 +28,12 @@ function checkCompatibility(nodes: readonly ReturnType<typeof node>[]) {
 }
 
 describe("a version vector", () => {
-  test("is six bytes, [1, 5, 2, 2, 5, n] for Serf", () => {
+  test("a version vector is encoded as six bytes, [1, 5, 2, 2, 5, n] for Serf", () => {
     expect(hexEncode(versionVector.encode(ours))).toBe("a6010502020504");
     expect(versionVector.decode(versionVector.encode(ours))).toEqual(ours);
   });
 
-  test("tells what a node understands: stream ping from 3, nack from 4, checksum from 5, relay from Serf 5", () => {
+  test("a node supports TCP pings from protocol 3, nacks from 4, checksums from 5, and relays from Serf 5", () => {
     const understood = (protocolMax: number) => {
       const versions = { ...ours, protocolMax };
       return [understandsStreamPing(versions), understandsNack(versions), understandsChecksum(versions)];
@@ -48,24 +48,24 @@ describe("a version vector", () => {
     expect(understandsRelay({ ...ours, protocolMax: 4 })).toBe(false);
   });
 
-  test("with an empty range or one from 0 is not plausible", () => {
+  test("a version vector whose protocol range is empty or starts at 0 is invalid", () => {
     expect(isPlausible(ours)).toBe(true);
     for (const changes of [{ protocolMin: 0 }, { protocolMax: 0 }, { protocolMin: 6 }])
       expect(isPlausible({ ...ours, ...changes })).toBe(false);
   });
 
-  test("decides the encryption version: padded for protocol 1 alone", () => {
+  test("only protocol 1 uses the padded encryption version 0", () => {
     expect([1, 2, 3, 4, 5].map(encryptionVersionOf)).toEqual([0, 1, 1, 1, 1]);
   });
 });
 
-describe("nodes", () => {
-  test("of overlapping versions are compatible", () => {
+describe("version compatibility", () => {
+  test("nodes with overlapping version ranges are compatible", () => {
     expect(checkCompatibility([node("a"), node("b", { protocolCurrent: 5, delegateCurrent: 2 })])).toBeUndefined();
     expect(checkCompatibility([])).toBeUndefined();
   });
 
-  test("are all rejected for one that speaks what another does not understand", () => {
+  test("the version check fails if one node speaks a version that another does not understand", () => {
     const old = node("old", { protocolMax: 2 });
     const modern = node("modern", { protocolCurrent: 3 });
     expect(checkCompatibility([old, node("a"), modern])).toMatchObject({ kind: "rejected", reason: "version" });
@@ -74,12 +74,12 @@ describe("nodes", () => {
     );
   });
 
-  test("that are not alive do not narrow the range, but must lie in it", () => {
+  test("dead and left nodes do not narrow the version range, but their version must lie within it", () => {
     expect(checkCompatibility([node("a"), node("b", { protocolMax: 1, protocolCurrent: 2 }, "dead")])).toBeUndefined();
     expect(checkCompatibility([node("a"), node("b", { protocolCurrent: 6 }, "left")])?.reason).toBe("version");
   });
 
-  test("without versions speak version 0, which nobody understands", () => {
+  test("a node without versions counts as version 0 and is incompatible with nodes that have versions", () => {
     expect(checkCompatibility([node("a"), node("b", "none")])?.detail).toBe(
       "Node 'b' protocol version (0) is incompatible: [1, 5]",
     );

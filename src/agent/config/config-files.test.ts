@@ -43,27 +43,27 @@ describe("a configuration file", () => {
     ["UTF-8 with Windows line ends", sample.replaceAll("\n", "\r\n")],
     ["UTF-8 with the line ends of old Macs", sample.replaceAll("\n", "\r")],
     ["UTF-8 with empty lines around it", `\n\n${sample}\n\n`],
-  ])("is read as %s", (_, content) => {
+  ])("a configuration file is read as %s", (_, content) => {
     const { config, notices } = load(file("a.json", content));
     expect(config).toMatchObject({ nodeName: "München", tags: { city: "Zürich" }, startJoin: ["10.0.0.1"] });
     expect(notices).toEqual([]);
   });
 
-  test("in an older encoding is refused, with the byte and its place", () => {
+  test("a Latin-1 configuration file is rejected with the invalid byte and its position", () => {
     const path = file("a.json", Buffer.from(sample, "latin1"));
     expect(problemOf(path)).toContain(
       `Error decoding '${path}': the text is not UTF-8 but an older encoding, such as Latin-1 or Windows-1252 (byte 0xFC at line 2, column 18). Save the file as UTF-8`,
     );
   });
 
-  test("that a power failure left behind is refused by its zero bytes", () => {
+  test("a configuration file with zero bytes is rejected as damaged", () => {
     expect(problemOf(file("a.json", new Uint8Array(4096)))).toContain(
       "not JSON at line 1, column 1: unexpected zero byte. The file is damaged, perhaps by a power failure",
     );
     expect(problemOf(file("b.json", `${sample}\0\0\0`))).toContain("line 6, column 1: unexpected zero byte");
   });
 
-  test("with a key twice gets a notice, whatever the case of its letters", () => {
+  test("a duplicate configuration key causes a warning, even in another letter case, except for tag names", () => {
     const twice = file("a.json", '{"node_name": "a",\n"Node_Name": "b"}');
     expect(load(twice)).toMatchObject({
       config: { nodeName: "b" },
@@ -78,8 +78,8 @@ describe("a configuration file", () => {
   });
 });
 
-describe("a directory of configuration", () => {
-  test("may hold the files that the agent keeps itself", () => {
+describe("a configuration directory", () => {
+  test("a configuration directory can contain the agent's own keyring, tags and snapshot files", () => {
     file("a.json", {
       keyring_file: join(folder, "keyring.json"),
       tags_file: join(folder, "..", folder.split("/").at(-1)!, "tags.json"),
@@ -92,21 +92,21 @@ describe("a directory of configuration", () => {
     expect(load(folder).config).toMatchObject({ bind: "10.0.0.1", role: "", tags: {} });
   });
 
-  test("may hold them where a flag or a link names them", () => {
+  test("a configuration directory can contain a keyring file that a flag names through a symlink", () => {
     file("keyring.json", [key]);
     const link = join(folder, "link");
     symlinkSync(join(folder, "keyring.json"), link);
     expect(load(folder, { keyringFile: link }).config).toMatchObject({ keyringFile: link });
   });
 
-  test("with a keyring that nothing names is refused, and told how to name it", () => {
+  test("an unreferenced keyring file in a configuration directory is rejected with a hint to set keyring_file", () => {
     const path = file("keyring.json", [key]);
     expect(problemOf(folder)).toContain(
       `'${path}': the file must contain one JSON object. If it is a keyring, set "keyring_file" to its path, or move it`,
     );
   });
 
-  test("may hold what editors leave behind, and folders", () => {
+  test("editor backup files and subdirectories in a configuration directory are ignored", () => {
     file("a.json", { bind: "10.0.0.1" });
     for (const name of ["a.json~", ".a.json.swp", "#a.json#", "._a.json", "a.json.bak"]) file(name, "\0\x05\x16");
     symlinkSync("user@host.1234:5678", join(folder, ".#a.json"));
@@ -115,14 +115,14 @@ describe("a directory of configuration", () => {
     expect(load(folder).config.bind).toBe("10.0.0.1");
   });
 
-  test("with a link that leads nowhere is refused", () => {
+  test("a dangling symlink in a configuration directory is an error", () => {
     symlinkSync("/nowhere/a.json", join(folder, "a.json"));
     expect(problemOf(folder)).toContain("a.json: no such file or directory");
   });
 });
 
-describe("values", () => {
-  test("that are empty or blank count as not given", () => {
+describe("configuration values", () => {
+  test("empty or blank values in files, flags and environment variables count as unset", () => {
     const path = file("a.json", {
       start_join: ["", " ", "10.0.0.1 "],
       retry_join: [""],
@@ -149,7 +149,7 @@ describe("values", () => {
     });
   });
 
-  test("lose the blanks around an address or key, and keep them in a name, with a notice", () => {
+  test("whitespace is trimmed from addresses and keys, while odd names and tags are kept with a warning", () => {
     const tags = { role: "web ", dc: "eu" };
     const path = file("a.json", { node_name: "a\0", bind: " 10.0.0.1\n", encrypt_key: `${key}\r\n`, tags });
     expect(load(path)).toMatchObject({
@@ -161,13 +161,13 @@ describe("values", () => {
     });
   });
 
-  test("that others see are refused if characters were lost in them", () => {
+  test("a node name or tag that contains the Unicode replacement character is rejected", () => {
     const lost = "has characters that were lost, since they were not UTF-8";
     expect(() => loadConfig({ nodeName: "M\ufffdnchen" }, "host-1")).toThrow(`node_name ${lost}: "M\ufffdnchen"`);
     expect(() => loadConfig({ tags: { city: "M\ufffdnchen" } }, "host-1")).toThrow(`tags ${lost}`);
   });
 
-  test("may be any bytes in tags, and nowhere else", () => {
+  test("bytes that are not UTF-8 are allowed in tags, but not in the node name", () => {
     expect(() => loadConfig({ nodeName: "M\udcfcnchen" }, "host-1")).toThrow(
       "node_name has characters that are not UTF-8",
     );

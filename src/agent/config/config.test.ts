@@ -26,7 +26,7 @@ function load(flags: Record<string, unknown>) {
 }
 
 describe("configuration", () => {
-  test("without anything given it is the reference's defaults under the host's name", () => {
+  test("an empty configuration has HashiCorp Serf's defaults, and the host name as the node name", () => {
     expect(load({})).toMatchObject({
       notices: [],
       config: {
@@ -44,7 +44,7 @@ describe("configuration", () => {
     });
   });
 
-  test("files win over defaults in the order given, and flags over files", () => {
+  test("later configuration files override earlier ones, and flags override files", () => {
     const first = file("first.json", { node_name: "a", profile: "wan", start_join: ["x"], tags: { p: "1", q: "1" } });
     const second = file("second.json", { node_name: "b", start_join: ["y"], tags: { q: "2" } });
     const { config } = load({ configPaths: [first, second], nodeName: "c", startJoin: ["z"], tags: { p: "3" } });
@@ -56,7 +56,7 @@ describe("configuration", () => {
     });
   });
 
-  test("an explicit false or 0 wins over an earlier true or number", () => {
+  test("an explicit false or 0 in the configuration overrides an earlier true or number", () => {
     const first = file("first.json", { leave_on_terminate: true, replay_on_join: true, retry_max_attempts: 3 });
     const second = file("second.json", { leave_on_terminate: false, retry_max_attempts: 0 });
     expect(load({ configPaths: [first, second], replay: false }).config).toMatchObject({
@@ -66,7 +66,7 @@ describe("configuration", () => {
     });
   });
 
-  test("a directory is its .json files in alphabetical order, and nothing below it", () => {
+  test("a configuration directory loads its .json files in alphabetical order and skips subdirectories", () => {
     file("b.json", { node_name: "b" });
     file("a.json", { node_name: "a", rpc_auth: "secret" });
     file("c.txt", "not for us");
@@ -74,7 +74,7 @@ describe("configuration", () => {
     expect(load({ configPaths: [folder] }).config).toMatchObject({ nodeName: "b", rpcAuthKey: "secret" });
   });
 
-  test("keys are found in any case, and every key that has no flag too", () => {
+  test("configuration file keys are case-insensitive, including keys that have no flag", () => {
     const path = file("a.json", {
       Rpc_Auth: "k",
       RECONNECT_INTERVAL: "10s",
@@ -89,7 +89,7 @@ describe("configuration", () => {
     });
   });
 
-  test("the old role becomes a tag, and intervals below a second are raised, each with a notice", () => {
+  test("the deprecated role becomes a tag, and intervals below one second are raised, each with a warning", () => {
     const { config, notices } = load({
       role: "web",
       tags: { role: "x", y: "z" },
@@ -104,14 +104,14 @@ describe("configuration", () => {
     ]);
   });
 
-  test("a rejoin without a snapshot to rejoin from gets a notice", () => {
+  test("-rejoin without -snapshot causes a warning", () => {
     const warning = "Warning: 'RejoinAfterLeave' enabled without snapshot file";
     const hints = ["-rejoin has no effect without -snapshot."];
     expect(load({ rejoinAfterLeave: true })).toMatchObject({ notices: [warning], hints });
     expect(load({ rejoinAfterLeave: true, snapshotPath: "/x" })).toMatchObject({ notices: [], hints: [] });
   });
 
-  test("options that belong together are an object of their own", () => {
+  test("the nested mdns options are merged key by key across configuration files", () => {
     const first = file("first.json", { discover: "blue", mdns: { interface: "eth0", disable_ipv6: true } });
     const second = file("second.json", { MDNS: { Interface: "eth1", disable_ipv4: null } });
     expect(load({ configPaths: [first, second] }).config).toMatchObject({
@@ -122,7 +122,7 @@ describe("configuration", () => {
     });
   });
 
-  test("every key of the reference is taken, in a file of the reference's", () => {
+  test("every configuration key of HashiCorp Serf is accepted and sets its option", () => {
     const path = file("all.json", {
       node_name: "a",
       role: "web",
@@ -211,11 +211,11 @@ describe("configuration", () => {
       { discover: "blue", mdnsDisableIpv4: true, mdnsDisableIpv6: true },
       "Invalid mDNS configuration: both IPv4 and IPv6 are disabled",
     ],
-  ])("discovery that cannot work is refused: %o", (options, problem) => {
+  ])("an unusable mDNS configuration is rejected: %o", (options, problem) => {
     expect(() => load(options)).toThrow(problem);
   });
 
-  test("event handlers are read at the start", () => {
+  test("event handlers are parsed and validated when the configuration is loaded", () => {
     expect(load({ eventHandlers: ["user:deploy=run.sh"] }).config.eventScripts).toEqual([
       { filter: { event: "user", name: "deploy" }, script: "run.sh" },
     ]);
@@ -225,7 +225,7 @@ describe("configuration", () => {
   });
 });
 
-describe("a bad configuration file is named together with the place", () => {
+describe("configuration file errors", () => {
   test.each<[what: string, content: unknown, problem: string]>([
     ["bad JSON", '{\n  "bind": "x"\n  "tags": {}\n}', 'not JSON at line 3, column 3: unexpected "\\""'],
     ["an empty file", "", "not JSON at line 1, column 1: unexpected end"],
@@ -255,14 +255,14 @@ describe("a bad configuration file is named together with the place", () => {
     ["a duration without unit", { retry_interval: "5" }, 'retry_interval: time: missing unit in duration "5"'],
     ["a short key", { encrypt_key: "YWJj" }, "encrypt_key: must be 16, 24 or 32 bytes in base64, is 3 bytes"],
     ["a level that is none", { log_level: "loud" }, 'log_level: must be TRACE, DEBUG, INFO, WARN or ERR, is "loud"'],
-  ])("%s", (_, content, problem) => {
+  ])("the error for an invalid configuration file names the file and the problem: %s", (_, content, problem) => {
     const path = file("bad.json", content);
     expect(() => load({ configPaths: [path] })).toThrow(
       new SerfError("INVALID_CONFIG_FILE", `Error decoding '${path}': ${problem}`),
     );
   });
 
-  test("a file that is not there", () => {
+  test("a missing configuration file is reported with its path", () => {
     expect(() => load({ configPaths: ["/nowhere/a.json"] })).toThrow(
       new SerfError(
         "INVALID_CONFIG_FILE",
@@ -271,13 +271,13 @@ describe("a bad configuration file is named together with the place", () => {
     );
   });
 
-  test("a key is never repeated in an error", () => {
+  test("the error for an invalid encryption key does not reveal the key", () => {
     const path = file("bad.json", { encrypt_key: "c2VjcmV0" });
     expect(() => load({ configPaths: [path] })).not.toThrow("c2VjcmV0");
   });
 });
 
-test("a service that one list declares twice gets a warning, but not one that a flag overrides", () => {
+test("a service declared twice in one list causes a warning, but one that a flag overrides does not", () => {
   expect(loadConfig({ services: ["api:1", "API:2", "db:3", "db:3"] }, "host").notices).toEqual([
     expect.stringMatching(/service api is declared more than once.*port 2/),
   ]);

@@ -16,8 +16,8 @@ function configFile(content: object): string {
   return path;
 }
 
-describe("the environment", () => {
-  test("has a variable of its own for every option", () => {
+describe("environment variables", () => {
+  test("every agent option has its own environment variable", () => {
     const variables = Object.values<Option<unknown>>(agentOptions).map(variableOf);
     expect(variables).not.toContain(undefined);
     expect(new Set(variables).size).toBe(variables.length);
@@ -26,7 +26,7 @@ describe("the environment", () => {
     );
   });
 
-  test("gives values of every type", () => {
+  test("environment variables set options of every type", () => {
     const { source } = readEnvironment({
       SERF_NODE_NAME: "a",
       SERF_PROTOCOL: "4",
@@ -51,28 +51,28 @@ describe("the environment", () => {
     });
   });
 
-  test("may give a list line by line, for entries with commas", () => {
+  test("an environment variable can give a list line by line, so that entries can contain commas", () => {
     expect(readEnvironment({ SERF_TAGS: "zones=a,b\n" }).source).toEqual({ tags: { zones: "a,b" } });
   });
 
-  test("is stronger than files and weaker than flags; lists of all follow each other", () => {
+  test("environment variables override files, flags override both, and their lists are concatenated", () => {
     const path = configFile({ node_name: "file", bind: "10.0.0.1", profile: "wan", start_join: ["1"] });
     const environment = { SERF_CONFIG_FILE: path, SERF_NODE_NAME: "env", SERF_BIND: "10.0.0.2", SERF_START_JOIN: "2" };
     const { config } = loadConfig({ nodeName: "flag", startJoin: ["3"] }, "host", environment);
     expect(config).toMatchObject({ nodeName: "flag", bind: "10.0.0.2", profile: "wan", startJoin: ["1", "2", "3"] });
   });
 
-  test("reads the files it names before those of the flags", () => {
+  test("the file in SERF_CONFIG_FILE is read before the configuration files given by flags", () => {
     const [weaker, stronger] = [configFile({ label: "a", bind: "::1" }), configFile({ label: "b" })];
     const { config } = loadConfig({ configPaths: [stronger] }, "host", { SERF_CONFIG_FILE: weaker });
     expect(config).toMatchObject({ label: "b", bind: "::1" });
   });
 
-  test("counts as not given where it is empty", () => {
+  test("an empty environment variable counts as unset", () => {
     expect(readEnvironment({ SERF_BIND: "", SERF_PROTOCOL: "" })).toEqual({ source: {}, notices: [] });
   });
 
-  test("is mentioned by name, never by value, since it is out of sight and may be secret", () => {
+  test("the notice about environment variables lists their names, never their values", () => {
     expect(readEnvironment({ SERF_RPC_AUTH: "secret", SERF_BIND: "::1" }).notices).toEqual([
       "Using SERF_BIND, SERF_RPC_AUTH from the environment",
     ]);
@@ -84,7 +84,7 @@ describe("the environment", () => {
     ["SERF_REPLAY_ON_JOIN", "maybe", 'must be true or false, is "maybe"'],
     ["SERF_TAGS", "a=b,c", 'must be key=value, is "c"'],
     ["SERF_ENCRYPT_KEY", "c2VjcmV0", "must be 16, 24 or 32 bytes in base64, is 6 bytes"],
-  ])("with a wrong %s is refused by that name", (variable, text, problem) => {
+  ])("an invalid value of %s is rejected with the name of the variable", (variable, text, problem) => {
     expect(() => readEnvironment({ [variable]: text })).toThrow(
       new SerfError("INVALID_OPTION", `Invalid environment variable ${variable}: ${problem}`),
     );
@@ -97,7 +97,7 @@ describe("the environment", () => {
     ["SERF_TAG", "SERF_TAGS"],
     ["SERF_SNAPSHOT", "SERF_SNAPSHOT_PATH"],
     ["SERF_MDNS_IFACE", "SERF_MDNS_INTERFACE"],
-  ])("with %s gets the hint that %s may be meant", (variable, meant) => {
+  ])("the unknown environment variable %s gets a warning that suggests %s", (variable, meant) => {
     expect(readEnvironment({ [variable]: "x" })).toEqual({
       source: {},
       notices: [`Warning: Unknown environment variable ${variable}. Did you mean ${meant}?`],
@@ -117,7 +117,7 @@ describe("the environment", () => {
     "SERF_PORT_7946_TCP_ADDR",
     "SERF_SERVICE_HOST",
     "PATH",
-  ])("may hold %s, which is not for the agent", (variable) => {
+  ])("the unrelated environment variable %s is ignored without a warning", (variable) => {
     expect(readEnvironment({ [variable]: "x" })).toEqual({ source: {}, notices: [] });
   });
 });

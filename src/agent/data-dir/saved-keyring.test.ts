@@ -22,7 +22,7 @@ function run(given: string, ...changes: string[]): string {
   return String.fromCharCode(...keys.map((key) => key[0]!));
 }
 
-test.each(["a", "b", "c"])("two rotations survive a restart with the key %s in the configuration", (given) => {
+test.each(["a", "b", "c"])("two key rotations survive a restart with the key %s in the configuration", (given) => {
   expect(run("a", "ab", "ba", "b")).toBe("a");
   expect(run("a", "bc", "cb", "c")).toBe("b");
   expect(run(given)).toBe("c");
@@ -38,7 +38,7 @@ test("an installed key becomes the primary key when the configuration has it", (
   expect([run("a"), run("b")]).toEqual(["ab", "ba"]);
 });
 
-test("only the owner can read the saved keyring, and it has no removed key", () => {
+test("the saved keyring is readable only by its owner, and does not contain a removed key", () => {
   run("a", "ab", "ba", "b");
   expect(statSync(join(folder, "keyring")).mode & 0o777).toBe(0o600);
   expect(readFileSync(join(folder, "keyring"), "utf8")).not.toContain(base64Encode(keyOf("a")));
@@ -51,7 +51,7 @@ test.each([{ version: 2 }, { keys: [] }, { keys: ["aHVzaA=="] }])("a saved keyri
   expect(() => run("a")).toThrow(/keyring: not a saved keyring of version 1$/);
 });
 
-test("a change that cannot be saved returns the reason", () => {
+test("a keyring change that cannot be saved returns the reason", () => {
   const { keys, saveKeys } = openSavedKeyring(join(folder, "data"), keyOf("a"), silentLogger);
   writeFileSync(join(folder, "data"), "");
   expect(saveKeys!(keys)).toMatch(/^Failed to write keyring file: mkdir /);

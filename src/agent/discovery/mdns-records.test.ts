@@ -31,8 +31,8 @@ function answersTo(name: string, type: string): string[] {
   return bytes === undefined ? [] : (read(bytes).answers ?? []).map((answer) => answer.type);
 }
 
-describe("the answer of an agent", () => {
-  test("to a question for its service has all that a join needs, as the reference's has", () => {
+describe("an agent's mDNS answer", () => {
+  test("the mDNS answer to a service query has the PTR, SRV, A and TXT records, as in HashiCorp Serf", () => {
     const answer = read(records.answer(query(service, "PTR"), false)!);
     const [pointer] = answer.answers!;
     const [server, address, text] = answer.additionals!;
@@ -50,7 +50,7 @@ describe("the answer of an agent", () => {
     expect(text).toMatchObject({ name: instance, type: "TXT", ttl: 120, data: [Buffer.from("Serf 'office' cluster")] });
   });
 
-  test("to who asks from a port of its own repeats id and question", () => {
+  test("the mDNS answer to a legacy unicast query repeats its id and question", () => {
     const answer = read(records.answer(query(service, "PTR"), true)!);
     expect(answer).toMatchObject({ id: 77, questions: [{ name: service, type: "PTR" }] });
   });
@@ -64,11 +64,11 @@ describe("the answer of an agent", () => {
     ["_services._dns-sd._udp.local", "PTR", ["PTR"]],
     ["_serf_home._tcp.local", "PTR", []],
     [`web-2.${service}`, "SRV", []],
-  ])("to %s %s is %j", (name, type, types) => {
+  ])("an mDNS query for %s of the type %s is answered with the records %j", (name, type, types) => {
     expect(answersTo(name, type)).toEqual(types);
   });
 
-  test("is left out where the asker knows it already, but for what is half over", () => {
+  test("an mDNS answer is suppressed if the querier already has it with at least half of its TTL", () => {
     const known = (ttl: number): Packet => ({
       answers: [{ name: service, type: "PTR", ttl, data: `web-1.${service}` }],
     });
@@ -76,7 +76,7 @@ describe("the answer of an agent", () => {
     expect(records.answer(query(service, "PTR", known(59)), false)).toBeDefined();
   });
 
-  test("names every agent of a host apart", () => {
+  test("two agents on one host have different SRV targets in their mDNS answers", () => {
     const targets = [7946, 7947].map((port) => {
       const one = new ServiceRecords({
         clusterName: "office",
@@ -90,7 +90,7 @@ describe("the answer of an agent", () => {
   });
 
   test.each(["a..b", "x".repeat(64), `${"x".repeat(60)}.`.repeat(4), "."])(
-    "has a name that DNS can hold where the node's is %j",
+    "the mDNS answer stays decodable for the node name %j, which is not a valid DNS name",
     (nodeName) => {
       const one = new ServiceRecords({ clusterName: "office", nodeName, endpoint });
       const answer = read(one.answer(query(service, "PTR"), false)!);
@@ -99,7 +99,7 @@ describe("the answer of an agent", () => {
   );
 });
 
-describe("endpoints in an answer", () => {
+describe("endpoints in an mDNS answer", () => {
   const answerOf = (address: string, port = 7946) =>
     read(
       new ServiceRecords({ clusterName: "office", nodeName: "a", endpoint: { address, port } }).answer(
@@ -108,33 +108,39 @@ describe("endpoints in an answer", () => {
       )!,
     );
 
-  test.each([endpoint, { address: "2001:db8::5", port: 7947 }])("are found: %j", (expected) => {
-    expect(endpointsIn(answerOf(expected.address, expected.port), service, false)).toEqual([expected]);
-  });
+  test.each([endpoint, { address: "2001:db8::5", port: 7947 }])(
+    "the endpoint %j is extracted from an mDNS answer",
+    (expected) => {
+      expect(endpointsIn(answerOf(expected.address, expected.port), service, false)).toEqual([expected]);
+    },
+  );
 
-  test("are found where all records are answers, as in the reference's", () => {
+  test("endpoints are extracted if all mDNS records are in the answer section, as HashiCorp Serf sends them", () => {
     const { answers = [], additionals = [] } = answerOf("10.0.0.5");
     const flat = read(encode({ type: "response", answers: [...answers, ...additionals] }));
     expect(endpointsIn(flat, service, false)).toEqual([endpoint]);
   });
 
-  test.each(["0.0.0.0", "224.0.0.251", "255.255.255.255", "::", "ff02::fb", "fe80::1"])("are not at %s", (address) => {
-    expect(endpointsIn(answerOf(address), service, true)).toEqual([]);
-  });
+  test.each(["0.0.0.0", "224.0.0.251", "255.255.255.255", "::", "ff02::fb", "fe80::1"])(
+    "the unusable address %s in an mDNS answer is ignored",
+    (address) => {
+      expect(endpointsIn(answerOf(address), service, true)).toEqual([]);
+    },
+  );
 
-  test("are on loopback only if this machine says so", () => {
+  test("a loopback address in an mDNS answer is accepted only from the same machine", () => {
     for (const address of ["127.0.0.1", "::1"]) {
       expect(endpointsIn(answerOf(address), service, false)).toEqual([]);
       expect(endpointsIn(answerOf(address), service, true)).toEqual([{ address, port: 7946 }]);
     }
   });
 
-  test("have a port, and belong to the service", () => {
+  test("an mDNS answer with port 0 or for another service gives no endpoint", () => {
     expect(endpointsIn(answerOf("10.0.0.5", 0), service, false)).toEqual([]);
     expect(endpointsIn(answerOf("10.0.0.5"), serviceNameOf("home"), false)).toEqual([]);
   });
 
-  test("are 64 a message at most", () => {
+  test("at most 64 endpoints are taken from one mDNS message", () => {
     const many = Array.from({ length: 100 }, (_, n) => n);
     const flood = encode({
       type: "response",
@@ -153,8 +159,8 @@ describe("endpoints in an answer", () => {
   });
 });
 
-describe("a message", () => {
-  test("that is a question asks for the service alone", () => {
+describe("mDNS messages", () => {
+  test("an mDNS query asks only for the PTR record of the service", () => {
     expect(read(encodeQuestion(service))).toMatchObject({
       type: "query",
       id: 0,
@@ -162,11 +168,11 @@ describe("a message", () => {
     });
   });
 
-  test("longer than multicast DNS allows is refused", () => {
+  test("an mDNS message longer than 9,000 bytes is rejected", () => {
     expect(decodeMessage(new Uint8Array(9_001))).toMatchObject({ reason: "too-large" });
   });
 
-  test("that announces more records than it has bytes for is refused before they are read", () => {
+  test("an mDNS message that declares more records than its size allows is rejected as truncated", () => {
     // An invalid message of 44 bytes that takes long to decode.
     const bytes = hexDecode(
       "0000840000000001ff0000c80a5f736572665f626c7565045f746370056c6f63616c00000d000100000078ff",
@@ -181,7 +187,7 @@ describe("a message", () => {
     expect(decodeMessage(question)).toMatchObject({ type: "query" });
   });
 
-  test("with an opcode or a result code is refused", () => {
+  test("an mDNS message with a non-zero opcode or response code is rejected", () => {
     for (const [offset, byte] of [
       [2, 0x28],
       [3, 0x03],
@@ -192,7 +198,7 @@ describe("a message", () => {
     }
   });
 
-  test("of any bytes is read or refused, and what is read is answered or not, never an exception", () => {
+  test("decoding and answering arbitrary or damaged mDNS messages never throws", () => {
     const valid = records.answer(query(service, "PTR"), true)!;
     const damaged = fc.array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { maxLength: 8 }).map((changes) => {
       const bytes = new Uint8Array(valid);

@@ -75,8 +75,8 @@ function answerOf(address: string, port = 7946, clusterName = "office"): Uint8Ar
   return records.answer(decodeMessage(encodeQuestion(serviceNameOf(clusterName))) as never, false)!;
 }
 
-describe("discovery", () => {
-  test("asks at once, soon again while it is alone, and every minute later", async () => {
+describe("mDNS discovery", () => {
+  test("mDNS discovery queries at once, retries soon while the node is alone, and then queries every minute", async () => {
     const { link, pass, living } = setUp();
     expect(link.asked).toHaveLength(1);
     await pass(1_000);
@@ -91,7 +91,7 @@ describe("discovery", () => {
     expect(link.asked).toHaveLength(before + 4);
   });
 
-  test("joins those that answered within 100 ms of each other together", async () => {
+  test("mDNS discovery joins the hosts that answer within 100 ms in one batch", async () => {
     const { link, joins, pass, lines } = setUp();
     link.receive(answerOf("10.0.0.2"), neighbour);
     await pass(60);
@@ -103,7 +103,7 @@ describe("discovery", () => {
     expect(lines()).toEqual(["[INFO] agent.mdns: Joined 2 hosts"]);
   });
 
-  test("joins neither itself, nor living members, nor another cluster", async () => {
+  test("mDNS discovery does not join the node itself, live members or another cluster", async () => {
     const { link, joins, living, pass } = setUp();
     living.add("10.0.0.2:7946");
     link.receive(answerOf("10.0.0.1"), neighbour);
@@ -113,7 +113,7 @@ describe("discovery", () => {
     expect(joins).toEqual([]);
   });
 
-  test("tries an address again after a minute, also one that was a member and is none any more", async () => {
+  test("mDNS discovery retries an address only a minute after a failed join", async () => {
     const { link, joins, outcomes, pass, lines } = setUp();
     outcomes.push(refused);
     for (const waitMs of [100, 59_000, 1_100]) {
@@ -130,7 +130,7 @@ describe("discovery", () => {
     ]);
   });
 
-  test("joins 32 at a time, and the next ones not before that is over", async () => {
+  test("mDNS discovery joins at most 32 addresses at a time, and waits for each batch to finish", async () => {
     let finish: (result: JoinResult) => void = () => undefined;
     const joins: (readonly string[])[] = [];
     const { link, pass } = setUp({
@@ -152,7 +152,7 @@ describe("discovery", () => {
     expect(joins.map((addresses) => addresses.length)).toEqual([32, 32]);
   });
 
-  test("answers a question, and gives who asked from a port of its own an answer of its own", async () => {
+  test("mDNS discovery answers queries for its cluster, and repeats the question unless the port is 5353", async () => {
     const { link } = setUp();
     link.receive(encodeQuestion(serviceNameOf("office")), neighbour);
     link.receive(encodeQuestion(serviceNameOf("home")), neighbour);
@@ -163,7 +163,7 @@ describe("discovery", () => {
     expect(decodeMessage(link.answered[1]!.message)).toMatchObject({ type: "response", questions: [] });
   });
 
-  test("does without what cannot be read, and looks at 500 messages a second", async () => {
+  test("mDNS discovery counts unreadable messages, and handles at most 500 messages a second", async () => {
     const { link, metrics, pass } = setUp();
     link.receive(new Uint8Array(5), neighbour);
     expect(metrics.counters.get("agent.mdns.rejected.truncated")).toBe(1);
@@ -174,7 +174,7 @@ describe("discovery", () => {
     expect(link.answered).toHaveLength(500);
   });
 
-  test("says so if there is no network, and asks as soon as there is one", async () => {
+  test("mDNS discovery logs an error without a network, and queries again once there is one", async () => {
     const { link, lines, pass } = setUp();
     link.problem = "no network interface has an IPv4 address";
     await pass(1_000);
@@ -186,7 +186,7 @@ describe("discovery", () => {
     expect(link.asked).toHaveLength(2);
   });
 
-  test("is silent about a family of two that has no network", async () => {
+  test("mDNS discovery logs nothing if only one of IPv4 and IPv6 has no network", async () => {
     const [ipv4, ipv6] = [new RecordingLink(), new RecordingLink()];
     ipv6.problem = "no network interface has an IPv6 address";
     const { lines } = setUp({ links: [ipv4, ipv6] });
@@ -194,7 +194,7 @@ describe("discovery", () => {
     expect(lines()).toEqual([]);
   });
 
-  test("that was stopped neither asks nor answers nor joins", async () => {
+  test("stopped mDNS discovery does not query, answer or join", async () => {
     const { discovery, link, joins, pass } = setUp();
     link.receive(answerOf("10.0.0.2"), neighbour);
     await discovery.stop();

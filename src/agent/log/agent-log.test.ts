@@ -7,14 +7,14 @@ function createLog(level: "DEBUG" | "INFO" | "WARN" = "INFO", heldLinesMax = 10,
   return { printed, log: new AgentLog({ level, nowMs, heldLinesMax, format, print: (line) => printed.push(line) }) };
 }
 
-test("a line has the reference's form, in local time", () => {
+test("a log line has HashiCorp Serf's format, in local time", () => {
   const { log, printed } = createLog();
   log.release();
   log.log("INFO", "agent: Received event: user-event: role-check");
   expect(printed).toEqual(["2013/12/02 23:07:09 [INFO] agent: Received event: user-event: role-check"]);
 });
 
-test("lines are held back until they are released", () => {
+test("the agent log buffers lines until it is released", () => {
   const { log, printed } = createLog();
   log.log("INFO", "one");
   log.log("ERR", "two");
@@ -24,14 +24,14 @@ test("lines are held back until they are released", () => {
   expect(printed.map((line) => line.slice(20))).toEqual(["[INFO] one", "[ERR] two", "[INFO] three"]);
 });
 
-test("only the last lines are held back", () => {
+test("the agent log keeps only the newest lines before it is released", () => {
   const { log, printed } = createLog("INFO", 2);
   for (const message of ["one", "two", "three"]) log.log("INFO", message);
   log.release();
   expect(printed.map((line) => line.slice(20))).toEqual(["[INFO] two", "[INFO] three"]);
 });
 
-test("the level chooses what is printed, not what a monitor can see", () => {
+test("the log level filters printed lines, but not the lines available to monitors", () => {
   const { log, printed } = createLog("WARN");
   log.release();
   log.log("INFO", "quiet");
@@ -42,14 +42,14 @@ test("the level chooses what is printed, not what a monitor can see", () => {
   expect(log.buffer.lines()).toHaveLength(3);
 });
 
-test("a line feed at the end is not doubled", () => {
+test("a log message's trailing line feed is not doubled", () => {
   const { log, printed } = createLog();
   log.release();
   log.log("INFO", "output: hello\n");
   expect(printed).toEqual(["2013/12/02 23:07:09 [INFO] output: hello"]);
 });
 
-test("in JSON a line is an object, with its time in UTC, while monitors see text", () => {
+test("the JSON log format prints each line as an object with a UTC time, while monitors get text", () => {
   const { log, printed } = createLog("INFO", 10, "json");
   log.release();
   log.log("WARN", 'agent: a "quoted"\nline\n');

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LogBuffer } from "./log-buffer.ts";
 
-test("a new listener first gets the last lines, oldest first, then every further one", () => {
+test("a new log listener gets the buffered lines, oldest first, and then each new line", () => {
   const buffer = new LogBuffer(4);
   for (const line of ["one", "two", "three", "four", "five"]) buffer.append("INFO", line);
   const heard: string[] = [];
@@ -13,14 +13,14 @@ test("a new listener first gets the last lines, oldest first, then every further
   expect(buffer.lines()).toEqual(["four", "five", "six", "seven"]);
 });
 
-test("a buffer that is not full keeps what there is", () => {
+test("a log buffer that is not full returns only the lines that were added", () => {
   const buffer = new LogBuffer(4);
   expect(buffer.lines()).toEqual([]);
   buffer.append("WARN", "one");
   expect(buffer.lines()).toEqual(["one"]);
 });
 
-test("listeners learn the level of each line", () => {
+test("log listeners receive the level of each line", () => {
   const buffer = new LogBuffer();
   const heard: string[] = [];
   buffer.append("ERR", "old");
@@ -29,7 +29,7 @@ test("listeners learn the level of each line", () => {
   expect(heard).toEqual(["ERR old", "TRACE new"]);
 });
 
-test("a line beyond the length limit is cut", () => {
+test("the log buffer truncates a line that exceeds the length limit", () => {
   const buffer = new LogBuffer(4, 3);
   buffer.append("INFO", "abcdef");
   expect(buffer.lines()).toEqual(["abc…"]);

@@ -20,7 +20,7 @@ test.each<[string, unknown, unknown]>([
   ["tags", { rack: null }, { rack: "" }],
   ["retry_join", ["a", null], ["a", ""]],
   ["event_handlers", [null], [""]],
-])("%s accepts %j, as HashiCorp Serf does", (key, given, value) => {
+])("the configuration key %s accepts %j, as HashiCorp Serf does", (key, given, value) => {
   const source: OptionSource = {};
   expect(addJson(agentOptions, source, findOption(agentOptions, "key", key)!, given)).toBeUndefined();
   expect(Object.values(source)).toEqual([value]);

@@ -41,14 +41,14 @@ class World {
 }
 
 describe("watching memory and open files", () => {
-  test("says nothing and sheds nothing while there is enough", () => {
+  test("the resource watch logs nothing and sheds no load while memory and open files are sufficient", () => {
     const world = new World();
     world.watch.check();
     expect(world.lines).toEqual([]);
     expect(world.calls).toEqual([]);
   });
 
-  test("says once that something is short, sheds at each look, and says when it is no longer", () => {
+  test("the resource watch warns once about a shortage, sheds load at each check, and logs the recovery", () => {
     const world = new World();
     world.files = { used: 900, limit: 1_024 };
     world.watch.check();
@@ -68,7 +68,7 @@ describe("watching memory and open files", () => {
     expect(world.collections, "collections for want of files").toBe(0);
   });
 
-  test("counts the memory that is nearest to its limit", () => {
+  test("the resource watch uses the memory reading that is closest to its limit", () => {
     const world = new World();
     world.memory = [memory(10, 100), memory(190, 200)];
     world.watch.check();
@@ -76,7 +76,7 @@ describe("watching memory and open files", () => {
     expect(world.calls).toEqual([["memory"]]);
   });
 
-  test("collects garbage once what it let go is closed, and looks again soon", () => {
+  test("the resource watch collects garbage shortly after it sheds load, and then checks again", () => {
     const world = new World();
     world.memory = [memory(90, 100)];
     world.effect = () => {
@@ -90,7 +90,7 @@ describe("watching memory and open files", () => {
     expect(world.calls.at(-1)).toEqual([]);
   });
 
-  test("collects again while memory stays short, with rests between", () => {
+  test("the resource watch repeats garbage collection, with pauses, while memory stays short", () => {
     const world = new World();
     world.memory = [memory(90, 100)];
     vi.advanceTimersByTime(20_000);
@@ -99,7 +99,7 @@ describe("watching memory and open files", () => {
     expect(world.lines).toHaveLength(1);
   });
 
-  test("is not short of memory that the allocator keeps and nothing holds", () => {
+  test("the resource watch does not count free memory that the allocator retains as a shortage", () => {
     const world = new World();
     world.memory = [memory(140, 160, 120)];
     world.effect = () => {
@@ -122,7 +122,7 @@ describe("watching memory and open files", () => {
   test.each([
     ["much is held after a collection", memory(140, 160, 70)],
     ["so little is left that it may be killed", memory(155, 160, 20)],
-  ])("stays short of memory where %s", (_, usage) => {
+  ])("the resource watch continues to shed load for memory if %s", (_, usage) => {
     const world = new World();
     world.memory = [usage];
     vi.advanceTimersByTime(60_000);
@@ -130,7 +130,7 @@ describe("watching memory and open files", () => {
     expect(world.calls.at(-1)).toEqual(["memory"]);
   });
 
-  test("what cannot be read changes nothing", () => {
+  test("the resource watch keeps its state when a reading is unavailable", () => {
     const world = new World();
     world.files = { used: 1_000, limit: 1_024 };
     world.watch.check();
@@ -140,14 +140,17 @@ describe("watching memory and open files", () => {
   });
 });
 
-describe("the share of open files that connections may take", () => {
-  test.each([24, 48, 64, 256, 1_024, 65_536])("leaves some of %i free", (filesMax) => {
-    const { clients, unauthenticated, streams } = shareOpenFiles(filesMax);
-    expect(Math.min(clients, unauthenticated, streams)).toBeGreaterThanOrEqual(2);
-    if (filesMax >= 48) expect(32 + clients + unauthenticated + streams).toBeLessThan(filesMax);
-  });
+describe("the share of open files for connections", () => {
+  test.each([24, 48, 64, 256, 1_024, 65_536])(
+    "an open-file limit of %i allows at least two connections of each kind, with a reserve from 48 up",
+    (filesMax) => {
+      const { clients, unauthenticated, streams } = shareOpenFiles(filesMax);
+      expect(Math.min(clients, unauthenticated, streams)).toBeGreaterThanOrEqual(2);
+      if (filesMax >= 48) expect(32 + clients + unauthenticated + streams).toBeLessThan(filesMax);
+    },
+  );
 
-  test("has bounds where files have none", () => {
+  test("connection limits stay finite when the open-file limit is unlimited", () => {
     expect(shareOpenFiles(Number.POSITIVE_INFINITY)).toEqual({ clients: 4_096, unauthenticated: 64, streams: 1_024 });
   });
 });

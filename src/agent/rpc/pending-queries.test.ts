@@ -11,7 +11,7 @@ function query(timeoutMs: number): QueryEvent {
   return { kind: "query", lamportTime: 1, name: "load", payload, sourceNode: "a", timeoutMs, respond };
 }
 
-test("queries are numbered from 1 and found until their time is up", () => {
+test("pending queries are numbered from 1 and can be looked up until their timeout", () => {
   const pending = new PendingQueries();
   const [brief, long] = [query(100), query(1000)];
   expect([pending.register(brief), pending.register(long)]).toEqual([1, 2]);
@@ -24,7 +24,7 @@ test("queries are numbered from 1 and found until their time is up", () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("of very many queries the newest are kept", () => {
+test("only the newest 4,096 pending queries are kept", () => {
   const pending = new PendingQueries();
   for (let count = 0; count < 5000; count++) pending.register(query(1000));
   expect(pending.find(904)).toBeUndefined();

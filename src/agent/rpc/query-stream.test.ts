@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { QueryEnd } from "../../serf/queries/open-query.ts";
 import { createQueryStream } from "./query-stream.ts";
 
-describe("a stream of answers", () => {
+describe("the RPC query stream", () => {
   beforeEach(() => {
     vi.useFakeTimers();
   });
@@ -23,17 +23,17 @@ describe("a stream of answers", () => {
     return types;
   };
 
-  test("lets some time pass between the last answer and an early end, for clients that would lose the one over the other", () => {
+  test("a query that completes early delays its done record, so that clients do not lose the last response", () => {
     expect(typesAfter("complete")).toEqual(["ack"]);
     expect(typesAfter("complete", () => vi.advanceTimersByTime(100))).toEqual(["ack", "done"]);
   });
 
-  test("ends at once when the time is up, and without a word when it was stopped", () => {
+  test("a query stream sends done at once on timeout, and no done record if the query was stopped", () => {
     expect(typesAfter("timeout")).toEqual(["ack", "done"]);
     expect(typesAfter("stopped", () => vi.runAllTimers())).toEqual(["ack"]);
   });
 
-  test("to a client that does not read is bounded, counts what is lost, and still ends", () => {
+  test("a query stream to a blocked client is bounded, reports dropped responses and still sends done", () => {
     const records: unknown[] = [];
     const sink = { blocked: true, sendRecord: (body: object) => void records.push((body as { Type: unknown }).Type) };
     const [dropped, ended] = [vi.fn(), vi.fn()];
@@ -48,7 +48,7 @@ describe("a stream of answers", () => {
     expect(ended).toHaveBeenCalledOnce();
   });
 
-  test("says nothing to a client that went away meanwhile", () => {
+  test("a query stream sends no done record to a client that has disconnected", () => {
     const leave = (stream: { stop(): void }) => {
       stream.stop();
       vi.runAllTimers();

@@ -107,15 +107,15 @@ async function connected(options?: ConstructorParameters<typeof RawClient>[0]): 
   return client;
 }
 
-describe("an RPC session, before it trusts a client", () => {
-  test("answers anything but a handshake with an error and hangs up", async () => {
+describe("an RPC session before authentication", () => {
+  test("an RPC command before the handshake gets an error, and the connection is closed", async () => {
     const client = new RawClient();
     expect(await client.call({ Command: "members", Seq: 7 })).toEqual({ Error: "Handshake required", Seq: 7 });
     expect(await client.receive()).toBe("end");
     expect(client.lines).toEqual(["[ERR] agent.ipc: Failed to evaluate request: Handshake required"]);
   });
 
-  test("speaks version 1 only, and shakes hands once", async () => {
+  test("the RPC handshake accepts only version 1, and only once per connection", async () => {
     const client = new RawClient();
     expect(await client.call({ Command: "handshake", Seq: 1 }, { Version: 2 })).toMatchObject({
       Error: "Unsupported IPC version",
@@ -126,7 +126,7 @@ describe("an RPC session, before it trusts a client", () => {
     });
   });
 
-  test("refuses commands without the key, reads their bodies, and serves once the key is shown", async () => {
+  test("an RPC session rejects commands until the client sends the correct auth key", async () => {
     const client = await connected({ authKey: "secret" });
     expect(client.trusted).toBe(0);
     const event = [{ Command: "event", Seq: 1 }, { Name: "x" }];
@@ -142,7 +142,7 @@ describe("an RPC session, before it trusts a client", () => {
     expect(client.agent.calls).toHaveLength(1);
   });
 
-  test("holds little for a stranger who asks and never reads, and warns of him once", async () => {
+  test("an unauthenticated RPC client that does not read gets a bounded buffer and causes one warning", async () => {
     const client = await connected({ authKey: "secret" });
     const requests = Array.from({ length: 20_000 }, (_, i) => ({ Command: "members", Seq: i }));
     client.send(...requests);
@@ -152,7 +152,7 @@ describe("an RPC session, before it trusts a client", () => {
     expect(client.lines).toEqual(["[WARN] agent.ipc: Client sending commands before auth"]);
   });
 
-  test("refuses a large frame until the client is known, and a larger one after", async () => {
+  test("an RPC session has a small frame size limit before the handshake, and a larger one afterwards", async () => {
     const sized = (bytes: number): Record<string, FrameValue> => ({
       Command: "event",
       Seq: 1,
@@ -169,14 +169,14 @@ describe("an RPC session, before it trusts a client", () => {
     expect(await known.receive()).toBe("end");
   });
 
-  test("hangs up on bytes that are no message", async () => {
+  test("an RPC session closes the connection on bytes that are not an RPC message", async () => {
     const client = new RawClient();
     client.write(Buffer.from("GET / HTTP/1.1\r\n\r\n"));
     expect(await client.receive()).toBe("end");
     expect(client.lines[0]).toContain("failed to decode request header");
   });
 
-  test("ends quietly when the client ends in the middle of a frame", async () => {
+  test("an RPC session logs nothing if the client disconnects in the middle of a frame", async () => {
     const client = new RawClient();
     client.write(encodeFrame({ Command: "handshake", Seq: 0 }).subarray(0, 9));
     client.finish();
@@ -186,21 +186,21 @@ describe("an RPC session, before it trusts a client", () => {
 });
 
 describe("an RPC session", () => {
-  test("answers an unknown command with an error and hangs up", async () => {
+  test("an unknown RPC command gets an error, and the connection is closed", async () => {
     const client = await connected();
     expect(await client.call({ Command: "no\npe", Seq: 5 })).toEqual({ Error: "Unsupported command", Seq: 5 });
     expect(await client.receive()).toBe("end");
     expect(client.lines).toEqual(["[ERR] agent.ipc: Failed to evaluate request: command 'no\\npe' not recognized"]);
   });
 
-  test("hangs up on a body of the wrong form", async () => {
+  test("an RPC session closes the connection on a malformed request body", async () => {
     const client = await connected();
     client.send({ Command: "join", Seq: 5 }, { Existing: "not a list" });
     expect(await client.receive()).toBe("end");
     expect(client.lines[0]).toMatch(/^\[ERR\] agent\.ipc: Failed to evaluate request: decode failed: Existing/);
   });
 
-  test("answers requests in order, also those sent in one go and before the client ended", async () => {
+  test("an RPC session answers pipelined requests in order, even after the client has stopped sending", async () => {
     const client = new RawClient();
     client.send(
       { Command: "handshake", Seq: 0 },
@@ -223,12 +223,12 @@ describe("an RPC session", () => {
     ]);
   });
 
-  test("repeats a sequence number of 64 bits exactly", async () => {
+  test("an RPC response repeats a 64-bit sequence number exactly", async () => {
     const client = await connected();
     expect(await client.call({ Command: "stop", Seq: 2n ** 64n - 1n }, {})).toEqual({ Error: "", Seq: 2n ** 64n - 1n });
   });
 
-  test("sends a body after the error of a join, in the reference's words", async () => {
+  test("a failed RPC join returns HashiCorp Serf's error message, followed by a response body", async () => {
     const client = await connected();
     const failures = ["a", "b"].map((address) => ({ address, reason: `Failed to join ${address}: refused` }));
     client.agent.joinOutcome = { joined: 0, failures };
@@ -239,7 +239,7 @@ describe("an RPC session", () => {
     expect(await client.receive()).toEqual({ Num: 0 });
   });
 
-  test("hands on what the agent objects to", async () => {
+  test("an RPC session returns the agent's error to the client", async () => {
     const client = await connected();
     expect(await client.call({ Command: "event", Seq: 1 }, { Name: "too-large" })).toEqual({
       Error: "user event exceeds configured limit of 512 bytes before encoding",
@@ -247,7 +247,7 @@ describe("an RPC session", () => {
     });
   });
 
-  test("lists members byte for byte as the reference does", async () => {
+  test("the RPC member list is encoded to the same bytes as in HashiCorp Serf", async () => {
     const client = await connected();
     client.agent.membersNow = [member("deb1", "alive", { x: "a<b>&", foo: "bar" })];
     expect(await client.call({ Command: "members", Seq: 1 })).toEqual({ Error: "", Seq: 1 });
@@ -257,7 +257,7 @@ describe("an RPC session", () => {
     expect(Buffer.from(encodeFrame(body)).toString("hex")).toBe(captured);
   });
 
-  test("lists members anew when one of them changed, came or went", async () => {
+  test("the RPC member list is up to date after a member changes or is removed", async () => {
     const client = await connected();
     const names = async (): Promise<string[]> => {
       await client.call({ Command: "members", Seq: 1 });
@@ -273,7 +273,7 @@ describe("an RPC session", () => {
     expect(await names()).toEqual([]);
   });
 
-  test("filters members by anchored RE2 expressions, and answers a bad one", async () => {
+  test("the members-filtered RPC matches anchored RE2 expressions, and returns an error for an invalid one", async () => {
     const client = await connected();
     const filtered = async (criteria: Record<string, FrameValue>): Promise<[string, string[]]> => {
       const { Error: error } = (await client.call({ Command: "members-filtered", Seq: 1 }, criteria)) as {
@@ -294,7 +294,7 @@ describe("an RPC session", () => {
     ]);
   });
 
-  test("streams the events that match, after the answer, until it is stopped", async () => {
+  test("the stream RPC sends matching events after its response, until it is stopped", async () => {
     const client = await connected();
     expect(await client.call({ Command: "stream", Seq: 3 }, { Type: "nonsense" })).toMatchObject({
       Error: "Invalid event filter",
@@ -328,7 +328,7 @@ describe("an RPC session", () => {
     expect(await client.call({ Command: "stop", Seq: 5 }, { Stop: 99 })).toEqual({ Error: "", Seq: 5 });
   });
 
-  test("monitors: the lines kept first, then new ones, from a level upwards, once a connection", async () => {
+  test("the monitor RPC sends buffered and then new log lines from a given level, once per connection", async () => {
     const client = await connected();
     client.agent.logs.append("INFO", "old info");
     client.agent.logs.append("WARN", "old warning");
@@ -347,7 +347,7 @@ describe("an RPC session", () => {
     expect(await client.call({ Command: "monitor", Seq: 6 }, { LogLevel: "err" })).toMatchObject({ Error: "" });
   });
 
-  test("keeps a reader that does not keep up, drops its records beyond 16,384 and warns of each", async () => {
+  test("a slow RPC stream client stays connected, and each event dropped beyond 16,384 is logged", async () => {
     const client = await connected();
     await client.call({ Command: "stream", Seq: 3 }, { Type: "*" });
     const sent = 18_000;
@@ -367,7 +367,7 @@ describe("an RPC session", () => {
     expect(records).toBe(sent - warnings);
   });
 
-  test("tells a reader that asked for it how many events it has lost", async () => {
+  test("an RPC stream reports the number of dropped events to a client that asked for it", async () => {
     const client = await connected();
     await client.call({ Command: "stream", Seq: 3 }, { Missed: true, Type: "*" });
     const sent = 18_000;
@@ -382,14 +382,14 @@ describe("an RPC session", () => {
     expect(await client.receive()).toEqual({ Event: "missed", Missed: lost });
   });
 
-  test("warns once, not for each line, when a monitor does not keep up", async () => {
+  test("a slow RPC monitor client causes one warning, not one per dropped line", async () => {
     const client = await connected();
     await client.call({ Command: "monitor", Seq: 3 }, { LogLevel: "info" });
     for (let i = 0; i < 2_000; i++) client.agent.logs.append("INFO", "x".repeat(1_000));
     expect(client.lines).toEqual(["[WARN] agent.ipc: Dropping logs to ipc.client: 192.0.2.1:50000"]);
   });
 
-  test("leaves, and answers before it is closed", async () => {
+  test("the leave RPC makes the agent leave, and responds before the connection closes", async () => {
     const client = await connected();
     client.send({ Command: "leave", Seq: 1 });
     expect(await client.receive()).toEqual({ Error: "", Seq: 1 });
@@ -398,7 +398,7 @@ describe("an RPC session", () => {
     expect(await client.receive()).toBe("end");
   });
 
-  test("forgets its streams when the client goes", async () => {
+  test("an RPC session removes its event listeners when the client disconnects", async () => {
     const client = await connected();
     await client.call({ Command: "stream", Seq: 1 }, { Type: "*" });
     await client.call({ Command: "monitor", Seq: 2 }, { LogLevel: "err" });

@@ -7,7 +7,7 @@ const rival = { id: "a", name: "job", user: "ann", from: "ops", signer: "", nonc
 const hold = { ...rival, sinceMs: 0, blocks: true, takesOrder: true };
 const claim = { id: "b", name: "job", concurrency: 1, sinceMs: 1_000, nowMs: 2_000 };
 
-test("a hold that nobody renews lapses within 30 seconds", () => {
+test("a rolling run's hold on a handler expires within 30 seconds unless it is renewed", () => {
   let nowMs = 0;
   const holds = new Holds(() => nowMs);
   holds.keep(hold);
@@ -19,7 +19,7 @@ test("a hold that nobody renews lapses within 30 seconds", () => {
   expect(whyTaken(claim, [], holds.live())).toBeUndefined();
 });
 
-test("a flood of holds without a signature pushes out no other", () => {
+test("a flood of unsigned holds does not evict a blocking hold on a handler", () => {
   const holds = new Holds(() => 0);
   holds.keep(hold);
   for (let id = 0; id < 1_000; id++) holds.keep({ ...hold, id: String(id), blocks: false });
@@ -31,6 +31,6 @@ test.each([
   ["since its hold began has overtaken it", 1_500, 1, "overtaken by run a"],
   ["beside it is allowed by the concurrency", 1_500, 2, undefined],
   ["from before the clock was set back lets it run", 9_000, 1, undefined],
-])("another run %s", (_, scriptMs, concurrency, expected) => {
+])("a run with a hold on a handler checks for rivals: another run %s", (_, scriptMs, concurrency, expected) => {
   expect(whyTaken({ ...claim, concurrency }, [{ ...newRecord(rival, 0), scriptMs }], [])).toBe(expected);
 });

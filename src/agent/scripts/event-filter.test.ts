@@ -21,18 +21,18 @@ describe("event filter", () => {
     ["query:deploy", []],
     ["member-join,user:deploy,query:load", [join, deploy, load]],
     ["user:a:b", []],
-  ])("%j wants the events it names", (text, matched) => {
+  ])("the event filter %j matches exactly the events that it names", (text, matched) => {
     const filters = parseEventFilters(text);
     if ("kind" in filters) throw new Error("should be valid");
     const wanted = [join, leave, deploy, load].filter((event) => filters.some((filter) => matchesEvent(filter, event)));
     expect(wanted).toEqual(matched);
   });
 
-  test.each(["member-foo", "member-join, user", "User", "user,", "**"])("%j is not a filter", (text) => {
+  test.each(["member-foo", "member-join, user", "User", "user,", "**"])("%j is rejected as an event filter", (text) => {
     expect(parseEventFilters(text)).toMatchObject({ kind: "invalid-filter" });
   });
 
-  test("a user event's name may hold anything but a comma", () => {
+  test("a user event name in an event filter can contain equals signs and colons", () => {
     expect(parseEventFilters("user:a=b:c")).toEqual([{ event: "user", name: "a=b:c" }]);
   });
 });

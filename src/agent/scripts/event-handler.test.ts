@@ -10,14 +10,14 @@ function parsed(text: string) {
 
 describe("an event handler", () => {
   test.each(["run.sh", "user:deploy=run.sh", "{ echo one; echo two; } >&2", "*={ echo one; }", '*={"a":1}'])(
-    "%j is what it is to the reference",
+    "the event handler %j is parsed as a plain script without limits, as in HashiCorp Serf",
     (text) => {
       expect(parsed(text)[0]?.script).toBe(text.replace(/^[a-z:*]+=/, ""));
       expect(parsed(text)[0]).not.toHaveProperty("limits");
     },
   );
 
-  test("as an object may have limits, for each of its filters", () => {
+  test("a JSON event handler applies its timeout and concurrency to each of its filters", () => {
     const text = '{"events":"user:deploy,query","script":"./deploy.sh a=b","timeout":"1m30s","concurrency":2}';
     const limits = { timeoutMs: 90_000, concurrency: 2, ownQueue: true };
     expect(parsed(text)).toEqual([
@@ -26,18 +26,18 @@ describe("an event handler", () => {
     ]);
   });
 
-  test("as an object needs no more than a script, and then handles every event, once at a time", () => {
+  test("a JSON event handler with only a script handles every event, one at a time", () => {
     expect(parsed('{"script":"x"}')).toEqual([
       { filter: { event: "*", name: "" }, script: "x", limits: { concurrency: 1 } },
     ]);
   });
 
-  test("has a queue of its own if it asks for a concurrency, even of one", () => {
+  test("a JSON event handler gets its own queue if it sets a concurrency, even of 1", () => {
     expect(parsed('{"script":"x","concurrency":1}')[0]?.limits).toEqual({ concurrency: 1, ownQueue: true });
     expect(parsed('{"script":"x","timeout":"1s"}')[0]?.limits).toEqual({ concurrency: 1, timeoutMs: 1_000 });
   });
 
-  test("asks for tags by expressions for the whole of a value", () => {
+  test("the tag expressions of a JSON event handler must match the whole tag value", () => {
     const [handler] = parsed('{"script":"x","tags":{"role":"web|db","dc":""}}');
     const matches = (tags: Record<string, string>) => handler?.members?.matches(serfMember("a", { tags }));
     expect([matches({ role: "mongodb" }), matches({ role: "webhook" })]).toEqual([false, false]);
@@ -60,24 +60,24 @@ describe("an event handler", () => {
     ['{"script":"x","tags":["role"]}', /"tags" must be an object of regular expressions/],
     ['{"script":"x","tags":{"role":"web)|(db"}}', /"tags": Failed to compile regex/],
     ['{"script":"x","tags":{"role":"("}}', /"tags": Failed to compile regex/],
-  ])("%s is refused with what is wrong", (text, problem) => {
+  ])("the invalid event handler %s is rejected with an explanation", (text, problem) => {
     expect(() => parsed(text)).toThrow(problem);
   });
 });
 
 describe("event script", () => {
-  test("a script alone is run for every event", () => {
+  test("an event handler without a filter applies to every event", () => {
     expect(parseEventHandler("handler.sh")).toEqual([{ filter: { event: "*", name: "" }, script: "handler.sh" }]);
   });
 
-  test("the first equals sign divides filters from script", () => {
+  test("the first equals sign in an event handler separates the filters from the script", () => {
     expect(parseEventHandler("member-join,user:deploy=A=1 run.sh")).toEqual([
       { filter: { event: "member-join", name: "" }, script: "A=1 run.sh" },
       { filter: { event: "user", name: "deploy" }, script: "A=1 run.sh" },
     ]);
   });
 
-  test("an unknown kind of event is named in the problem", () => {
+  test("the error for an unknown event type in a handler names the type and suggests valid ones", () => {
     expect(parseEventHandler("A=1 run.sh")).toEqual({
       problem: "Invalid event script: Event 'A' invoking '1 run.sh'",
       hint: 'Unknown event "A". Use *, member-join, member-leave, member-failed, member-update, member-reap, user or query.',

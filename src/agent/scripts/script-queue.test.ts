@@ -30,8 +30,8 @@ function drain(queue: ScriptQueue<Task>): string[] {
   return left;
 }
 
-describe("a queue of runs that is full", () => {
-  test("drops the oldest user event, however many member events wait", () => {
+describe("a full script queue", () => {
+  test("a full script queue drops the oldest user event, however many member events are queued", () => {
     const queue = new ScriptQueue<Task>(2);
     for (const name of ["a", "b", "c"]) queue.push(memberTask("member-join", name));
     const dropped = [1, 2, 3].flatMap((number) => queue.push(userTask(number)));
@@ -39,7 +39,7 @@ describe("a queue of runs that is full", () => {
     expect(drain(queue)).toEqual(["member-join a", "member-join b", "member-join c", "user 2", "user 3"]);
   });
 
-  test("drops of member events what a later one repeats", () => {
+  test("a full script queue removes a member from an earlier event that a later event repeats", () => {
     const queue = new ScriptQueue<Task>(2);
     const tasks = [
       memberTask("member-join", "a", "b"),
@@ -52,7 +52,7 @@ describe("a queue of runs that is full", () => {
     expect(drain(queue)).toEqual(["member-join b", "member-join a", "member-leave a,b"]);
   });
 
-  test("takes as many again once it was emptied", () => {
+  test("an emptied script queue accepts runs again without dropping any", () => {
     const queue = new ScriptQueue<Task>(1);
     queue.push(userTask(1));
     queue.clear();
@@ -63,7 +63,7 @@ describe("a queue of runs that is full", () => {
   });
 });
 
-test("a list that scripts keep by joins and leaves is right in the end, however small the queue and slow the scripts", () => {
+test("a member list that scripts keep from joins and leaves ends up correct, however small the queue", () => {
   const names = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"), { minLength: 1 });
   const step = fc.oneof(
     fc.record({ kind: fc.constantFrom("member-join" as const, "member-leave" as const), names }),

@@ -3,7 +3,7 @@ import { loadConfig } from "../config/config.ts";
 import { checkRoom } from "./announced-tags.ts";
 import { checkAt, readServices } from "./declaration.ts";
 
-test("a check without a whole target uses the address and port of its service", () => {
+test("a service check without a full target uses the address and port of its service", () => {
   const [api, db] = readServices(["api:1", " API:9000/health\r", '{"Name": "db", "port": 5432, "check": {}}']);
   expect(checkAt(api!.check!, "fd00::1", api!.port).http).toBe("http://[fd00::1]:9000/health");
   expect(checkAt(db!.check!, "10.0.0.1", db!.port).tcp).toBe("10.0.0.1:5432");
@@ -17,19 +17,19 @@ test.each([
   ['{"name": "api"}', "api needs a port"],
   ['{"name": "api", "port": 80, "chek": {}}', 'did you mean "check"'],
   ['{"name": "api", "port": 80, "check": {"http": "health"}}', "check of api: http must be a URL"],
-])("the service %s is refused with its reason", (service, reason) => {
+])("the invalid service declaration %s is rejected with the reason", (service, reason) => {
   expect(() => loadConfig({ services: [service] }, "a")).toThrow(reason);
 });
 
 test.each(["api:80, db:81,", 'api:80\r\n{"name": "db", "port": 81}\r\n'])(
-  "SERF_SERVICES=%j has two services",
+  "SERF_SERVICES=%j declares two services",
   (text) => {
     const { services } = loadConfig({}, "a", { SERF_SERVICES: text }).config;
     expect(readServices(services).map(({ name, port }) => `${name}:${port}`)).toEqual(["api:80", "db:81"]);
   },
 );
 
-test("the tags hold 17 checked services with names of eight letters, but not 18", () => {
+test("the tag size limit fits 17 checked services with eight-character names, but not 18", () => {
   const services = readServices(Array.from({ length: 18 }, (_, index) => `server${index + 10}:9000/`));
   expect(() => checkRoom({}, services.slice(1), 5)).not.toThrow();
   expect(() => checkRoom({}, services, 5)).toThrow("the limit is 512");

@@ -18,8 +18,8 @@ function render(metrics: InMemoryMetrics): string[] {
     .map((line) => line.replaceAll(/\d{4}-\d\d-\d\d \d\d:(\d\d:\d\d(\.\d+)?) [+-]\d{4} [^\]]+(?=\]|$)/g, "$1"));
 }
 
-describe("measurements in memory", () => {
-  test("are added up since the start, with a limit on names", () => {
+describe("in-memory metrics", () => {
+  test("metric totals accumulate from the start, for a limited number of names", () => {
     const { clock, metrics } = measure(2);
     for (let i = 0; i < 300; i++) metrics.increment("sent", 2);
     clock.ms += 3_600_000;
@@ -37,7 +37,7 @@ describe("measurements in memory", () => {
     ]);
   });
 
-  test("are shown in the reference's layout: gauges, counters, samples", () => {
+  test("metrics are printed in HashiCorp Serf's layout: gauges, counters, samples", () => {
     const { clock, metrics } = measure();
     metrics.sample("probe", 1);
     metrics.gauge("health", 2);
@@ -57,7 +57,7 @@ describe("measurements in memory", () => {
     ]);
   });
 
-  test("are shown once their ten seconds are over, and for a minute", () => {
+  test("a metric is shown after its ten-second interval ends, and expires after a minute", () => {
     const { clock, metrics } = measure();
     metrics.gauge("first", 1);
     expect(metrics.render()).toBe("");
@@ -70,7 +70,7 @@ describe("measurements in memory", () => {
     expect(metrics.render()).toContain("later");
   });
 
-  test("are all counted, each in the interval of its own time, however many are added up at once", () => {
+  test("each metric update is counted in the interval of its own time, even when many are batched", () => {
     const { clock, metrics } = measure();
     for (let i = 0; i < 1_000; i++, clock.ms += 20) metrics.increment("sent");
     expect(render(metrics).slice(0, 2)).toEqual([
@@ -79,7 +79,7 @@ describe("measurements in memory", () => {
     ]);
   });
 
-  test("of too many names are not kept", () => {
+  test("metrics with new names are dropped once the limit on names is reached", () => {
     const { clock, metrics } = measure(2);
     for (const name of ["a", "b", "c", "a"]) {
       metrics.gauge(name, 1);

@@ -12,7 +12,7 @@ function createBanner() {
 
 const nextRound = () => new Promise((resolve) => setImmediate(resolve));
 
-test("lines of the log are printed together, after what the turn sends", async () => {
+test("the agent prints log lines in one batch, after the sends of the same event loop turn", async () => {
   const { banner, printed } = createBanner();
   setImmediate(() => printed.push("(sent)"));
   banner.logLine("one");
@@ -24,7 +24,7 @@ test("lines of the log are printed together, after what the turn sends", async (
   expect(printed).toEqual(["(sent)", "    one\n    two", "    three"]);
 });
 
-test("they keep their place among what the agent says of itself, and none is lost at the end", () => {
+test("log lines stay in order with the agent's announcements, and a flush prints the rest", () => {
   const { banner, printed } = createBanner();
   banner.logLine("one");
   banner.announce("leaving");
@@ -35,7 +35,7 @@ test("they keep their place among what the agent says of itself, and none is los
   expect(printed).toEqual(["    one", "==> leaving", "    two", "    bye", "    three"]);
 });
 
-test("so many wait at most", () => {
+test("the agent buffers at most 512 log lines before it prints them", () => {
   const { banner, printed } = createBanner();
   for (let line = 0; line < 600; line++) banner.logLine(String(line));
   banner.flush();

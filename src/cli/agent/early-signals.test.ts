@@ -18,8 +18,8 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-describe("signals that come while an agent starts", () => {
-  test("are kept, and handed in order to whoever takes over, before later ones", async () => {
+describe("signals during agent startup", () => {
+  test("signals received during startup are queued and forwarded in order, before later signals", async () => {
     const target = new FakeProcess();
     const signals = new EarlySignals(target);
     for (const signal of ["SIGHUP", "SIGTERM"] as const) target.kill(7, signal);
@@ -32,7 +32,7 @@ describe("signals that come while an agent starts", () => {
     expect(target.endedBy).toEqual([]);
   });
 
-  test("are told once, and no more when it is stopped", async () => {
+  test("a signal is forwarded once, and ends the process after forwarding has stopped", async () => {
     const target = new FakeProcess();
     const received: AgentSignal[] = [];
     const stop = new EarlySignals(target).forwardTo((signal) => void received.push(signal));
@@ -44,7 +44,7 @@ describe("signals that come while an agent starts", () => {
     expect(target.endedBy).toEqual(["SIGINT"]);
   });
 
-  test("end the process after all where they are let go, those that came meanwhile as well", () => {
+  test("releasing the startup signal handlers lets queued and later signals end the process", () => {
     const target = new FakeProcess();
     const signals = new EarlySignals(target);
     target.kill(7, "SIGTERM");
@@ -56,7 +56,7 @@ describe("signals that come while an agent starts", () => {
   });
 });
 
-test("SIGHUP before or during the first join reloads the agent afterwards", async () => {
+test("SIGHUP before or during the first join is forwarded to the agent afterwards", async () => {
   const target = new FakeProcess();
   const signals = new EarlySignals(target);
   target.kill(7, "SIGHUP");

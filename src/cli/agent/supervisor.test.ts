@@ -35,7 +35,7 @@ function setUp(given: { leave?: () => Promise<void>; leaves?: boolean; reload?: 
   return { supervision, said, signal, end: () => end(), giveUp: () => giveUp(), listeners };
 }
 
-test("an interrupt leaves gracefully and exits 0", async () => {
+test("SIGINT makes the agent leave gracefully and exit with code 0", async () => {
   const { supervision, said, signal, listeners } = setUp();
   const exit = superviseAgent(supervision);
   signal("SIGINT");
@@ -44,7 +44,7 @@ test("an interrupt leaves gracefully and exits 0", async () => {
   expect(listeners.size).toBe(0);
 });
 
-test("a signal that does not mean to leave exits 1 at once", async () => {
+test("a signal that is not configured to leave makes the agent exit with code 1 at once", async () => {
   const { supervision, said, signal } = setUp({ leaves: false });
   const exit = superviseAgent(supervision);
   signal("SIGTERM");
@@ -52,7 +52,7 @@ test("a signal that does not mean to leave exits 1 at once", async () => {
   expect(said).toEqual(["Caught signal: terminated"]);
 });
 
-test("a second signal while leaving exits 1", async () => {
+test("a second signal during a leave makes the agent exit with code 1", async () => {
   const { supervision, signal } = setUp({ leave: () => never });
   const exit = superviseAgent({ ...supervision, gracefulTimeoutMs: 3_600_000 });
   signal("SIGINT");
@@ -60,14 +60,14 @@ test("a second signal while leaving exits 1", async () => {
   expect(await exit).toBe(1);
 });
 
-test("a leave that takes too long exits 1", async () => {
+test("the agent exits with code 1 if its graceful leave times out", async () => {
   const { supervision, signal } = setUp({ leave: () => never });
   const exit = superviseAgent(supervision);
   signal("SIGINT");
   expect(await exit).toBe(1);
 });
 
-test("a leave that fails says why and exits 1", async () => {
+test("the agent prints the error and exits with code 1 if its leave fails", async () => {
   const { supervision, said, signal } = setUp({ leave: () => Promise.reject(new Error("Leave already in progress")) });
   const exit = superviseAgent(supervision);
   signal("SIGINT");
@@ -75,7 +75,7 @@ test("a leave that fails says why and exits 1", async () => {
   expect(said.at(-1)).toBe("Error: Leave already in progress");
 });
 
-test("a hangup reloads and the agent goes on", async () => {
+test("SIGHUP reloads the configuration and the agent keeps running", async () => {
   let reloads = 0;
   const { supervision, said, signal } = setUp({
     reload: async () => {
@@ -91,7 +91,7 @@ test("a hangup reloads and the agent goes on", async () => {
   expect(await exit).toBe(0);
 });
 
-test("an agent that ended by itself, as after a leave by RPC, exits 0, and a join given up exits 1", async () => {
+test("the exit code is 0 if the agent stops by itself, and 1 if it gives up joining", async () => {
   const left = setUp();
   const exitLeft = superviseAgent(left.supervision);
   left.end();
@@ -105,7 +105,7 @@ test("an agent that ended by itself, as after a leave by RPC, exits 0, and a joi
 test.each([
   ["is announced", () => Promise.resolve()],
   ["cannot be announced in time", () => never],
-])("SIGTERM for a restart that %s exits 75, and does not leave", async (_, prepareRestart) => {
+])("on SIGTERM for a restart that %s, the agent exits with code 75 and does not leave", async (_, prepareRestart) => {
   const { supervision, signal, said } = setUp({ leave: () => expect.unreachable() });
   const exit = superviseAgent({ ...supervision, prepareRestart });
   signal("SIGTERM");

@@ -16,11 +16,11 @@ test.each<[what: string, line: string, shown: string]>([
   ["a warning is yellow", "[WARN] slow", "\x1b[33m[WARN]\x1b[0m slow\n"],
   ["other lines stay as they are", "[INFO] agent: [ERR]", "[INFO] agent: [ERR]\n"],
   ["control characters are escaped", "[ERR] a\x1b[2Jb\n\tc", "\x1b[31m[ERR]\x1b[0m a\\x1b[2Jb\n\tc\n"],
-])("on a terminal %s", (_, line, text) => {
+])("in serf monitor on a terminal, %s", (_, line, text) => {
   expect(shown(line)).toBe(text);
 });
 
-test("there is no colour in a pipe, or with NO_COLOR", () => {
+test("serf monitor prints no colour in a pipe or with NO_COLOR", () => {
   expect(shown(error, { isTerminal: false })).toBe(`${error}\n`);
   expect(shown(error, { environment: { NO_COLOR: "1" } })).toBe(`${error}\n`);
 });

@@ -19,20 +19,20 @@ const members: AgentMember[] = [
   { name: "six-long", address: "fe80::1", port: 7_946, tags: {}, status: "leaving", versions: serfVersions },
 ];
 
-describe("the list of members", () => {
-  test("is a table with the tags in order", () => {
+describe("member list output", () => {
+  test("the member list is printed as a table with sorted tags", () => {
     expect(formatReport(membersReport(members, false), "text")).toBe(
       "deb1      127.0.0.1:17946  alive    role=web,x=a<b>&\nsix-long  [fe80::1]:7946   leaving",
     );
   });
 
-  test("has the versions in columns of their own where wanted", () => {
+  test("the detailed member list has columns for the protocol versions", () => {
     expect(formatReport(membersReport(members, true), "text").split("\n")[1]).toBe(
       "six-long  [fe80::1]:7946   leaving                    Protocol Version: 5  Available Protocol Range: [2, 5]",
     );
   });
 
-  test("says who suspects whom, since when, and who confirms it", () => {
+  test("the member list shows who suspects a member, since when, and who confirms it", () => {
     const accusers = [
       { name: "six-long", sinceMs: 1_000 },
       { name: "other", sinceMs: 2_000 },
@@ -53,7 +53,7 @@ describe("the list of members", () => {
     expect(listed[1]).not.toHaveProperty("suspicion");
   });
 
-  test("is the reference's JSON", () => {
+  test("the JSON member list has HashiCorp Serf's format", () => {
     expect(formatReport(membersReport(members.slice(0, 1), false), "json")).toBe(
       `{
   "members": [
@@ -77,20 +77,20 @@ describe("the list of members", () => {
     );
   });
 
-  test("is JSON, so UTF-8, where a tag is not", () => {
+  test("the JSON member list replaces invalid UTF-8 in tags, and the text list keeps it", () => {
     const [member] = members;
     const latin1 = { ...member!, tags: { x: "Gr\udcfcn \\udcfc" } };
     expect(formatReport(membersReport([latin1], false), "json")).toContain('"x": "Gr\\ufffdn \\\\udcfc"');
     expect(formatReport(membersReport([latin1], false), "text")).toContain("x=Gr\udcfcn");
   });
 
-  test("is null in JSON and an empty line in text when nobody matches", () => {
+  test("an empty member list is null in JSON and empty in text", () => {
     expect(formatReport(membersReport([], false), "json")).toBe('{\n  "members": null\n}');
     expect(formatReport(membersReport([], false), "text")).toBe("");
   });
 });
 
-test("figures are printed by section, in order", () => {
+test("agent statistics are printed by section, in sorted order", () => {
   const report = statsReport({ serf: { members: "2", failed: "0" }, event_handlers: {}, agent: { name: "deb1" } });
   expect(formatReport(report, "text")).toBe(
     "agent:\n\tname = deb1\nevent_handlers:\nserf:\n\tfailed = 0\n\tmembers = 2",
@@ -100,7 +100,7 @@ test("figures are printed by section, in order", () => {
   );
 });
 
-test("a monitor shows an event under the names of the wire, in order", () => {
+test("serf monitor shows event fields under their RPC names, in sorted order", () => {
   const payload = new Uint8Array(0);
   const user = eventFields({ kind: "user", lamportTime: 8, name: "nopay", payload, coalesce: true });
   expect(Object.keys(user)).toEqual(["Coalesce", "Event", "LTime", "Name", "Payload"]);
@@ -110,8 +110,8 @@ test("a monitor shows an event under the names of the wire, in order", () => {
   expect(join).toMatchObject({ Event: "member-join", Members: [{ Name: "deb1", Port: 17_946 }, { Name: "six-long" }] });
 });
 
-describe("the result of a plugin's action", () => {
-  test("is a text as it is, and anything else JSON, unless it has a form for each format", () => {
+describe("plugin action results", () => {
+  test("a plugin action's result is printed as a string, as JSON, or in its own form for each format", () => {
     const shown = (result: unknown) => [
       formatReport(resultReport(result), "text"),
       JSON.parse(formatReport(resultReport(result), "json")),
@@ -122,7 +122,7 @@ describe("the result of a plugin's action", () => {
   });
 });
 
-test("a terminal shows no empty sections of the statistics", () => {
+test("empty sections of the statistics are hidden on a terminal", () => {
   const stats = { agent: { name: "web-1" }, event_handlers: {}, tags: {} };
   expect(statsReport(withoutEmptySections(stats)).text()).toBe("agent:\n\tname = web-1\n");
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { infoReport, searchReport } from "./reports.ts";
 
-test("found plugins are sorted, under a header", () => {
+test("plugin search results are sorted by name under a header", () => {
   const plugins = [
     { name: "nginx", description: "Balances | HTTP.", origin: "box" },
     { name: "dns", description: "Answers DNS.", origin: "box" },
@@ -18,7 +18,7 @@ test("found plugins are sorted, under a header", () => {
   expect(searchReport([]).text()).toBe("No plugins found.");
 });
 
-test("an option has one default: its own text says what an empty one means", () => {
+test("plugin info omits an empty default when the option's description explains it", () => {
   const options = [
     { key: "name", type: "name", doc: "Name of the pool. Default: the name of the instance.", default: "" },
     { key: "port", type: "integer 1 to 65535", doc: "Port.", default: 80, value: 8080 },

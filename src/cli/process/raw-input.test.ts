@@ -11,17 +11,17 @@ test("arguments that are not UTF-8 keep their bytes on Linux", () => {
   expect(rawWords(["event", "Gr\ufffdn", "a=\ufffd"], given)).toEqual(["event", "Gr\udcfcn", "a=\ufffd"]);
 });
 
-test("other arguments are taken as they are", () => {
+test("valid UTF-8 arguments are passed on unchanged", () => {
   const words = ["event", "grün"];
   expect(rawWords(words, given)).toBe(words);
 });
 
-test("elsewhere lost bytes are noticed, and Windows has none to lose", () => {
+test("bytes lost from arguments are detected on macOS, and arguments on Windows stay unchanged", () => {
   expect(rawWords(["Gr\ufffdn"], source("darwin", ""))).toBeUndefined();
   expect(rawWords(["Gr\ufffdn"], source("win32", ""))).toEqual(["Gr\ufffdn"]);
 });
 
-test("the environment keeps its bytes too", () => {
+test("environment variables that are not UTF-8 keep their bytes on Linux", () => {
   const environ = source("linux", "SERF_TAGS=a=Gr\xfcn\nb=1\0HOME=\0");
   expect(rawEnvironment({ SERF_TAGS: "a=Gr\ufffdn\nb=1", HOME: "" }, environ)).toEqual({
     SERF_TAGS: "a=Gr\udcfcn\nb=1",

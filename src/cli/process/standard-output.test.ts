@@ -4,7 +4,7 @@ import { Output } from "./standard-output.ts";
 
 const full = Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
 
-test("what is written arrives, and then counts as flushed", async () => {
+test("written output has reached the stream when flushed resolves", async () => {
   const stream = new PassThrough();
   const output = new Output(
     () => stream,
@@ -16,14 +16,14 @@ test("what is written arrives, and then counts as flushed", async () => {
   expect(stream.read().toString()).toBe("one\ntwo\n");
 });
 
-test("text that is not UTF-8 is written as the bytes it is", () => {
+test("output that is not UTF-8 is written as its original bytes", () => {
   const stream = new PassThrough();
   const ignore = (): void => undefined;
   new Output(() => stream, ignore).write("Gr\udcfcn\n");
   expect(stream.read()).toEqual(Buffer.from("Gr\xfcn\n", "latin1"));
 });
 
-test("the stream is opened when there is something to write, and once", () => {
+test("the output stream is opened once, at the first write", () => {
   let opened = 0;
   const output = new Output(
     () => {
@@ -38,7 +38,7 @@ test("the stream is opened when there is something to write, and once", () => {
   expect(opened).toBe(1);
 });
 
-test("an error of the stream is told", async () => {
+test("an error of the output stream is reported", async () => {
   const failures: Error[] = [];
   const stream = new PassThrough();
   const output = new Output(

@@ -22,7 +22,7 @@ function watch(environment = {}) {
   return { view, lines: () => shown.split("\n").slice(1, -1) };
 }
 
-test("a terminal shows a script's colours on its own lines, and no other control sequence", () => {
+test("serf run on a terminal keeps each script's colours to its lines and escapes other control codes", () => {
   const { view, lines } = watch();
   view.show({ kind: "output", node: "a", text: "\x1b[1;31m\x1b[Kred\n" });
   view.show({ kind: "output", node: "b", text: "plain \x1b[2J\x1b]0;title\x07\n" });
@@ -34,13 +34,13 @@ test("a terminal shows a script's colours on its own lines, and no other control
   ]);
 });
 
-test("with NO_COLOR, colours stay escaped", () => {
+test("serf run escapes a script's colour codes if NO_COLOR is set", () => {
   const { view, lines } = watch({ NO_COLOR: "1" });
   view.show({ kind: "output", node: "a", text: "\x1b[31mred\n" });
   expect(lines()).toEqual(["a | \\x1b[31mred"]);
 });
 
-test("a terminal names a failure when it happens", () => {
+test("serf run on a terminal reports each failure as it happens", () => {
   const { view, lines } = watch();
   view.show({ kind: "result", result: emptyResult("a", "failed", "exit status 3") });
   view.notice({ kind: "revised", result: emptyResult("b", "failed", "down again") });

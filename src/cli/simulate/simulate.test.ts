@@ -13,7 +13,7 @@ test.each([
   [["-nodes=2", "-versus=-set colour=3"], 'Unknown setting "colour"'],
   [["-set=suspicionMult=0"], "must be an integer from 1 to 100"],
   [["-scenario=/nonexistent/scenario.json"], "Cannot read /nonexistent/scenario.json: no such file"],
-])("serf simulate says what is wrong with %j", async (flags, problem) => {
+])("serf simulate rejects the flags %j with an explanation", async (flags, problem) => {
   const errors: string[] = [];
   const code = await runCommandLine(["simulate", ...flags], {
     environment: {},

@@ -27,7 +27,7 @@ function setUp(tags: Record<string, Tags>, deployed: string[] = [], more: Partia
 }
 
 test.each(["serf run -drain", ""])(
-  "a drain with the reason '%s' that still shows does not make the last instance a free choice",
+  "a rolling run still protects the last instance of a service while it is drained with the reason '%s'",
   async (reason) => {
     const tags: Record<string, Tags> = { a: { "svc.web": "80:up" }, b: { "svc.web": "80:up" } };
     const { gate } = setUp(tags);
@@ -41,7 +41,7 @@ test.each(["serf run -drain", ""])(
   },
 );
 
-test("a deployed member whose failed check has only removed its role has failed", async () => {
+test("a deployed member counts as failed if its failing check has only removed its role tag", async () => {
   const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
   const { failing, fallen, gate } = setUp(tags, ["a"]);
   await gate.pause(1_000, () => false);
@@ -55,7 +55,7 @@ test("a deployed member whose failed check has only removed its role has failed"
 test.each<[string, Tags | undefined]>([
   ["is forgotten", undefined],
   ["loses its role", {}],
-])("the last member stays in its pool if the other %s during the run", async (_, after) => {
+])("a rolling run protects the last member of a pool if the other member %s during the run", async (_, after) => {
   const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
   const { gate } = setUp(tags);
   await gate.choose(["a", "b"], 1, () => false);
@@ -65,7 +65,7 @@ test.each<[string, Tags | undefined]>([
   expect(await gate.choose(["a", "b"], 1, () => false)).toEqual(after ? ["b"] : expect.stringMatching(/^stopped/));
 });
 
-test("a sick member whose agent has restarted counts as down until its check passes", async () => {
+test("a rolling run counts an unhealthy member whose agent has restarted as down until its check passes", async () => {
   const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web", check: "down" } };
   const { gate } = setUp(tags);
   await gate.pause(1, () => false);
@@ -78,18 +78,21 @@ test("a sick member whose agent has restarted counts as down until its check pas
 test.each([
   ["up", /^a$/],
   ["down", /\(b: down\)$/],
-])("a run waits for the first result of the member that it relies on, which is %s", async (check, expected) => {
-  const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
-  let asked = 0;
-  const awaitsResult = async () => {
-    if (++asked === 3) tags["b"] = { role: "web", check };
-    return asked < 3;
-  };
-  const { gate } = setUp(tags, [], { awaitsResult });
-  expect([String(await gate.choose(["a"], 1, () => false)), asked]).toEqual([expect.stringMatching(expected), 3]);
-});
+])(
+  "a rolling run waits for the first check result of the member that it relies on, which is %s",
+  async (check, expected) => {
+    const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
+    let asked = 0;
+    const awaitsResult = async () => {
+      if (++asked === 3) tags["b"] = { role: "web", check };
+      return asked < 3;
+    };
+    const { gate } = setUp(tags, [], { awaitsResult });
+    expect([String(await gate.choose(["a"], 1, () => false)), asked]).toEqual([expect.stringMatching(expected), 3]);
+  },
+);
 
-test("a run that gives its members another role reaches the last one", async () => {
+test("a rolling run that gives its members a new role also reaches the last member of the old role", async () => {
   const tags: Record<string, Tags> = { a: { role: "blue" }, b: { role: "blue" } };
   const deployed: string[] = [];
   const { gate } = setUp(tags, deployed);
@@ -98,7 +101,7 @@ test("a run that gives its members another role reaches the last one", async () 
   expect(await gate.choose(["b"], 1, () => false)).toEqual(["b"]);
 });
 
-test("with a drain, a script that removes the role does not free the last member", async () => {
+test("a rolling run with a drain protects the last member of a role after a script removed the other's role", async () => {
   const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
   const deployed: string[] = [];
   const { gate } = setUp(tags, deployed, { drains: true });
@@ -107,7 +110,7 @@ test("with a drain, a script that removes the role does not free the last member
   expect(await gate.choose(["b"], 1, () => false)).toMatch(/without b, the role web would have 0/);
 });
 
-test("a member whose script has removed the selected service has failed", async () => {
+test("a deployed member counts as failed if its script has removed the selected service", async () => {
   const { fallen, gate } = setUp({ a: { "svc.wbe": "80" }, b: { "svc.web": "80" } }, ["a"], { service: "web" });
   await gate.conclude(() => false);
   expect(fallen).toEqual(["a"]);
@@ -116,23 +119,26 @@ test("a member whose script has removed the selected service has failed", async 
 test.each([
   ["web", /without a, the role web would have 0/, []],
   ["db", /^a$/, ["this batch leaves no available instance of the role web"]],
-])("a member whose check removed the role %s before the run counts in that pool", async (role, chosen, expected) => {
-  const warnings: string[] = [];
-  const more = {
-    drains: true,
-    targets: ["a"],
-    lostRole: async () => role,
-    warn: (text: string) => warnings.push(text),
-  };
-  const { gate } = setUp({ a: { role: "web" }, b: {} }, [], more);
-  expect([String(await gate.choose(["a"], 1, () => false)), warnings]).toEqual([
-    expect.stringMatching(chosen),
-    expected,
-  ]);
-});
+])(
+  "a member whose check removed the role %s before a rolling run still counts in that role's pool",
+  async (role, chosen, expected) => {
+    const warnings: string[] = [];
+    const more = {
+      drains: true,
+      targets: ["a"],
+      lostRole: async () => role,
+      warn: (text: string) => warnings.push(text),
+    };
+    const { gate } = setUp({ a: { role: "web" }, b: {} }, [], more);
+    expect([String(await gate.choose(["a"], 1, () => false)), warnings]).toEqual([
+      expect.stringMatching(chosen),
+      expected,
+    ]);
+  },
+);
 
 test.each(["before its turn", "in its drain", "after its script"])(
-  "a member that leaves its pool %s does not free the last one",
+  "a rolling run protects the last member of a pool if the other one leaves the pool %s",
   async (when) => {
     const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
     const deployed: string[] = [];

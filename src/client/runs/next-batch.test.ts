@@ -61,7 +61,7 @@ test.each<[string, Partial<Situation>, string]>([
   ["Cuu", { minAvailable: 2 }, "0"],
   ["+-", {}, "1"],
   ["+-", { pending: ["0"] }, "wait"],
-])("the members %s with %o give '%s'", (letters, given, expected) => {
+])("the next batch of a rolling run over the members %s with %o is '%s'", (letters, given, expected) => {
   const members = [...letters].map((letter, at) => ({
     name: String(at),
     address: "",

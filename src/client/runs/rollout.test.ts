@@ -11,7 +11,7 @@ test.each<[string, RunOptions, string]>([
   ["abCde", { batch: 2 }, "ab.. Cd.."],
   ["AbCde", { batch: 1, maxFailures: 1 }, "A. b. C."],
   ["abcde", { dryRun: true }, ""],
-])("the nodes %s with %o run as '%s'", async (nodes, options, expected) => {
+])("a rollout over the nodes %s with %o runs in the sequence '%s'", async (nodes, options, expected) => {
   let trace = "";
   let settled = "";
   await rollOut([...nodes], options, {

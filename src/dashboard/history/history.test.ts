@@ -26,7 +26,7 @@ const send = (history: History, timeMs: number, payload = "") =>
 const times = (history: History, choice: HistoryChoice = {}) => history.find(choice).map(({ timeMs }) => timeMs);
 const member = (name: string, status: string): Member => ({ ...exampleMember, name, status });
 
-test("a torn line in the history costs no other event, before or after it", () => {
+test("a partly written line in the dashboard history loses no earlier or later event", () => {
   const history = open();
   for (const timeMs of [1, 2]) send(history, timeMs);
   appendFileSync(path, '{"number":3,"eve\0\0');
@@ -34,7 +34,7 @@ test("a torn line in the history costs no other event, before or after it", () =
   expect(times(open())).toEqual([4, 2, 1]);
 });
 
-test("routine events neither push out a failure nor grow the file without bounds", () => {
+test("routine events neither evict a failure from the history nor grow its file without limit", () => {
   const history = open();
   history.add("failures", { timeMs: 1, kind: "member-failed", members: [member("a", "failed")] });
   for (let timeMs = 2; timeMs <= 1_000; timeMs++) send(history, timeMs, "x".repeat(1_000));
@@ -46,7 +46,7 @@ test("routine events neither push out a failure nor grow the file without bounds
   expect(again.droppedMs({ topic: ["failures"] })).toBeUndefined();
 });
 
-test("old events are removed from the disk", () => {
+test("expired history events are removed from disk", () => {
   const history = open();
   send(history, 1, "secret");
   send(history, dayMs);
@@ -55,7 +55,7 @@ test("old events are removed from the disk", () => {
   expect(times(open())).toEqual([dayMs]);
 });
 
-test("events that cannot be written are reported, and are saved later", () => {
+test("a failed write of history events is reported, and the events are saved later", () => {
   const directory = new DataDirectory(folder);
   const history = open(directory);
   send(history, 1);
@@ -70,7 +70,7 @@ test("events that cannot be written are reported, and are saved later", () => {
   expect(times(open())).toEqual([2, 1]);
 });
 
-test("a history of a later version is reported and left as it is", () => {
+test("a history file of a newer format version is reported and left unchanged", () => {
   const text = '{"format":"serf-dashboard","version":2}\n';
   writeFileSync(path, text);
   const directory = new DataDirectory(folder);
@@ -80,7 +80,7 @@ test("a history of a later version is reported and left as it is", () => {
   expect(readFileSync(path, "utf8")).toBe(text);
 });
 
-test("members that the agent has forgotten are expected for a day, across restarts", () => {
+test("the dashboard remembers members that the agent has forgotten for a day, across restarts", () => {
   const roster = () => new Roster(new DataDirectory(folder));
   roster().note({ kind: "member-join", members: ["alive", "failed", "left"].map((status) => member(status, status)) });
   for (const nowMs of [0, dayMs]) {

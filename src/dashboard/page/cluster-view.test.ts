@@ -23,7 +23,7 @@ const web: Member = {
 const logOf = (...events: readonly ClusterEvent[]) => events.map((event, number) => ({ event, number })).reverse();
 const members = [{ ...web, status: "failed" }];
 
-test("events change the members of the page", () => {
+test("member events update the member list of the dashboard page", () => {
   const view = new ClusterView();
   view.replace([web]);
   expect(view.members).toEqual([web]);
@@ -33,12 +33,12 @@ test("events change the members of the page", () => {
   expect(view.members).toEqual([]);
 });
 
-test("the history of a member leaves out the others of a common event", () => {
+test("a member's history omits the other members of a shared event", () => {
   const log = logOf({ timeMs: 1, kind: "member-join", members: [{ ...web, name: "db" }, web] });
   expect(historyOf(log, "web")).toEqual(logOf({ timeMs: 1, kind: "member-join", members: [web] }));
 });
 
-test("the time of a failure is that of the last one", () => {
+test("the dashboard uses the time of a member's most recent failure", () => {
   const log = logOf(
     { timeMs: 1, kind: "member-failed", members },
     { timeMs: 2, kind: "member-failed", members },

@@ -7,6 +7,6 @@ test.each([
   [60_000, "1 min ago"],
   [7_200_000, "2 h ago"],
   [90_000_000, "1 d ago"],
-])("what happened %d ms ago is described as %s", (passedMs, text) => {
+])("an age of %d ms is displayed as %s", (passedMs, text) => {
   expect(age(1_000_000, 1_000_000 + passedMs)).toBe(text);
 });

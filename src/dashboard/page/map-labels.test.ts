@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { labelAbove, labelPoint, labelPoints } from "./map-labels.ts";
 
-test("a name stands on the side of its point that has room", () => {
+test("a map label is placed on the side of its point that has space", () => {
   expect(labelPoint({ name: "web-1", x: 100, y: 50 }, 800)).toMatchObject({ anchor: "start", x: 109 });
   expect(labelPoint({ name: "web-1", x: 790, y: 50 }, 800)).toMatchObject({ anchor: "end", x: 781 });
 });
 
-test("long names are cut, and their ending stays", () => {
+test("a long map label is truncated but keeps its status suffix", () => {
   expect(labelPoint({ name: "x".repeat(200), x: 10, y: 50 }, 400, " failed").text).toBe(`${"x".repeat(13)}… failed`);
 });
 
-test("a name that would cover another text is left out", () => {
+test("a map label that would overlap another label is omitted", () => {
   const points = [
     { name: "first", x: 100, y: 50 },
     { name: "second", x: 110, y: 55 },

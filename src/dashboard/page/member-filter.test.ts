@@ -17,7 +17,7 @@ function member(name: string, changes: Partial<Member> = {}): Member {
 
 const namesOf = (members: readonly Member[]): readonly string[] => members.map(({ name }) => name);
 
-test("every part of a filter must match", () => {
+test("a member must match every part of the dashboard filter", () => {
   const suspicion = { sinceMs: 0, accusers: [] };
   const members = [
     member("web-1", { tags: { role: "web", "a=b": "c" } }),
@@ -35,12 +35,12 @@ test("every part of a filter must match", () => {
   expect(find({ protocol: "2" })).toEqual([]);
 });
 
-test("a filter survives the way through the page's address", () => {
+test("a member filter survives a round trip through the page URL", () => {
   const filter = { text: "a&b = c", states: ["failed", "left"], tag: "x=ä?#", protocol: "2" } as const;
   expect(readFilter(new URLSearchParams(writeFilter(filter)))).toEqual(filter);
 });
 
-test("members are sorted with the numbers in their names, the worst state first", () => {
+test("the dashboard sorts members by name in natural order, or by state with the worst first", () => {
   const members = [member("web-10"), member("web-2"), member("web-11", { status: "failed" })];
   expect(namesOf(sortMembers(members, "name"))).toEqual(["web-2", "web-10", "web-11"]);
   expect(namesOf(sortMembers(members, "state"))).toEqual(["web-11", "web-2", "web-10"]);

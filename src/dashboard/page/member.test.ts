@@ -3,7 +3,7 @@ import { commonTags, type Member } from "./member.ts";
 
 const member = (tags: Member["tags"]) => ({ tags }) as Member;
 
-test("members have in common the tags that all of them have, and most others do not", () => {
+test("a group's common tags are those that all its members have and most other members lack", () => {
   const some = [member({ zone: "a", role: "web", env: "prod" }), member({ env: "prod", zone: "a", role: "db" })];
   const members = [...some, ...Array.from({ length: 3 }, () => member({ zone: "b", role: "web", env: "prod" }))];
   expect(commonTags(some, members)).toEqual([["zone", "a"]]);

@@ -16,11 +16,11 @@ test.each([
   [[{}, maintenance], "failed", "The service api is unavailable"],
   [[up, { "svc.api": "9000:starting" }], "suspected", "1 service instance is starting"],
   [[{ "serf.maint": "" }], "suspected", "No member is in service"],
-])("the headline for the tags %j has the state %s", (tags, state, text) => {
+])("the dashboard headline for members with the tags %j has the state %s", (tags, state, text) => {
   expect(judgeCluster(tags.map(alive), 0)).toMatchObject({ state, text });
 });
 
-test("the headline is not green with missing members, or if the list is in doubt", () => {
+test("the dashboard headline warns if members are missing or the member list is in doubt", () => {
   expect(judgeCluster([alive(up)], 2)).toMatchObject({ state: "suspected", text: "2 members are missing" });
   expect(judgeCluster([alive(up)], 0, "not joined")).toMatchObject({ state: "suspected", more: "not joined" });
 });

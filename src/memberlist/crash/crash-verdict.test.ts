@@ -11,32 +11,32 @@ function verdict(...evidence: CrashEvidence[]): string {
   return decideCrash(evidence, rules).kind;
 }
 
-describe("a crash", () => {
-  it("is what two refusals, two confirmations and a chance to refute add up to", () => {
+describe("the crash verdict", () => {
+  it("a member counts as crashed after two refused connections, two confirmations and time to refute", () => {
     const evidence = [refused(0), confirmed("a"), confirmed("b"), suspected(500), refused(1_000)];
     expect(decideCrash(evidence, rules)).toEqual({ kind: "crashed", confirmations: 2 });
   });
 
-  it("is not concluded from one refusal, nor from two that are close to each other", () => {
+  it("one refused connection, or two in quick succession, does not prove a crash", () => {
     expect(verdict(refused(0), confirmed("a"), confirmed("b"), suspected(500))).toBe("open");
     expect(verdict(refused(0), confirmed("a"), confirmed("b"), suspected(500), refused(999))).toBe("open");
   });
 
-  it("is not concluded without refusals, however many confirm", () => {
+  it("confirmations without a refused connection do not prove a crash", () => {
     expect(verdict(confirmed("a"), confirmed("b"), confirmed("c"), suspected(0))).toBe("open");
   });
 
-  it("is not concluded by one observer, nor by two who say it twice", () => {
+  it("a crash is not declared without confirmations, or if one member confirms it twice", () => {
     expect(verdict(refused(0), suspected(0), refused(1_000), refused(2_000))).toBe("open");
     expect(verdict(refused(0), confirmed("a"), confirmed("a"), suspected(0), refused(2_000))).toBe("open");
   });
 
-  it("needs somebody to confirm it even where nobody is asked for", () => {
+  it("a crash is not declared without a confirmation, even if zero confirmations are configured", () => {
     const alone = { ...rules, confirmations: 0 };
     expect(decideCrash([refused(0), suspected(0), refused(2_000)], alone).kind).toBe("open");
   });
 
-  it("is not concluded before the member could refute", () => {
+  it("a crash is not declared before the member has had time to refute", () => {
     expect(verdict(refused(0), confirmed("a"), confirmed("b"), suspected(700), refused(1_000))).toBe("open");
     expect(verdict(refused(0), confirmed("a"), confirmed("b"), suspected(700), refused(1_000), refused(1_100))).toBe(
       "crashed",
@@ -44,13 +44,16 @@ describe("a crash", () => {
   });
 });
 
-it("the member is suspected as soon as enough others confirm", () => {
+it("a member that refuses a connection is suspected as soon as enough other members confirm", () => {
   expect(verdict(refused(0), confirmed("a"))).toBe("open");
   expect(verdict(refused(0), confirmed("a"), confirmed("b"))).toBe("suspect");
 });
 
-it.each(["life", "doubt"] as const)("%s ends the case, whatever else is known", (kind) => {
-  const evidence: CrashEvidence[] = [refused(0), confirmed("a"), confirmed("b"), suspected(500), refused(1_000)];
-  for (let place = 0; place <= evidence.length; place++)
-    expect(decideCrash(evidence.toSpliced(place, 0, { kind }), rules)).toEqual({ kind: "cleared", by: kind });
-});
+it.each(["life", "doubt"] as const)(
+  "evidence of %s clears a member of a suspected crash, whatever the other evidence",
+  (kind) => {
+    const evidence: CrashEvidence[] = [refused(0), confirmed("a"), confirmed("b"), suspected(500), refused(1_000)];
+    for (let place = 0; place <= evidence.length; place++)
+      expect(decideCrash(evidence.toSpliced(place, 0, { kind }), rules)).toEqual({ kind: "cleared", by: kind });
+  },
+);

@@ -5,8 +5,8 @@ function stream() {
   return { drop: vi.fn() };
 }
 
-describe("streams that others keep open", () => {
-  test("are 64 at most, and one for each watcher: the newer", () => {
+describe("streams held open by watchers", () => {
+  test("a node holds at most 64 watcher streams, and a watcher's new stream replaces its old one", () => {
     const held = new HeldStreams();
     const first = stream();
     expect(held.admit("watcher-0", first)).toBe(true);
@@ -22,7 +22,7 @@ describe("streams that others keep open", () => {
     expect(held.admit("another", stream())).toBe(true);
   });
 
-  test("are dropped together", () => {
+  test("all held watcher streams are dropped on stop", () => {
     const held = new HeldStreams();
     const streams = [stream(), stream()];
     for (const [index, one] of streams.entries()) held.admit(`watcher-${index}`, one);

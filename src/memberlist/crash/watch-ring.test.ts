@@ -20,8 +20,8 @@ function watchedBy(name: string, names: readonly string[], count = 4, gone: read
 
 const names = Array.from({ length: 50 }, (_, index) => `node-${index}`);
 
-describe("neighbours on the ring", () => {
-  it("are the nearest on both sides", () => {
+describe("neighbours on the watch ring", () => {
+  it("a node watches its nearest neighbours on both sides of the ring", () => {
     const sorted = [...names].sort((a, b) => placeOnRing(a) - placeOnRing(b));
     const at = (index: number) => sorted[(index + sorted.length) % sorted.length]!;
     for (let index = 0; index < sorted.length; index++) {
@@ -30,17 +30,17 @@ describe("neighbours on the ring", () => {
     }
   });
 
-  it("watch each other, so that everybody is watched by as many", () => {
+  it("neighbours on the watch ring watch each other", () => {
     for (const name of names)
       for (const other of watchedBy(name, names)) expect(watchedBy(other, names)).toContain(name);
   });
 
-  it("are the same however the members are listed", () => {
+  it("a node's neighbours on the watch ring do not depend on the order of the member list", () => {
     const backwards = [...names].reverse();
     expect(watchedBy("node-7", backwards).sort()).toEqual(watchedBy("node-7", names).sort());
   });
 
-  it("are not the dead, and not the node itself", () => {
+  it("a node's neighbours on the watch ring exclude dead members and the node itself", () => {
     const [dead] = watchedBy("node-7", names);
     const chosen = watchedBy("node-7", names, 4, [dead!]);
     expect(chosen).toHaveLength(4);
@@ -48,17 +48,17 @@ describe("neighbours on the ring", () => {
     expect(chosen).not.toContain("node-7");
   });
 
-  it("are all others where there are no more, each once", () => {
+  it("a node in a small cluster watches every other member once", () => {
     expect(watchedBy("a", ["a", "b", "c"]).sort()).toEqual(["b", "c"]);
     expect(watchedBy("a", ["a"])).toEqual([]);
   });
 
-  it("are as many as asked for", () => {
+  it("a node watches as many ring neighbours as requested", () => {
     for (const count of [0, 1, 2, 3, 7]) expect(watchedBy("node-7", names, count)).toHaveLength(count);
   });
 });
 
-it("names that differ little are not neighbours for it", () => {
+it("similar node names are spread over the whole watch ring", () => {
   const places = names.map(placeOnRing).sort((a, b) => a - b);
   const gaps = places.slice(1).map((place, index) => place - places[index]!);
   expect(Math.max(...gaps)).toBeLessThan(0.15 * 2 ** 32);

@@ -21,7 +21,7 @@ function nameOf(message: Uint8Array): string {
 }
 
 describe("the broadcast queue", () => {
-  test("sends each broadcast as often as the cluster's size asks for, then finishes it", () => {
+  test("the broadcast queue sends a message up to the retransmit limit of the cluster size, then finishes it", () => {
     for (const [nodes, mult, sends] of [
       [1, 4, 4],
       [10, 4, 8],
@@ -39,14 +39,14 @@ describe("the broadcast queue", () => {
     }
   });
 
-  test("sends at least once even where it knows of no node", () => {
+  test("the broadcast queue sends a message once even if the node count is zero", () => {
     const { finished, add, take } = queueOf({ nodes: 0 });
     add("a", 10);
     expect(take(0, 100)).toEqual(["a"]);
     expect(finished).toEqual(["a"]);
   });
 
-  test("sends first what was sent least, then the longest, then the newest", () => {
+  test("the broadcast queue sends the least-sent messages first, then the longest, then the newest", () => {
     const { add, take } = queueOf();
     add("sent", 50);
     expect(take(0, 100)).toEqual(["sent"]);
@@ -57,7 +57,7 @@ describe("the broadcast queue", () => {
     expect(take(0, 1_000)).toEqual(["long", "new", "old", "short", "sent"]);
   });
 
-  test("keeps that order among broadcasts that come back from being sent", () => {
+  test("the broadcast queue keeps its priority order among messages that were already sent", () => {
     const { add, take } = queueOf({ mult: 2 });
     for (const name of ["a", "b", "c"]) add(name, 10);
     expect(take(0, 10)).toEqual(["c"]);
@@ -65,7 +65,7 @@ describe("the broadcast queue", () => {
     expect(take(0, 100)).toEqual(["c", "b", "a"]);
   });
 
-  test("fills the packet with what still fits, each with its overhead", () => {
+  test("the broadcast queue fills a packet with the messages that fit, counting each one's overhead", () => {
     const { add, take } = queueOf();
     for (const [name, bytes] of [
       ["a", 50],
@@ -78,13 +78,13 @@ describe("the broadcast queue", () => {
     expect(take(2, 92)).toEqual(["b", "d", "c"]);
   });
 
-  test("never sends one broadcast twice in the same packet", () => {
+  test("the broadcast queue never puts a message twice into the same packet", () => {
     const { add, take } = queueOf({ mult: 50 });
     add("a", 10);
     expect(take(0, 1_000)).toEqual(["a"]);
   });
 
-  test("leaves what fits no packet where it is, and sends the rest", () => {
+  test("the broadcast queue keeps a message that is too large for the packet, and sends the others", () => {
     const { queue, add, take } = queueOf();
     add("huge", 5_000);
     add("a", 10);
@@ -95,7 +95,7 @@ describe("the broadcast queue", () => {
     expect(take(2, 5_002)).toEqual(["huge"]);
   });
 
-  test("replaces a broadcast by a newer one with the same key, which starts from the beginning", () => {
+  test("a new broadcast replaces a queued one with the same key, and starts with a send count of zero", () => {
     const { queue, finished, add, take } = queueOf();
     add("old", 10, "web");
     add("other", 10, "db");
@@ -110,7 +110,7 @@ describe("the broadcast queue", () => {
     expect(queue.length).toBe(0);
   });
 
-  test("does not grow beyond its limit: what was sent most goes first, then the shortest, then the oldest", () => {
+  test("a full broadcast queue drops the most-sent message first, then the shortest, then the oldest", () => {
     const { queue, finished, add, take } = queueOf({ lengthMax: 4, mult: 5 });
     add("sent", 99);
     take(0, 1_000);
@@ -126,7 +126,7 @@ describe("the broadcast queue", () => {
     expect([queue.length, queue.droppedCount]).toEqual([4, 3]);
   });
 
-  test("needs no room for a broadcast that replaces another", () => {
+  test("a full broadcast queue drops no other message when a new one replaces one with the same key", () => {
     const { queue, finished, add } = queueOf({ lengthMax: 2 });
     add("a", 10, "a");
     add("b", 10, "b");
@@ -135,7 +135,7 @@ describe("the broadcast queue", () => {
     expect(queue.droppedCount).toBe(0);
   });
 
-  test("prunes to a length, and clears", () => {
+  test("pruning or clearing the broadcast queue finishes the removed messages", () => {
     const { queue, finished, add } = queueOf();
     for (const name of ["a", "b", "c", "d"]) add(name, 10, name);
     queue.prune(2);
@@ -148,14 +148,14 @@ describe("the broadcast queue", () => {
     expect(queue.length).toBe(1);
   });
 
-  test("may be added to by a broadcast that finishes", () => {
+  test("the callback of a finished broadcast can queue another broadcast", () => {
     const { queue, add } = queueOf({ nodes: 0 });
     queue.queue({ message: new Uint8Array(5), finished: () => add("next", 10) });
     queue.take(0, 100);
     expect(queue.length).toBe(1);
   });
 
-  test("behaves as a list that is sorted anew for every choice", () => {
+  test("the broadcast queue behaves like a sorted-list model for any sequence of operations", () => {
     const step = fc.oneof(
       fc.record({ bytes: fc.integer({ min: 1, max: 40 }), key: fc.option(fc.integer({ min: 0, max: 5 })) }),
       fc.record({ take: fc.integer({ min: 0, max: 120 }) }),

@@ -51,7 +51,7 @@ function createPair(layer: Partial<UserDataDelegate>) {
 }
 
 describe("the gossip timer", () => {
-  it("sleeps while nothing is pending", () => {
+  it("the gossip timer sleeps while no broadcast is pending", () => {
     const { network, counted } = createPair({ whenQueued: () => undefined });
     network.run(10_000);
     expect(counted.rounds).toBe(0);
@@ -59,7 +59,7 @@ describe("the gossip timer", () => {
     expect(counted.timers).toBeLessThan(40);
   });
 
-  it("wakes within an interval when something is queued, and sleeps again when all is told", () => {
+  it("the gossip timer wakes within an interval when a broadcast is queued, and sleeps after it is sent", () => {
     let meta = Uint8Array.of(1);
     const { network, one, other, counted } = createPair({ whenQueued: () => undefined, nodeMeta: () => meta });
     meta = Uint8Array.of(2);
@@ -72,7 +72,7 @@ describe("the gossip timer", () => {
     expect(counted.rounds).toBe(told);
   });
 
-  it("looks at every interval where the layer above does not say when it has something to tell", () => {
+  it("the gossip timer fires every interval if the delegate does not signal queued broadcasts", () => {
     const pending = [Uint8Array.of(7)];
     const { network, counted } = createPair({ takeBroadcasts: () => pending.splice(0) });
     network.run(2_000);

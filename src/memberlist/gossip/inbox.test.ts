@@ -29,7 +29,7 @@ function createInbox(lengthMax: number) {
 }
 
 describe("the inbox", () => {
-  it("handles nothing within the call that brings it, and everything in the same moment", () => {
+  it("the inbox handles a message asynchronously, but without delay", () => {
     const { network, inbox, handled } = createInbox(10);
     inbox.push(from, alive("a"));
     expect(handled).toEqual([]);
@@ -37,14 +37,14 @@ describe("the inbox", () => {
     expect(handled).toEqual(["a"]);
   });
 
-  it("takes alive messages before others, and the newest first", () => {
+  it("the inbox handles alive messages before others, and the newest first", () => {
     const { network, inbox, handled } = createInbox(10);
     for (const message of [dead("d1"), alive("a1"), dead("d2"), alive("a2")]) inbox.push(from, message);
     network.run(0);
     expect(handled).toEqual(["a2", "a1", "d2", "d1"]);
   });
 
-  it("has room for so many of either kind, and tells of each that it drops", () => {
+  it("the inbox limits alive and other messages separately, and reports each one that it drops", () => {
     const { network, inbox, handled, overflowed } = createInbox(2);
     for (const name of ["a1", "a2", "a3"]) inbox.push(from, alive(name));
     for (const name of ["d1", "d2", "d3"]) inbox.push(from, dead(name));
@@ -56,7 +56,7 @@ describe("the inbox", () => {
     expect(handled.at(-1)).toBe("a4");
   });
 
-  it("has messages of the layer above wait for a flood of others no longer than for a turn", () => {
+  it("the inbox handles user messages in its first batch even during a flood of alive messages", () => {
     const { network, inbox, handled } = createInbox(1_000);
     for (let count = 0; count < 600; count++) inbox.push(from, alive(`a${count}`));
     for (let count = 0; count < 100; count++) inbox.push(from, { kind: "user", payload: new Uint8Array(1) });
@@ -70,7 +70,7 @@ describe("the inbox", () => {
     expect(handled).toHaveLength(700);
   });
 
-  it("lets other timers have their turn after some hundred messages", () => {
+  it("the inbox yields to other timers after every 256 messages", () => {
     const { network, inbox, handled } = createInbox(1_000);
     for (let index = 0; index < 600; index += 1) inbox.push(from, dead(`d${index}`));
     const { timers } = network.createHost({ address: "10.0.0.2" });
@@ -84,7 +84,7 @@ describe("the inbox", () => {
     expect(seen).toEqual([256, 512, 600]);
   });
 
-  it("forgets what waits when it is cleared", () => {
+  it("clearing the inbox discards its pending messages", () => {
     const { network, inbox, handled } = createInbox(10);
     inbox.push(from, alive("a"));
     inbox.clear();

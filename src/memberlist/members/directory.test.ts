@@ -6,8 +6,8 @@ function say(name: string, changes: Partial<Descriptor> = {}): Descriptor {
   return { name, address: "10.0.0.1", port: 7946, meta: Uint8Array.of(1, 2), versions: unknownVersions, ...changes };
 }
 
-describe("the directory", () => {
-  test("holds what is said twice once", () => {
+describe("the member directory", () => {
+  test("the member directory stores identical descriptors only once", () => {
     const directory = new Directory();
     const first = directory.acquire(say("web"));
     const second = directory.acquire(say("web", { meta: Uint8Array.of(1, 2), versions: { ...unknownVersions } }));
@@ -21,7 +21,7 @@ describe("the directory", () => {
     ["meta", { meta: Uint8Array.of(1, 3) }],
     ["length of meta", { meta: Uint8Array.of(1) }],
     ["versions", { versions: { ...unknownVersions, delegateCurrent: 4 } }],
-  ])("tells apart what differs in %s, and keeps it under the same name", (_, changes) => {
+  ])("the member directory stores descriptors that differ in %s separately, under the same name", (_, changes) => {
     const directory = new Directory();
     const before = directory.acquire(say("web"));
     const after = directory.acquire(say("web", changes));
@@ -31,7 +31,7 @@ describe("the directory", () => {
     expect(directory.size).toBe(1);
   });
 
-  test("forgets what nobody holds, and uses its numbers again", () => {
+  test("the member directory frees released descriptors and reuses their ids", () => {
     const directory = new Directory();
     for (let i = 0; i < 1_000; i++) {
       const a = directory.acquire(say(`node ${i}`));
@@ -47,7 +47,7 @@ describe("the directory", () => {
     expect([directory.size, directory.nameIdLimit]).toEqual([0, 1]);
   });
 
-  test("objects to the use of what was released", () => {
+  test("the member directory throws when a released descriptor is used", () => {
     const directory = new Directory();
     const id = directory.acquire(say("web"));
     directory.release(id);

@@ -16,7 +16,7 @@ function createDamping(halfLife = halfLifeMs) {
 }
 
 describe("flap damping", () => {
-  it("holds a member out that died twice within a half-life, and not one that died once", () => {
+  it("flap damping suppresses a member that failed twice within a half-life, but not after one failure", () => {
     const { damping, pass } = createDamping();
     damping.died("a");
     damping.died("b");
@@ -26,7 +26,7 @@ describe("flap damping", () => {
     expect(["a", "b", "c"].map((name) => damping.holdsOut(name))).toEqual([true, false, false]);
   });
 
-  it("lets it in again once half of its penalty has decayed", () => {
+  it("flap damping readmits a member once its penalty has decayed, and suppresses it at the next failure", () => {
     const { damping, lines, pass } = createDamping();
     for (let deaths = 0; deaths < 2; deaths++) damping.died("a");
     expect(lines).toEqual([
@@ -41,14 +41,14 @@ describe("flap damping", () => {
     expect(damping.holdsOut("a")).toBe(true);
   });
 
-  it("holds nobody out for longer than two and a half half-lives", () => {
+  it("flap damping suppresses a member for at most two and a half half-lives", () => {
     const { damping, pass } = createDamping();
     for (let deaths = 0; deaths < 100; deaths++) damping.died("a");
     pass(halfLifeMs * 2.5);
     expect(damping.holdsOut("a")).toBe(false);
   });
 
-  it("forgives those who die rarely", () => {
+  it("flap damping never suppresses a member that fails rarely", () => {
     const { damping, pass } = createDamping();
     for (let deaths = 0; deaths < 20; deaths++) {
       damping.died("a");
@@ -57,7 +57,7 @@ describe("flap damping", () => {
     }
   });
 
-  it("remembers a bounded number of members, those first that died first", () => {
+  it("flap damping tracks a limited number of members, and prefers those that failed first", () => {
     const { damping, pass } = createDamping();
     for (let number = 0; number < 4_100; number++) for (const _ of [1, 2]) damping.died(`n${number}`);
     expect([damping.holdsOut("n0"), damping.holdsOut("n4099")]).toEqual([true, false]);
@@ -66,7 +66,7 @@ describe("flap damping", () => {
     expect(damping.holdsOut("n4099")).toBe(true);
   });
 
-  it("holds out nobody while it is off", () => {
+  it("flap damping suppresses no member when it is disabled", () => {
     const { damping } = createDamping(0);
     for (let deaths = 0; deaths < 10; deaths++) damping.died("a");
     expect(damping.holdsOut("a")).toBe(false);

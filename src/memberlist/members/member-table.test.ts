@@ -30,12 +30,12 @@ function put(table: MemberTable, content: Descriptor, state: NodeState): void {
 }
 
 describe("the member table", () => {
-  test("finds members by name, and nobody else", () => {
+  test("the member table finds a member by name, and returns -1 for an unknown name", () => {
     const table = tableOf(["a", "b", "c"]);
     expect(["a", "b", "c", "d", ""].map((name) => table.find(name))).toEqual([0, 1, 2, -1, -1]);
   });
 
-  test("gives views that stay as they were when they were made", () => {
+  test("a view from the member table does not change when the member is updated", () => {
     const table = tableOf(["a"]);
     const before = table.view(0);
     table.setState(0, "suspect", 5);
@@ -45,7 +45,7 @@ describe("the member table", () => {
     expect(table.view(0)).toEqual({ ...say("a", 1), state: "suspect", incarnation: 0xffff_ffff });
   });
 
-  test("notes the time of a change of state, and only of a change", () => {
+  test("the member table updates the state change time only when the state changes", () => {
     const table = new MemberTable(new Directory(), 10);
     const row = table.insert(say("a"), 1, "alive", 1.5);
     table.setState(row, "alive", 7);
@@ -54,7 +54,7 @@ describe("the member table", () => {
     expect(table.stateChangedMsOf(row)).toBe(8.25);
   });
 
-  test("counts members by state", () => {
+  test("the member table counts members by state", () => {
     const table = tableOf(["a", "b", "c", "d", "e"]);
     table.setState(1, "suspect", 1);
     table.setState(2, "dead", 1);
@@ -65,7 +65,7 @@ describe("the member table", () => {
     expect(nodeStates.map((state) => table.countIn(state))).toEqual([2, 1, 0, 0]);
   });
 
-  test("keeps the order of arrival when members are removed, and gives those left new rows under their old ids", () => {
+  test("the member table keeps the order and ids of the remaining members after a removal", () => {
     const table = tableOf(["a", "b", "c", "d", "e"]);
     const idOfD = table.idOf(3);
     expect(table.removeWhere((row) => row === 0 || row === 2)).toBe(2);
@@ -76,14 +76,14 @@ describe("the member table", () => {
     expect(namesIn(table)).toEqual(["b", "d", "e", "a"]);
   });
 
-  test("knows no row of an id that stands for nobody", () => {
+  test("the member table has no row for an unknown id", () => {
     const table = tableOf(["a", "b"]);
     const idOfA = table.idOf(0);
     table.removeWhere((row) => row === 0);
     expect([idOfA, -1, 1_000].map((id) => table.rowOfId(id))).toEqual([-1, -1, -1]);
   });
 
-  test("is full at its limit, and takes no member twice", () => {
+  test("the member table throws on a duplicate member or an insert beyond its limit", () => {
     const table = new MemberTable(new Directory(), 2);
     table.insert(say("a"), 1, "alive", 0);
     expect(() => table.insert(say("a"), 1, "alive", 0)).toThrow("serf-ts bug");
@@ -93,13 +93,13 @@ describe("the member table", () => {
     expect(() => table.insert(say("c"), 1, "alive", 0)).toThrow("serf-ts bug");
   });
 
-  test("objects to rows that are not there", () => {
+  test("the member table throws on an invalid row or a change of name", () => {
     const table = tableOf(["a"]);
     for (const row of [-1, 1, 5]) expect(() => table.view(row)).toThrow("serf-ts bug");
     expect(() => table.setDescriptor(0, say("b"))).toThrow("serf-ts bug");
   });
 
-  test("leaves nothing in the directory that it no longer holds", () => {
+  test("the member table releases the directory entries that it no longer uses", () => {
     const directory = new Directory();
     const table = tableOf(["a", "b"], directory);
     for (let port = 0; port < 100; port++) table.setDescriptor(0, say("a", port));
@@ -108,7 +108,7 @@ describe("the member table", () => {
     expect(directory.size).toBe(0);
   });
 
-  test("shares a directory with other tables without seeing their members", () => {
+  test("member tables that share a directory do not see each other's members", () => {
     const directory = new Directory();
     const one = tableOf(["a", "b"], directory);
     const other = tableOf(["b", "c"], directory);
@@ -118,7 +118,7 @@ describe("the member table", () => {
     expect([one.find("b"), other.find("b")]).toEqual([-1, 0]);
   });
 
-  test("behaves as a map from names to members, whatever is done to it", () => {
+  test("the member table behaves like a map from names to members for any sequence of operations", () => {
     const name = fc.integer({ min: 0, max: 60 }).map((i) => `node ${i}`);
     const step = fc.record({ name, port: fc.nat(3), state: fc.constantFrom<NodeState>(...nodeStates) });
     fc.assert(

@@ -14,7 +14,7 @@ describe("choosing members at random", () => {
     [10, 3],
     [1_000, 3],
     [5, 0],
-  ])("out of %i gives %i different ones, or all there are", (rowCount, count) => {
+  ])("a random choice from %i members returns %i distinct ones, or all if there are fewer", (rowCount, count) => {
     const random = new SeededRandom(1);
     for (let i = 0; i < 50; i++) {
       const chosen = chooseRows(count, rowCount, random, everybody);
@@ -24,14 +24,14 @@ describe("choosing members at random", () => {
     }
   });
 
-  test.each([1, 2, 3, 12, 1_000])("finds the few that are eligible among %i", (rowCount) => {
+  test.each([1, 2, 3, 12, 1_000])("a random choice finds the only eligible member among %i", (rowCount) => {
     const random = new SeededRandom(2);
     const last = rowCount - 1;
     expect(chooseRows(3, rowCount, random, (row) => row === last)).toEqual([last]);
     expect(chooseRows(3, rowCount, random, () => false)).toEqual([]);
   });
 
-  test.each([4, 40])("is fair among %i, of whom every second is eligible", (rowCount) => {
+  test.each([4, 40])("a random choice among %i members is uniform over the eligible half", (rowCount) => {
     const random = new SeededRandom(3);
     const draws = 4_000;
     const counts = new Array<number>(rowCount).fill(0);

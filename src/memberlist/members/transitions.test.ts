@@ -41,18 +41,18 @@ function deps(changes: Partial<AliveCircumstances> = {}): AliveCircumstances {
 }
 
 describe("an alive message about another node", () => {
-  test("introduces a member nobody knew", () => {
+  test("an alive message adds an unknown node as a new member", () => {
     expect(decideAlive(undefined, alive({ incarnation: 1 }), deps())).toEqual({ kind: "new" });
   });
 
-  test("introduces nobody under incarnation 0, which no node says of itself", () => {
+  test("an alive message with incarnation 0 does not add a member", () => {
     expect(decideAlive(undefined, alive({ incarnation: 0 }), deps())).toMatchObject({
       kind: "ignore",
       reason: "old",
     });
   });
 
-  test("introduces nobody from outside the allowed networks", () => {
+  test("an alive message from outside the allowed networks does not add a member", () => {
     const verdict = decideAlive(undefined, alive(), deps({ isAddressAllowed: () => false }));
     expect(verdict).toEqual({
       kind: "ignore",
@@ -61,16 +61,19 @@ describe("an alive message about another node", () => {
     });
   });
 
-  test("introduces a node of protocol 1, which tells no versions", () => {
+  test("an alive message without versions, as in protocol 1, adds a new member", () => {
     expect(decideAlive(undefined, alive({ versions: undefined }), deps())).toEqual({ kind: "new" });
   });
 
-  test.each(states)("is old with a lower or the same incarnation, whatever the member's state: %s", (state) => {
-    for (const incarnation of [4, 5]) {
-      const verdict = decideAlive(known({ state }), alive({ incarnation, meta: meta("b") }), deps());
-      expect(verdict).toEqual({ kind: "ignore", reason: "old" });
-    }
-  });
+  test.each(states)(
+    "an alive message with a lower or equal incarnation is ignored for a member in the state %s",
+    (state) => {
+      for (const incarnation of [4, 5]) {
+        const verdict = decideAlive(known({ state }), alive({ incarnation, meta: meta("b") }), deps());
+        expect(verdict).toEqual({ kind: "ignore", reason: "old" });
+      }
+    },
+  );
 
   test.each<[NodeState, string, string]>([
     ["alive", "a", "nothing"],
@@ -82,29 +85,29 @@ describe("an alive message about another node", () => {
     ["left", "a", "joined"],
     ["left", "b", "joined"],
   ])(
-    "with a higher incarnation about one that is %s, with meta %s where a was known, tells: %s",
+    "a newer alive message for a member in the state %s, with metadata '%s' after 'a', reports: %s",
     (state, text, change) => {
       expect(decideAlive(known({ state }), alive({ meta: meta(text) }), deps())).toEqual({ kind: "update", change });
     },
   );
 
-  test("tells nothing of versions alone, as the reference does not", () => {
+  test("an alive message that changes only the versions causes no update event", () => {
     const verdict = decideAlive(known(), alive({ versions: { ...versions, delegateCurrent: 5 } }), deps());
     expect(verdict).toEqual({ kind: "update", change: "nothing" });
   });
 
-  test("counts about another node even while we leave, and even as a bootstrap", () => {
+  test("an alive message about another node is handled normally during a local leave or bootstrap", () => {
     expect(decideAlive(known(), alive(), deps({ leaving: true })).kind).toBe("update");
     expect(decideAlive(known(), alive({ incarnation: 5 }), deps({ source: "bootstrap" })).kind).toBe("ignore");
   });
 });
 
-describe("an alive message with versions nobody can speak", () => {
+describe("an alive message with invalid protocol versions", () => {
   test.each([
     [0, 5],
     [1, 0],
     [3, 2],
-  ])("is ignored: from %i to %i", (protocolMin, protocolMax) => {
+  ])("an alive message with the invalid protocol range %i to %i is ignored", (protocolMin, protocolMax) => {
     const message = alive({ versions: { ...versions, protocolMin, protocolMax } });
     for (const local of [undefined, known()]) {
       const warning = `Ignoring an alive message for 'web' (10.0.0.2:7946) because protocol version(s) are wrong: ${protocolMin} <= 2 <= ${protocolMax} should be >0`;
@@ -113,8 +116,8 @@ describe("an alive message with versions nobody can speak", () => {
   });
 });
 
-describe("the layer above's veto", () => {
-  test("ignores the message, with its reason in the log", () => {
+describe("the delegate's veto of alive messages", () => {
+  test("an alive message that the delegate vetoes is ignored, with the reason in a warning", () => {
     const warning = "ignoring alive message for 'web': not one of us";
     for (const local of [undefined, known()]) {
       const verdict = decideAlive(local, alive(), deps({ veto: () => "not one of us" }));
@@ -122,17 +125,17 @@ describe("the layer above's veto", () => {
     }
   });
 
-  test("lets the message count when it has nothing against it", () => {
+  test("an alive message that the delegate does not veto is accepted", () => {
     expect(decideAlive(undefined, alive(), deps({ veto: () => undefined })).kind).toBe("new");
   });
 
-  test("cannot be asked about a node that tells no versions, which is therefore ignored", () => {
+  test("an alive message without versions is ignored if the delegate has a veto", () => {
     const warning = "ignoring alive message for 'web' (10.0.0.2:7946) because Vsn is not present";
     const verdict = decideAlive(undefined, alive({ versions: undefined }), deps({ veto: () => undefined }));
     expect(verdict).toEqual({ kind: "ignore", reason: "bad-versions", warning });
   });
 
-  test("is not asked about ourselves while we leave, nor about versions nobody can speak", () => {
+  test("the delegate's veto is skipped for the local node while it leaves, and for invalid versions", () => {
     const veto = (): string => {
       throw new Error("asked");
     };
@@ -147,38 +150,44 @@ describe("an alive message from another address", () => {
     ["another port", { port: 7947 }],
   ];
 
-  test.each(moves)("is a conflict while the member is alive or suspect: %s", (_, move) => {
+  test.each(moves)("an alive message with %s is a name conflict while the member is alive or suspect", (_, move) => {
     for (const state of ["alive", "suspect"] as const) {
       const verdict = decideAlive(known({ state }), alive({ ...move, incarnation: 99 }), deps({ reclaimMs: 1 }));
       expect(verdict).toEqual({ kind: "conflict" });
     }
   });
 
-  test("is a conflict even if it is old", () => {
+  test("an alive message from another port is a name conflict even with an old incarnation", () => {
     expect(decideAlive(known(), alive({ port: 1, incarnation: 1 }), deps()).kind).toBe("conflict");
   });
 
-  test.each(moves)("takes over the name of one that left, at once, and with any incarnation: %s", (_, move) => {
-    for (const incarnation of [1, 5, 6]) {
-      const verdict = decideAlive(known({ state: "left" }), alive({ ...move, incarnation }), deps());
-      expect(verdict).toEqual({ kind: "reclaim" });
-    }
-  });
+  test.each(moves)(
+    "an alive message with %s reclaims the name of a left member at once, with any incarnation",
+    (_, move) => {
+      for (const incarnation of [1, 5, 6]) {
+        const verdict = decideAlive(known({ state: "left" }), alive({ ...move, incarnation }), deps());
+        expect(verdict).toEqual({ kind: "reclaim" });
+      }
+    },
+  );
 
   test.each<[number, number, string]>([
     [0, 1_000_000, "conflict"],
     [5_000, 6_000, "conflict"],
     [5_000, 6_001, "reclaim"],
-  ])("about a name that died at 1 s, reclaimed after %i ms, is at %i ms a %s", (reclaimMs, nowMs, kind) => {
-    const verdict = decideAlive(
-      known({ state: "dead" }),
-      alive({ port: 1, incarnation: 1 }),
-      deps({ reclaimMs, nowMs }),
-    );
-    expect(verdict).toEqual({ kind });
-  });
+  ])(
+    "with a reclaim time of %i ms, a new address at %i ms for a member that died at 1 s is a %s",
+    (reclaimMs, nowMs, kind) => {
+      const verdict = decideAlive(
+        known({ state: "dead" }),
+        alive({ port: 1, incarnation: 1 }),
+        deps({ reclaimMs, nowMs }),
+      );
+      expect(verdict).toEqual({ kind });
+    },
+  );
 
-  test("is ignored if that address is not allowed", () => {
+  test("an alive message that moves a member outside the allowed networks is ignored", () => {
     const verdict = decideAlive(
       known({ state: "left" }),
       alive({ address: "1.2.3.4" }),
@@ -187,19 +196,19 @@ describe("an alive message from another address", () => {
     expect(verdict).toMatchObject({ kind: "ignore", reason: "not-allowed" });
   });
 
-  test("is not held against the allowed networks where the address stays, so that a known member stays one", () => {
+  test("an alive message with a member's unchanged address is not checked against the allowed networks", () => {
     expect(decideAlive(known(), alive(), deps({ isAddressAllowed: () => false })).kind).toBe("update");
   });
 
-  test("is a conflict about our own name, too", () => {
+  test("an alive message with the local node's name and another port is a name conflict", () => {
     expect(decideAlive(known(), alive({ node: "me", port: 1 }), deps()).kind).toBe("conflict");
   });
 });
 
-describe("an alive message about ourselves", () => {
+describe("an alive message about the local node", () => {
   const aboutMe = (changes: Partial<Alive> = {}): Alive => alive({ node: "me", ...changes });
 
-  test("is our own announcement: new at the start, an update later", () => {
+  test("a node's own alive announcement adds it at the start and updates it later", () => {
     const own = deps({ source: "bootstrap" });
     expect(decideAlive(undefined, aboutMe({ incarnation: 1 }), own)).toEqual({ kind: "new" });
     expect(decideAlive(known(), aboutMe({ meta: meta("b") }), own)).toEqual({ kind: "update", change: "updated" });
@@ -207,24 +216,24 @@ describe("an alive message about ourselves", () => {
     expect(decideAlive(known(), aboutMe({ incarnation: 4 }), own)).toEqual({ kind: "ignore", reason: "old" });
   });
 
-  test("introduces us to nobody before we announced ourselves", () => {
+  test("a received alive message about the local node is ignored before the node has announced itself", () => {
     expect(decideAlive(undefined, aboutMe(), deps())).toEqual({ kind: "ignore", reason: "unknown" });
   });
 
-  test("is ignored while we leave, or it would make us a member again", () => {
+  test("an alive message about the local node is ignored while the node leaves", () => {
     for (const source of ["heard", "bootstrap"] as const) {
       const verdict = decideAlive(known(), aboutMe({ incarnation: 99 }), deps({ leaving: true, source }));
       expect(verdict).toEqual({ kind: "ignore", reason: "leaving" });
     }
   });
 
-  test("is old with a lower incarnation", () => {
+  test("an alive message about the local node with a lower incarnation is ignored", () => {
     expect(decideAlive(known(), aboutMe({ incarnation: 4, meta: meta("b") }), deps())).toMatchObject({
       reason: "old",
     });
   });
 
-  test("is old with the same incarnation and the same content: our own words came back", () => {
+  test("an alive message about the local node with the same incarnation and content is ignored", () => {
     expect(decideAlive(known(), aboutMe({ incarnation: 5 }), deps())).toEqual({ kind: "ignore", reason: "old" });
   });
 
@@ -232,17 +241,17 @@ describe("an alive message about ourselves", () => {
     ["other meta", { meta: meta("b") }],
     ["other versions", { versions: { ...versions, delegateMax: 4 } }],
     ["no versions", { versions: undefined }],
-  ])("is refuted with the same incarnation but %s: what we said before a restart", (_, changes) => {
+  ])("an alive message about the local node with the same incarnation but %s is refuted", (_, changes) => {
     const verdict = decideAlive(known(), aboutMe({ incarnation: 5, ...changes }), deps());
     expect(verdict).toEqual({ kind: "refute", accused: 5 });
   });
 
-  test("is refuted with a higher incarnation, even if it says the same", () => {
+  test("an alive message about the local node with a higher incarnation is refuted, even if it is unchanged", () => {
     expect(decideAlive(known(), aboutMe({ incarnation: 9 }), deps())).toEqual({ kind: "refute", accused: 9 });
   });
 });
 
-describe("a suspicion", () => {
+describe("a suspect message", () => {
   const suspect = (changes: Partial<Suspect> = {}): Suspect => {
     return { kind: "suspect", node: "web", incarnation: 5, from: "db", ...changes };
   };
@@ -292,12 +301,12 @@ describe("a suspicion", () => {
       { node: "me" },
       { kind: "ignore", reason: "gone" },
     ],
-  ])("%s", (_, local, changes, verdict) => {
+  ])("a suspicion %s", (_, local, changes, verdict) => {
     expect(decideSuspect(local, suspect(changes), here)).toEqual(verdict);
   });
 });
 
-describe("a death", () => {
+describe("a dead message", () => {
   const dead = (changes: Partial<Dead> = {}): Dead => {
     return { kind: "dead", node: "web", incarnation: 5, from: "db", ...changes };
   };
@@ -357,7 +366,7 @@ describe("a death", () => {
     ],
     ["of ourselves in our own name while we leave is our leave", known(), { node: "me", from: "me" }, true, left],
     ["of ourselves told by others while we leave is not refuted", known(), { node: "me" }, true, failed],
-  ])("%s", (_, local, changes, leaving, verdict) => {
+  ])("a death %s", (_, local, changes, leaving, verdict) => {
     expect(decideDead(local, dead(changes), { localName: "me", leaving })).toEqual(verdict);
   });
 });
@@ -371,12 +380,15 @@ describe("the incarnation of a refutation", () => {
     [5, 0xffff_fffe, 0xffff_ffff],
     [5, 0xffff_ffff, 0xffff_ffff],
     [0xffff_ffff, 3, 0xffff_ffff],
-  ])("of %i accused under %i is %i", (current, accused, incarnation) => {
-    expect(incarnationToRefute(current, accused)).toBe(incarnation);
-  });
+  ])(
+    "a node at incarnation %i refutes an accusation at incarnation %i with incarnation %i",
+    (current, accused, incarnation) => {
+      expect(incarnationToRefute(current, accused)).toBe(incarnation);
+    },
+  );
 });
 
-describe("an entry of a state exchange", () => {
+describe("a push/pull entry", () => {
   const record = (changes: Partial<NodeStateRecord> = {}): NodeStateRecord => {
     const { kind: _kind, node: name, ...rest } = alive();
     return { name, ...rest, state: "alive", ...changes };
@@ -387,11 +399,11 @@ describe("an entry of a state exchange", () => {
     ["suspect", { kind: "suspect", node: "web", incarnation: 6, from: "me" }],
     ["dead", { kind: "suspect", node: "web", incarnation: 6, from: "me" }],
     ["left", { kind: "dead", node: "web", incarnation: 6, from: "web" }],
-  ])("that says %s amounts to a message", (state, message) => {
+  ])("a push/pull entry with the state %s is converted to the matching gossip message", (state, message) => {
     expect(messageOfRecord(record({ state }), "me")).toEqual(message);
   });
 
-  test("is old news only where the message it amounts to would be ignored, and always where nothing differs", () => {
+  test("a push/pull entry is skipped only if its message would be ignored, and unchanged entries are skipped", () => {
     for (const [state, localState, incarnation, address, node, text] of combinations()) {
       const entry = record({ state, incarnation, address, name: node, meta: meta(text) });
       const local = known({ state: localState });

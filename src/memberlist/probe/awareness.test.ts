@@ -4,7 +4,7 @@ import { Awareness } from "./awareness.ts";
 
 const { metrics } = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
 
-test("stays between healthy and one below the multiplier", () => {
+test("the health score stays between 0 and the awareness multiplier minus one", () => {
   const awareness = new Awareness(8, metrics);
   const scores = [0, -1, 1, 3, 99, -2, -99].map((delta) => {
     awareness.applyDelta(delta);
@@ -13,7 +13,7 @@ test("stays between healthy and one below the multiplier", () => {
   expect(scores).toEqual([0, 0, 1, 4, 7, 5, 0]);
 });
 
-test("scales times by one more than the score", () => {
+test("awareness multiplies a timeout by the health score plus one", () => {
   const awareness = new Awareness(8, metrics);
   expect(awareness.scale(1_000)).toBe(1_000);
   awareness.applyDelta(2);
@@ -22,13 +22,13 @@ test("scales times by one more than the score", () => {
   expect(awareness.scale(1_000)).toBe(8_000);
 });
 
-test("is always healthy with a multiplier of 1", () => {
+test("awareness with a multiplier of 1 never extends a timeout", () => {
   const awareness = new Awareness(1, metrics);
   awareness.applyDelta(5);
   expect(awareness.scale(500)).toBe(500);
 });
 
-test("shows its score to the metrics when it changes", () => {
+test("the health score is reported as a gauge when it changes", () => {
   const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
   const awareness = new Awareness(8, host.metrics);
   awareness.applyDelta(-1);

@@ -7,27 +7,27 @@ const streamAck: Evidence = { kind: "stream-ack" };
 const unsent: Evidence = { kind: "unsent" };
 const timeUp: Evidence = { kind: "timeout" };
 
-describe("the verdict on a probed member", () => {
+describe("the probe verdict", () => {
   it.each<[string, readonly Evidence[]]>([
     ["nothing was heard yet", []],
     ["only nacks came", [nack, nack, nack]],
     ["a stream was answered, but packets may still be", [streamAck]],
-  ])("is open while %s", (_, evidence) => {
+  ])("a probe stays undecided while %s", (_, evidence) => {
     expect(decideProbe(evidence, 3)).toEqual({ kind: "open" });
   });
 
   it.each<[string, readonly Evidence[]]>([
     ["at once", [ack]],
     ["after a nack", [nack, ack]],
-  ])("is alive, and good for this node's health, with an ack %s", (_, evidence) => {
+  ])("an ack that arrives %s marks the probed member alive and improves the local health score", (_, evidence) => {
     expect(decideProbe(evidence, 3)).toEqual({ kind: "alive", by: "packet", healthDelta: -1 });
   });
 
-  it("is alive by a stream when the time is up", () => {
+  it("a probe that times out with only a TCP ack counts the member as alive", () => {
     expect(decideProbe([streamAck, timeUp], 3)).toEqual({ kind: "alive", by: "stream", healthDelta: -1 });
   });
 
-  it("says nothing of this node's health where its ping did not leave", () => {
+  it("a probe whose ping could not be sent leaves the local health score unchanged", () => {
     expect(decideProbe([unsent, ack], 3)).toEqual({ kind: "alive", by: "packet", healthDelta: 0 });
   });
 
@@ -38,8 +38,11 @@ describe("the verdict on a probed member", () => {
     [3, 5, 0],
     [0, 0, 1],
     [0, 2, 1],
-  ])("is suspect when the time is up; of %i nacks expected %i came: health %i", (expected, came, healthDelta) => {
-    const evidence = [...new Array<Evidence>(came).fill(nack), timeUp];
-    expect(decideProbe(evidence, expected)).toEqual({ kind: "suspect", healthDelta });
-  });
+  ])(
+    "a timed-out probe that expected %i nacks and got %i suspects the member and adds %i to the health score",
+    (expected, came, healthDelta) => {
+      const evidence = [...new Array<Evidence>(came).fill(nack), timeUp];
+      expect(decideProbe(evidence, expected)).toEqual({ kind: "suspect", healthDelta });
+    },
+  );
 });

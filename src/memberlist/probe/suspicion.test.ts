@@ -21,7 +21,7 @@ function suspect(changes: { wanted?: number; minMs?: number; maxMs?: number } = 
 }
 
 describe("a suspicion", () => {
-  test("lasts the longest time while nobody confirms it", () => {
+  test("an unconfirmed suspicion expires after the maximum timeout", () => {
     const { network, expiries } = suspect();
     network.run(29_999);
     expect(expiries).toEqual([]);
@@ -29,7 +29,7 @@ describe("a suspicion", () => {
     expect(expiries).toEqual([{ atMs: 30_000, confirmations: 0 }]);
   });
 
-  test("lasts the shortest time where no confirmations are to be expected", () => {
+  test("a suspicion that expects no confirmations expires after the minimum timeout", () => {
     const { network, expiries } = suspect({ wanted: 0 });
     network.run(60_000);
     expect(expiries).toEqual([{ atMs: 2_000, confirmations: 0 }]);
@@ -43,14 +43,14 @@ describe("a suspicion", () => {
     [["first", "first"], 30_000, 0],
     [["a", "first", "b", "a"], 7_810, 2],
     [["a", "b", "c", "d", "e"], 2_000, 3],
-  ])("confirmed at once by %j lasts %i ms", (names, atMs, confirmations) => {
+  ])("a suspicion that is confirmed at once by %j expires after %i ms", (names, atMs, confirmations) => {
     const { network, suspicion, expiries } = suspect();
     for (const name of names) suspicion.confirm(name);
     network.run(60_000);
     expect(expiries).toEqual([{ atMs, confirmations }]);
   });
 
-  test("counts its time from its start, not from the confirmation", () => {
+  test("a suspicion's timeout counts from its start, not from the confirmation", () => {
     const { network, suspicion, expiries } = suspect();
     network.run(5_000);
     suspicion.confirm("a");
@@ -58,7 +58,7 @@ describe("a suspicion", () => {
     expect(expiries).toEqual([{ atMs: 16_000, confirmations: 1 }]);
   });
 
-  test("expires soon, but never within the call, when a confirmation comes later than the time it leaves", () => {
+  test("a suspicion confirmed after its shortened timeout expires at once, but asynchronously", () => {
     const { network, suspicion, expiries } = suspect();
     network.run(20_000);
     expect(suspicion.confirm("a")).toBe(true);
@@ -67,7 +67,7 @@ describe("a suspicion", () => {
     expect(expiries).toEqual([{ atMs: 20_000, confirmations: 1 }]);
   });
 
-  test("says whether a confirmation is news", () => {
+  test("a suspicion accepts a confirmation only from a new member, up to the expected number", () => {
     const { suspicion } = suspect();
     expect(["first", "a", "a", "b", "c", "d"].map((name) => suspicion.confirm(name))).toEqual([
       false,
@@ -79,7 +79,7 @@ describe("a suspicion", () => {
     ]);
   });
 
-  test("never expires once it is cancelled, and takes no more confirmations", () => {
+  test("a cancelled suspicion never expires and accepts no confirmations", () => {
     const { network, suspicion, expiries } = suspect();
     suspicion.confirm("a");
     suspicion.cancel();
@@ -88,7 +88,7 @@ describe("a suspicion", () => {
     expect(expiries).toEqual([]);
   });
 
-  test("takes no confirmation once it expired", () => {
+  test("an expired suspicion accepts no confirmations", () => {
     const { network, suspicion, expiries } = suspect();
     network.run(60_000);
     expect(suspicion.confirm("a")).toBe(false);
@@ -96,7 +96,7 @@ describe("a suspicion", () => {
     expect(expiries).toHaveLength(1);
   });
 
-  test("keeps who accuses the member, and since when", () => {
+  test("a suspicion records each accusing member and the time of its first accusation", () => {
     const { network, suspicion } = suspect();
     network.run(100);
     suspicion.confirm("a");

@@ -16,11 +16,11 @@ describe("a join address", () => {
     ["fe80::1:7000", "", "fe80::1:7000", 7946],
     ["web-1/[fe80::1]:7000", "web-1", "fe80::1", 7000],
     ["[10.0.0.1]:7000", "", "10.0.0.1", 7000],
-  ])("%j names node %j, host %j, port %i", (text, nodeName, host, port) => {
+  ])("the join address %j is parsed as node %j, host %j, port %i", (text, nodeName, host, port) => {
     expect(parseJoinAddress(text, 7946)).toEqual({ nodeName, host, port });
   });
 
-  test("names a service whose SRV records say where it is", () => {
+  test("a join address of the form srv:_service._tcp.domain names a DNS SRV service", () => {
     const service = "_serf._tcp.serf.default.svc.cluster.local";
     expect(parseJoinAddress(`srv:${service}`, 7946)).toEqual({ service });
     expect(parseJoinAddress("srv:7000", 7946)).toEqual({ nodeName: "", host: "srv", port: 7000 });
@@ -41,7 +41,7 @@ describe("a join address", () => {
     ["[::1", '"[::1" is neither a host name nor an IP address'],
     ["[::1]7946", '"[::1]7946" is neither a host name nor an IP address'],
     ["two words", '"two words" is neither a host name nor an IP address'],
-  ])("cannot be %j: %s", (text, problem) => {
+  ])("the join address %j is rejected: %s", (text, problem) => {
     expect(parseJoinAddress(text, 7946)).toEqual({ problem });
   });
 });

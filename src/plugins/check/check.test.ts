@@ -29,8 +29,8 @@ async function tagsAfter(bench: PluginBench, ms: number) {
   return bench.tags;
 }
 
-describe("the tag", () => {
-  test("follows the first result at once, then as many as rise and fall say", async () => {
+describe("the check plugin's tag", () => {
+  test("the check tag follows the first result at once, and later results according to rise and fall", async () => {
     const { bench, results } = benchOf([{ ...web, fall: 2, rise: 3 }], { role: "web" });
     results["web"] = { exitCode: 2, stderr: "no answer\nat all" };
     await bench.start();
@@ -46,7 +46,7 @@ describe("the tag", () => {
     expect(bench.problem).toBe("web is down: no result in 3000 ms");
   });
 
-  test("can be the role itself, and no other tag is touched", async () => {
+  test("a check can set and remove the role tag without changing other tags", async () => {
     const { bench, results } = benchOf([{ ...web, tag: "role=web", rise: 1 }], { role: "web", zone: "a" });
     await bench.start();
     expect(bench.tags).toEqual({ role: "web", zone: "a" });
@@ -56,14 +56,14 @@ describe("the tag", () => {
     expect(await tagsAfter(bench, 1000)).toEqual({ role: "web", zone: "a" });
   });
 
-  test("of several checks is up if all are; each service can have its own", async () => {
+  test("a tag shared by several checks is down if one fails, and a check can have its own tag", async () => {
     const { bench, results } = benchOf([web, { ...web, command: "disk" }, { ...web, command: "api", tag: "api" }]);
     results["disk"] = { exitCode: 2 };
     await bench.start();
     expect(bench.tags).toEqual({ check: "down", api: "up" });
   });
 
-  test("stays when the plugin stops, and counts as healthy when it is removed", async () => {
+  test("check tags stay when the plugin stops, and are reset to healthy when it is removed", async () => {
     const checks = [web, { ...web, command: "api", tag: "role=api" }, { ...web, command: "db", tag: "db" }];
     for (const [ending, left] of [
       ["stopped", { check: "down", db: "down" }],
@@ -77,7 +77,7 @@ describe("the tag", () => {
     }
   });
 
-  test("of former options does not keep the node out", async () => {
+  test("the check plugin removes a stale check tag left by earlier options", async () => {
     const { bench } = benchOf([{ ...web, tag: "role=web" }], { check: "down" });
     await bench.start();
     expect(bench.tags).toEqual({ role: "web" });
@@ -90,11 +90,11 @@ test.each([
   [{ tcp: "5432" }, "port 5432"],
   [{ tls: "shop.example:443" }, "shop.example:443"],
   [{ command: "test -e :80" }, "test -e :80"],
-])("the check %j without a name is called %s", (check, name) => {
+])("the unnamed check %j is called %s", (check, name) => {
   expect(describeTarget(resolveOptions(checkFields, check))).toBe(name);
 });
 
-test("a warning of a Nagios plugin passes, is shown, and is told once", async () => {
+test("a Nagios warning passes the check, appears in the status, and is reported once", async () => {
   const { bench, results } = benchOf([{ ...web, nagios: true }]);
   results["web"] = { exitCode: 1, stdout: "WARNING - load 5.1 | load1=5.1;4;8" };
   await bench.start();
@@ -119,7 +119,7 @@ test("a warning of a Nagios plugin passes, is shown, and is told once", async ()
   );
 });
 
-test("a service that flaps stays out although its checks pass, and status says how long", async () => {
+test("a flapping service stays down although its checks pass, and the status shows for how long", async () => {
   const { bench, results } = benchOf([{ ...web, rise: 1 }]);
   await bench.start();
   for (let count = 0; count < 4; count++) {
@@ -134,7 +134,7 @@ test("a service that flaps stays out although its checks pass, and status says h
   expect(text).toMatch(/^web {4}up {5}0s {3}check=down {2}exit code 0 \(flapped: back in (10m0s|9m5\ds)\)$/m);
 });
 
-test("a tag that cannot be set is shown and tried again, but not one that only spreads slowly", async () => {
+test("the check plugin reports and retries a failed tag update, but not one that only timed out", async () => {
   const timers = new BenchTimers();
   const errors = [new SerfError("STATE_FILE_FAILED", "disk full"), new SerfError("TIMEOUT", "slow")];
   const problems: (string | undefined)[] = [];
@@ -159,7 +159,7 @@ test("a tag that cannot be set is shown and tried again, but not one that only s
   expect(problems).toEqual(["cannot set the tags of this node: disk full", undefined, undefined]);
 });
 
-test("restarts during maintenance are no flapping, and its end runs the checks at once", async () => {
+test("restarts during maintenance do not count as flapping, and checks run at once when it ends", async () => {
   const { bench, results } = benchOf([{ ...web, interval: "1h", rise: 1 }]);
   await bench.start();
   for (let deploy = 0; deploy < 6; deploy++) {
@@ -173,7 +173,7 @@ test("restarts during maintenance are no flapping, and its end runs the checks a
   }
 });
 
-test("the status shows the end of a failed command's output", async () => {
+test("the check status shows the end of a failed command's output", async () => {
   const { bench, results } = benchOf([web]);
   results["web"] = { exitCode: 1, stderr: `Traceback\n${"  at\n".repeat(5_000)}KeyError: \x1b[2J` };
   await bench.start();

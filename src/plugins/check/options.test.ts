@@ -30,6 +30,6 @@ test.each([
     },
     '"role=web" and "role=db" set the same tag',
   ],
-])("options %j of check are refused", (fileOptions, problem) => {
+])("the check plugin rejects the options %j", (fileOptions, problem) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
 });

@@ -3,17 +3,17 @@ import { readServiceTag, ServiceTag } from "./service-tag.ts";
 
 const minuteMs = 60_000;
 
-describe("the tag of a service", () => {
-  test("is a word with two values, or a value that is set and removed", () => {
+describe("service tags", () => {
+  test("a service tag is either NAME, which is up or down, or NAME=VALUE, which is set or removed", () => {
     expect(readServiceTag("web")).toEqual({ key: "web", up: "up", down: "down" });
     expect(readServiceTag("role=web")).toEqual({ key: "role", up: "web", down: undefined });
   });
 
-  test.each(["", "=web", "role=", "a b", " web"])("is not %j", (text) => {
+  test.each(["", "=web", "role=", "a b", " web"])("%j is not a valid service tag", (text) => {
     expect(readServiceTag(text)).toEqual({ problem: `must be NAME or NAME=VALUE, is ${JSON.stringify(text)}` });
   });
 
-  test("is up if all checks are, and unknown as long as one may still fail", () => {
+  test("a service tag is up if all checks are up, and unknown while a result is pending", () => {
     const checks: { isUp: boolean | undefined }[] = [{ isUp: true }, { isUp: undefined }];
     const tag = new ServiceTag("web", checks);
     const resultOf = (...results: (boolean | undefined)[]) => {
@@ -29,7 +29,7 @@ describe("the tag of a service", () => {
     ]);
   });
 
-  test("goes down at once each time, and from the fourth return on comes back every ten minutes", () => {
+  test("a flapping service tag goes down at once, and after three returns comes back every ten minutes", () => {
     const check = { isUp: true };
     const tag = new ServiceTag("web", [check]);
     const returns: number[] = [];
@@ -51,7 +51,7 @@ describe("the tag of a service", () => {
     expect(mostInAnHour).toBe(17);
   });
 
-  test("comes back without a wait after an hour of rest", () => {
+  test("a service tag comes back without delay after an hour without flapping", () => {
     const check = { isUp: true };
     const tag = new ServiceTag("web", [check]);
     const flapAt = (atMs: number) => {

@@ -9,7 +9,7 @@ function limiterOf(perSecond: number) {
   return { clock, allowed };
 }
 
-test("a network has its share a second, which neighbours take from the same", () => {
+test("the DNS rate limit per second is shared by all addresses of a subnet", () => {
   const { clock, allowed } = limiterOf(10);
   expect(allowed("10.0.0.1", 8)).toBe(8);
   expect(allowed("10.0.0.200", 8)).toBe(2);
@@ -22,13 +22,13 @@ test("a network has its share a second, which neighbours take from the same", ()
   expect(allowed("10.0.0.1", 20)).toBe(10);
 });
 
-test("loopback is not counted, and 0 is no limit", () => {
+test("the DNS rate limit exempts loopback addresses, and 0 disables it", () => {
   expect(limiterOf(1).allowed("127.0.0.1", 100)).toBe(100);
   expect(limiterOf(1).allowed("::1", 100)).toBe(100);
   expect(limiterOf(0).allowed("10.0.0.1", 100)).toBe(100);
 });
 
-test("forged sources without end take no memory and no more than one share", () => {
+test("source networks beyond the first 10,000 share a single DNS rate limit", () => {
   const { clock, allowed } = limiterOf(10);
   let beyond = 0;
   for (let index = 0; index < 30_000; index++) {

@@ -60,7 +60,7 @@ function outcomeOf(bytes: Uint8Array): string {
 const option = Buffer.from("0000290200000000000000", "hex");
 const many = Buffer.concat([question, ...Array.from({ length: 2 }, () => option)]);
 
-describe("a message", () => {
+describe("malformed DNS messages", () => {
   test.each<[string, Uint8Array, string]>([
     ["shorter than a header", question.subarray(0, 11), "dropped"],
     ["that is an answer itself", changed((bytes) => bytes.writeUInt8(0x80, 2)), "dropped"],
@@ -78,17 +78,17 @@ describe("a message", () => {
     ["with two options of EDNS", many.fill(2, 11, 12), "FORMERR QUERY 1"],
     ["longer than any question", Buffer.concat([question, Buffer.alloc(requestBytesMax)]), "FORMERR QUERY 0"],
     ["as it should be", question, "NOERROR QUERY 1"],
-  ])("%s", (_, bytes, outcome) => {
+  ])("the DNS server gives the expected response code, or none, for a message %s", (_, bytes, outcome) => {
     expect(outcomeOf(bytes)).toBe(outcome);
   });
 
-  test("from a network that is not served is refused", () => {
+  test("a DNS query from a network that is not served is refused", () => {
     const answer = decode(answerTo(question, true, "8.8.8.8")!) as ReturnType<typeof decode> & { rcode: string };
     expect([answer.rcode, answer.answers]).toEqual(["REFUSED", []]);
   });
 });
 
-test("questions beyond the rate are told to come by TCP, every other time, and not answered else", () => {
+test("UDP queries over the DNS rate limit are alternately dropped and truncated, and TCP is answered", () => {
   const limited = new NameServer({
     zone: () => zone,
     clients: networks,
@@ -144,7 +144,7 @@ const anyQuestion = fc
     return bytes;
   });
 
-describe("all bytes", () => {
+describe("random DNS input", () => {
   const check = (bytes: Uint8Array, isUdp: boolean): void => {
     const answer = answerTo(bytes, isUdp);
     if (answer === undefined) return;
@@ -157,11 +157,11 @@ describe("all bytes", () => {
     expect(repeated.equals(request.question.bytes)).toBe(true);
   };
 
-  test("are answered by a message that can be read, or not at all", () => {
+  test("random bytes get a valid DNS response or none", () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), check), { numRuns: 2000 });
   });
 
-  test("that begin like a question are answered so, too", () => {
+  test("random DNS queries with corrupted bytes get a valid response or none", () => {
     fc.assert(fc.property(anyQuestion, fc.boolean(), check), { numRuns: 4000 });
   });
 });

@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import { expect, test } from "vitest";
 import { parseResolverFile, parseServer, Resolvers } from "./resolvers.ts";
 
-test("the name servers of a host are those of its file, in their order, eight at most", () => {
+test("the DNS plugin reads at most eight name servers from the resolver file, in order", () => {
   const text =
     "# nameserver 1.1.1.1\nsearch lan\nnameserver 10.0.0.2\n nameserver\tfd00::2 \nnameserver lan\noptions edns0\n";
   expect(parseResolverFile(text)).toEqual([
@@ -19,11 +19,11 @@ test.each([
   ["::1", { address: "::1", port: 53 }],
   ["[::1]:5353", { address: "::1", port: 5353 }],
   ["localhost", undefined],
-])("%s is a server", (text, server) => {
+])("the name server %s is accepted only if it is an IP address with an optional port", (text, server) => {
   expect(parseServer(text, 53)).toEqual(server);
 });
 
-test("a server never asks itself, by whichever of its addresses", async () => {
+test("the DNS plugin excludes all of its own addresses from its resolvers", async () => {
   const addresses = Object.values(networkInterfaces()).flatMap((entries) =>
     (entries ?? []).map(({ address }) => address),
   );

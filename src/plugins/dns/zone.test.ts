@@ -81,7 +81,7 @@ function dataOf(record: Answer): string {
   return "data" in record && typeof record.data === "string" ? record.data : record.type;
 }
 
-describe("names of members", () => {
+describe("DNS names of members", () => {
   test.each([
     ["web1.node.serf", "A", ["10.0.0.1"]],
     ["db.node.serf", "AAAA", ["fd00::3"]],
@@ -98,20 +98,20 @@ describe("names of members", () => {
     ["serf", "NS", ["web1.node.serf"]],
     ["serf", "SOA", ["SOA"]],
     ["web1.node.serf", "ANY", ["HINFO"]],
-  ])("%s %s", (name, type, records) => {
+  ])("the DNS zone answers %s %s authoritatively with the expected records", (name, type, records) => {
     const answer = ask(name, type);
     expect([answer.rcode, answer.records]).toEqual(["NOERROR", records]);
     expect(answer.message).toMatchObject({ flag_aa: true, flag_rd: true, flag_ra: false, flag_tc: false });
   });
 
-  test("are found in any case, and the question comes back letter by letter", () => {
+  test("DNS names are case-insensitive, and the response keeps the case of the question", () => {
     const { message, records } = ask("wEb1.NODE.sErF", "A");
     expect(records).toEqual(["10.0.0.1"]);
     expect(message?.questions?.[0]?.name).toBe("wEb1.NODE.sErF");
     expect(message?.answers?.[0]?.name).toBe("wEb1.NODE.sErF");
   });
 
-  test("bring the addresses that are asked for next", () => {
+  test("SRV and NS answers include the addresses of their targets as additional records", () => {
     expect(ask("web.role.serf", "SRV").extra).toEqual(["web1.node.serf 10.0.0.1", "web2.node.serf 10.0.0.2"]);
     expect(ask("serf", "NS").extra).toEqual(["web1.node.serf 10.0.0.1"]);
   });
@@ -125,7 +125,7 @@ describe("names of members", () => {
     "x.serf",
     "_tcp.x.role.serf",
     "_x._tcp.db.role.serf",
-  ])("do not exist where no live member has them: %s", (name) => {
+  ])("the DNS name %s, which no live member has, gets NXDOMAIN", (name) => {
     for (const type of ["A", "SRV", "ANY"]) {
       const { rcode, records, authority } = ask(name, type);
       expect([rcode, records, authority]).toEqual(["NXDOMAIN", [], ["serf SOA"]]);
@@ -143,12 +143,12 @@ describe("names of members", () => {
     ["_http._tcp.web.role.serf", "A", "serf"],
     ["serf", "A", "serf"],
     ["1.0.0.10.in-addr.arpa", "A", "1.0.0.10.in-addr.arpa"],
-  ])("exist without records of a type: %s %s", (name, type, apex) => {
+  ])("the DNS query %s %s gets an empty NOERROR answer, because the name has no such record", (name, type, apex) => {
     const { rcode, records, authority, message } = ask(name, type);
     expect([rcode, records, authority, message?.flag_aa]).toEqual(["NOERROR", [], [`${apex} SOA`], true]);
   });
 
-  test("that are not the zone's are refused, or asked of others who are asked to recurse", () => {
+  test("DNS names outside the zone are refused, or forwarded if forwarding is on", () => {
     for (const name of ["example.com", "notserf", "9.0.0.10.in-addr.arpa", "."]) {
       expect(ask(name, "A").rcode).toBe("REFUSED");
       expect(ask(name, "A", { forwards: true }).rcode).toBe("forwarded");
@@ -157,18 +157,18 @@ describe("names of members", () => {
     expect(ask("example.com", "AXFR", { forwards: true }).rcode).toBe("REFUSED");
   });
 
-  test("are not transferred, and there is one class", () => {
+  test("the DNS server refuses zone transfers and the CH class", () => {
     expect(ask("serf", "AXFR").rcode).toBe("REFUSED");
     expect(ask("serf", "A", { class: "CH" }).rcode).toBe("REFUSED");
   });
 
-  test("share an address without saying it twice, and both are told of it", () => {
+  test("members that share an address give one A record and a PTR record each", () => {
     const zone = zoneOf(member("a", "127.0.0.1", { role: "x" }), member("b", "127.0.0.1", { role: "x" }));
     expect(ask("x.role.serf", "A", { zone }).records).toEqual(["127.0.0.1"]);
     expect(ask("1.0.0.127.in-addr.arpa", "PTR", { zone }).records).toEqual(["a.node.serf", "b.node.serf"]);
   });
 
-  test("of a node whose own checks fail are its name alone, and the tag that says so", () => {
+  test("a member whose check fails resolves only by its node name and its check tag", () => {
     const sick = member("sick", "10.0.0.7", { role: "web", check: "down" });
     const zone = zoneOf(web1, sick);
     const records = (name: string) => ask(name, "A", { zone }).records;
@@ -176,20 +176,20 @@ describe("names of members", () => {
     expect(["sick.node.serf", "down.check.tag.serf"].map(records)).toEqual(Array(2).fill(["10.0.0.7"]));
   });
 
-  test("come in an order that is drawn", () => {
+  test("DNS records are returned in random order", () => {
     const seen = new Set<string>();
     for (let run = 0; run < 50; run++) seen.add(ask("web.role.serf", "A", { random: Math.random }).records.join(" "));
     expect(seen.size).toBe(2);
   });
 });
 
-describe("what DNS cannot say", () => {
+describe("names that are not valid in DNS", () => {
   test.each([
     ["a label of more than 63 bytes", "x".repeat(64)],
     ["an empty label", "a..b"],
     ["a line feed", "a\nb"],
     ["more than there is room for", "x.".repeat(99).slice(0, -1)],
-  ])("%s is named by its hash", (_, value) => {
+  ])("a name or tag with %s is published in DNS under its hash", (_, value) => {
     const hash = `serf-${createHash("sha256").update(value).digest("hex").slice(0, 16)}`;
     const zone = zoneOf(member(value, "10.0.0.7", { key: value, role: value }));
     for (const name of [`${hash}.node.serf`, `${hash}.key.tag.serf`, `${hash}.role.serf`])
@@ -197,7 +197,7 @@ describe("what DNS cannot say", () => {
     expect(ask("7.0.0.10.in-addr.arpa", "PTR", { zone }).records).toEqual([`${hash}.node.serf`]);
   });
 
-  test("everything else is said, whatever bytes it has", () => {
+  test("names and tags with umlauts, spaces, quotes or backslashes resolve in DNS", () => {
     const zone = zoneOf(member("größe", "10.0.0.7", { note: 'a "b" \\c' }));
     expect(ask("größe.node.serf", "A", { zone }).records).toEqual(["10.0.0.7"]);
     expect(ask('a "b" \\c.note.tag.serf', "A", { zone }).records).toEqual(["10.0.0.7"]);
@@ -210,7 +210,7 @@ describe("what DNS cannot say", () => {
     ["MÜLLER.Zürich", "xn--mller-kva.xn--zrich-kva"],
     ["東京", "xn--1lqs71d"],
     ["１２", "12"],
-  ])("beyond ASCII, %s is found by that and by %s, and is said as the latter", (name, ascii) => {
+  ])("the non-ASCII name %s also resolves as %s, and DNS answers use that ASCII form", (name, ascii) => {
     const zone = zoneOf(member(name, "10.0.0.7", { role: name, port: "80", [name]: name }));
     for (const spelling of [name, name.toLowerCase(), ascii, ascii.toUpperCase()]) {
       for (const kind of ["node", "role", `${spelling}.tag`, "tag"])
@@ -222,14 +222,14 @@ describe("what DNS cannot say", () => {
   });
 
   test.each(["ö ä", "ö/x", "ö%41", "a。b", "\ufffdö", "é".repeat(31), `${"ö.".repeat(50)}ö`])(
-    "beyond ASCII, %s is found as it is",
+    "the non-ASCII name %s resolves in DNS exactly as it is written",
     (name) => {
       const zone = zoneOf(member(name, "10.0.0.7"));
       expect(ask(`${name}.node.serf`, "A", { zone }).records).toEqual(["10.0.0.7"]);
     },
   );
 
-  test("an empty value is found by its key, and a long tag goes on in the next string", () => {
+  test("an empty tag resolves by its key, and a long tag is split into several TXT strings", () => {
     const zone = zoneOf(member("a", "10.0.0.7", { ready: "", long: "x".repeat(300) }));
     expect(ask("ready.tag.serf", "A", { zone }).records).toEqual(["10.0.0.7"]);
     expect(ask("a.node.serf", "TXT", { zone }).records).toEqual([
@@ -239,7 +239,7 @@ describe("what DNS cannot say", () => {
   });
 });
 
-describe("answers that are too long", () => {
+describe("long DNS answers", () => {
   const crowd = Array.from({ length: 5000 }, (_, index) =>
     member(`web-${index}`, `10.1.${index >> 8}.${index & 255}`, { role: "web", port: "80" }),
   );
@@ -250,7 +250,7 @@ describe("answers that are too long", () => {
     ["what the asker takes", { edns: { size: 1000 } }, 1000],
     ["what we send at most", { edns: { size: 4096 } }, 1232],
     ["512 bytes for who says less", { edns: { size: 100 } }, 512],
-  ])("over UDP end at %s, and say so", (_, options, limit) => {
+  ])("a long DNS answer over UDP is truncated to %s, with the TC flag set", (_, options, limit) => {
     const { bytes, records, message } = ask("web.role.serf", "A", { zone, ...options });
     expect(message?.flag_tc).toBe(true);
     expect(bytes).toBeLessThanOrEqual(limit);
@@ -259,7 +259,7 @@ describe("answers that are too long", () => {
     expect(records.length).toBeGreaterThanOrEqual(Math.floor((limit - 60) / 16));
   });
 
-  test("over TCP are as many as 64 KiB hold", () => {
+  test("a long DNS answer over TCP holds as many records as fit into 64 KiB", () => {
     const { bytes, records, message } = ask("web.role.serf", "A", { zone, isUdp: false });
     expect(message?.flag_tc).toBe(false);
     expect(bytes).toBeGreaterThan(65_500);
@@ -267,7 +267,7 @@ describe("answers that are too long", () => {
     expect(records.length).toBeGreaterThan(4000);
   });
 
-  test("come late, because each name is written once", () => {
+  test("DNS answers use name compression, so each name is written once", () => {
     const small = zoneOf(...crowd.slice(0, 10));
     const { raw, records, extra } = ask("web.role.serf", "SRV", { zone: small, edns: { size: 1232 } });
     expect([records.length, extra.length]).toEqual([10, 10]);
@@ -278,7 +278,7 @@ describe("answers that are too long", () => {
     expect(reverse.raw.toString("latin1").split("node")).toHaveLength(2);
   });
 
-  test("leave out first what may be asked for", () => {
+  test("a DNS answer that is too long drops additional records first", () => {
     const small = zoneOf(...crowd.slice(0, 10));
     const { extra, message, records } = ask("web.role.serf", "SRV", { zone: small });
     expect([message?.flag_tc, records.length]).toEqual([false, 10]);
@@ -287,14 +287,14 @@ describe("answers that are too long", () => {
 });
 
 describe("EDNS", () => {
-  test("is answered by those who are asked with it, with the DO bit as it came", () => {
+  test("a DNS response has an EDNS record only if the query has one, and echoes the DO bit", () => {
     expect(ask("serf", "SOA").message?.additionals).toEqual([]);
     const options = { edns: { size: 1232, dnssecOk: true } };
     const [option] = ask("serf", "SOA", options).message?.additionals ?? [];
     expect(option).toMatchObject({ type: "OPT", udpPayloadSize: 1232, ednsVersion: 0, flag_do: true });
   });
 
-  test("of a version that is not known is refused", () => {
+  test("a DNS query with an unknown EDNS version gets BADVERS", () => {
     const { message, records } = ask("web1.node.serf", "A", { edns: { size: 1232, version: 1 } });
     const [option] = message?.additionals ?? [];
     // BADVERS is 16, and its upper bits are in the EDNS record.
@@ -302,7 +302,7 @@ describe("EDNS", () => {
   });
 });
 
-test("the zone as a master file has every name", () => {
+test("the zone's master file contains every DNS name", () => {
   const zone = zoneOf(web1, member("odd", "10.0.0.3", { note: 'say "hi"' }));
   const file = writeMasterFile(zone);
   expect(file.replaceAll("\t", " ").split("\n")).toEqual([
@@ -342,7 +342,7 @@ test("the zone as a master file has every name", () => {
   ]);
 });
 
-test("the name of a service gives its available instances, and never the port of another", () => {
+test("a service's DNS name returns its available instances, and never the port of another service", () => {
   const zone = zoneOf(
     member("a", "10.0.0.1", { "svc.api": "9000:up", "svc.web": "80", port: "80" }),
     member("b", "fd00::2", { "svc.api": "9001" }),

@@ -12,8 +12,8 @@ backend web
 backend empty
 `;
 
-describe("readConfig", () => {
-  test("divides a file into its servers and the rest", () => {
+describe("HAProxy configuration parsing", () => {
+  test("readConfig splits an HAProxy configuration into its servers and the remaining text", () => {
     const { rest, servers, backends } = readConfig(text);
     expect(rest).not.toContain("server web");
     expect(rest).toContain("balance roundrobin");
@@ -39,17 +39,17 @@ describe("readConfig", () => {
     ["a variable", "server web1 10.0.0.1:80 maxconn $MAX"],
     ["a comment", "server web1 10.0.0.1:80 # the first"],
     ["a name that is none", "server web;1 10.0.0.1:80"],
-  ])("leaves a server with %s to the rest, since no socket could be told it", (_what, line) => {
+  ])("an HAProxy server line with %s is not managed through the runtime socket", (_what, line) => {
     const { rest, servers } = readConfig(`backend web\n  ${line}\n`);
     expect(servers.size).toBe(0);
     expect(rest).toContain(line);
   });
 
-  test("takes comments and empty lines for nothing", () => {
+  test("readConfig ignores comments and empty lines in an HAProxy configuration", () => {
     expect(readConfig("# two of three\nbackend web\n\n  # more\n")).toEqual(readConfig("backend web"));
   });
 
-  test("takes server lines outside of backends, and second ones of a name, for the rest", () => {
+  test("HAProxy server lines outside a backend or with a duplicate name are not managed", () => {
     const { servers, rest } = readConfig(
       "peers p\n  server p1 10.0.0.9:1024\nlisten web\n  server a 10.0.0.1:80\n  server a 10.0.0.2:80\n",
     );
@@ -64,7 +64,7 @@ describe("default-server", () => {
     Object.fromEntries([...readConfig(text, base).servers].map(([key, server]) => [key, server.settings]));
   const web = "backend web\n server a 10.0.0.1:80 check";
 
-  test("goes before the settings of each server that follows, from the last section defaults", () => {
+  test("default-server settings apply to the servers that follow, and come from the last defaults section", () => {
     const base =
       "defaults\n default-server inter 9s\ndefaults\n default-server inter 1s\n default-server send-proxy\nglobal";
     expect(settings(web, base)).toEqual({ "web/a": "inter 1s send-proxy check" });
@@ -73,7 +73,7 @@ describe("default-server", () => {
     expect(readConfig(own).servers.get("web/b")?.weight).toBe(7);
   });
 
-  test("comes from the section that is named", () => {
+  test("default-server settings come from the defaults section that the backend names", () => {
     const base =
       "defaults tls\n default-server ssl\ndefaults fast from tls\n default-server inter 1s\ndefaults\n mode http";
     expect(settings(web, base)).toEqual({ "web/a": "check" });
@@ -81,7 +81,7 @@ describe("default-server", () => {
     expect(settings(web.replace("web", "web from fast"), base)).toEqual({ "web/a": "ssl inter 1s check" });
   });
 
-  test("that a socket could not be told literally leaves the servers to the rest", () => {
+  test("HAProxy servers are not managed through the socket if their default-server line has quotes", () => {
     expect(readConfig(web, 'defaults\n default-server sni str("a b")').servers.size).toBe(0);
   });
 });

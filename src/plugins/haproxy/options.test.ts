@@ -28,11 +28,11 @@ test.each([
   [{ bind: ["*:80"], template: "own.hbs" }, "files need absolute paths"],
   [{ bind: ["*:80"], name: "a b" }, "letters, digits"],
   [{ bind: ["*:80"], check_path: "/x\n" }, "must be one line"],
-])("refuses %j", (fileOptions, problem) => {
+])("the HAProxy plugin rejects the options %j", (fileOptions, problem) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
 });
 
-test("backends alone are enough where other files have the rest", () => {
+test("the HAProxy plugin needs no bind option if base_config is set", () => {
   expect(() => createPluginBench(plugin, { fileOptions: { base_config: ["/etc/haproxy/haproxy.cfg"] } })).not.toThrow();
 });
 
@@ -40,6 +40,6 @@ test.each([
   ["/health", "/health"],
   ['/a#b?c="d"', '/a\\#b?c=\\"d\\"'],
   ["/health HTTP/1.1\\r\\nHost:\\ www", "/health HTTP/1.1\\r\\nHost:\\ www"],
-])("asks for the path %s, with version and headers in HAProxy's words", (checkPath, expected) => {
+])("the check path %s is escaped for HAProxy, and keeps any HTTP version and headers", (checkPath, expected) => {
   expect(templatePools(resolveOptions(haproxyOptions, { checkPath }), "web")[0]?.checkRequest).toBe(expected);
 });

@@ -59,8 +59,8 @@ async function drained() {
   return { worker, roster };
 }
 
-describe("Roster", () => {
-  test("adds, moves and weighs servers, and tells nothing that is so already", async () => {
+describe("HAProxy roster", () => {
+  test("the roster adds HAProxy servers and changes addresses and weights, without redundant commands", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 0", "web b 10.0.0.2 80 1 0");
     const before = config("a 10.0.0.1:80", "b 10.0.0.2:80");
     const wanted = config("a 10.0.0.9:81 weight 5", "b 10.0.0.2:80", "c [fd00::3]:80 check inter 2s");
@@ -72,14 +72,14 @@ describe("Roster", () => {
     ]);
   });
 
-  test("leaves a server alone that an operator has taken out of service", async () => {
+  test("the roster leaves an HAProxy server alone that an operator has taken out of service", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 1");
     const same = config("a 10.0.0.1:80");
     expect(await worker.roster().bring(same, same)).toEqual({ kind: "done" });
     expect(worker.told).toEqual([]);
   });
 
-  test("drains what is wanted no more, and deletes it when its last connection has ended", async () => {
+  test("the roster drains a removed HAProxy server and deletes it after its last connection closes", async () => {
     const { worker, roster } = await drained();
     await roster.sweep(departures("left"));
     expect(worker.told).toEqual([takeOut]);
@@ -95,14 +95,17 @@ describe("Roster", () => {
     ["has failed and is silent", departures("failed"), true],
     ["has failed, but its service answers", departures("failed", true), false],
     ["is alive", departures("alive"), false],
-  ])("decides about open connections after the time to drain, if their member %s", async (_, member, closes) => {
-    const { worker, roster } = await drained();
-    worker.nowMs = 100 * drainMs;
-    await roster.sweep(member);
-    expect(worker.told.includes("shutdown sessions server web/a")).toBe(closes);
-  });
+  ])(
+    "after the drain time, the roster decides whether to close the connections of a member that %s",
+    async (_, member, closes) => {
+      const { worker, roster } = await drained();
+      worker.nowMs = 100 * drainMs;
+      await roster.sweep(member);
+      expect(worker.told.includes("shutdown sessions server web/a")).toBe(closes);
+    },
+  );
 
-  test("gives connections the whole time to drain if their member leaves after maintenance", async () => {
+  test("HAProxy connections get the full drain time if their member leaves after maintenance", async () => {
     const { worker, roster } = await drained();
     worker.nowMs = 5 * drainMs;
     await roster.sweep(departures("alive"));
@@ -111,7 +114,7 @@ describe("Roster", () => {
     expect(worker.told).toEqual([takeOut]);
   });
 
-  test("has HAProxy reloaded if it does not delete a server, which stays drained meanwhile", async () => {
+  test("the roster keeps a server drained that HAProxy does not delete, and later requests a reload", async () => {
     const { worker, roster } = await drained();
     worker.answers = { "set server web/a state maint": "Server still has connections attached to it" };
     worker.connections = 0;
@@ -121,14 +124,17 @@ describe("Roster", () => {
     expect(await roster.sweep(departures("left"))).toMatchObject({ why: expect.stringContaining("is not deleted") });
   });
 
-  test.each([false, true])("brings a server back that was on its way out (after a restart: %s)", async (isNew) => {
-    const { worker, roster } = await drained();
-    await (isNew ? worker.roster() : roster).bring(one, config());
-    expect(worker.told.slice(1)).toEqual(["set server web/a weight 1", "set server web/a state ready"]);
-  });
+  test.each([false, true])(
+    "the roster restores a draining HAProxy server that is wanted again (after a restart: %s)",
+    async (isNew) => {
+      const { worker, roster } = await drained();
+      await (isNew ? worker.roster() : roster).bring(one, config());
+      expect(worker.told.slice(1)).toEqual(["set server web/a weight 1", "set server web/a state ready"]);
+    },
+  );
 
   test.each(["1 1", "1 8"])(
-    "changes nothing at a server that an operator holds (%s) while it is out",
+    "the roster does not change an HAProxy server that an operator took out of service (state %s)",
     async (state) => {
       const worker = new Worker(`web a 10.0.0.1 80 ${state}`);
       const roster = worker.roster();
@@ -139,7 +145,7 @@ describe("Roster", () => {
     },
   );
 
-  test("keeps an operator's weight, also through a deletion, until the configured one changes", async () => {
+  test("an operator's HAProxy weight survives a server's deletion, until the configured weight changes", async () => {
     const worker = new Worker("web a 10.0.0.1 80 7 0");
     const roster = worker.roster();
     await roster.bring(one, one);
@@ -153,13 +159,13 @@ describe("Roster", () => {
     expect(worker.told.at(-1)).toBe("set server web/a weight 2");
   });
 
-  test("brings a server back that serf-ts 0.3.0 has drained", async () => {
+  test("the roster restores an HAProxy server that serf-ts 0.3.0 drained", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 8");
     await worker.roster("none").bring(one, config());
     expect(worker.told).toEqual(["set server web/a state ready"]);
   });
 
-  test("tells its next process of an operator's drain with the weight 0, and of the weights of deleted servers", async () => {
+  test("a restarted roster remembers an operator's drain with weight 0 and the weights of deleted servers", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 0", "web b 10.0.0.2 80 7 0");
     const both = config("a 10.0.0.1:80", "b 10.0.0.2:80");
     const roster = worker.roster();
@@ -169,19 +175,19 @@ describe("Roster", () => {
     expect(worker.told.slice(1)).toEqual([expect.stringContaining("add server web/b 10.0.0.2:80 weight 7")]);
   });
 
-  test("sets an operator's state and weight again after a reload", async () => {
+  test("the roster restores an operator's server state and weight after an HAProxy reload", async () => {
     const worker = new Worker("web a 10.0.0.1 80 7 1");
     await worker.roster().reload(one, one, async () => void worker.told.push("reload"));
     expect(worker.told).toEqual(["reload", "set server web/a state maint", "set server web/a weight 7"]);
   });
 
-  test("asks for a reload if HAProxy does not add a server", async () => {
+  test("the roster requests a reload if HAProxy refuses to add a server", async () => {
     const worker = new Worker();
     worker.answers = { "add server": "unknown keyword 'x'." };
     expect(await worker.roster().bring(config("a 10.0.0.1:80"), config())).toMatchObject({ kind: "reload" });
   });
 
-  test("adds a server with the settings of default-server, which HAProxy applies to servers of its files alone", async () => {
+  test("the roster adds an HAProxy server at run time with the settings of default-server", async () => {
     const worker = new Worker();
     const base = "defaults\n default-server check send-proxy";
     await worker.roster().bring(readConfig("backend web\n server a 10.0.0.1:80 inter 1s", base), config());
@@ -190,7 +196,7 @@ describe("Roster", () => {
     ]);
   });
 
-  test("leaves servers alone that a template adds by host name or in a row", async () => {
+  test("the roster leaves HAProxy servers alone that are defined by host name or by server-template", async () => {
     const worker = new Worker("web sorry 10.0.0.7 80 1 0", "web row2 10.0.0.8 80 1 0", "web row3 10.0.0.9 80 1 0");
     const same = readConfig(
       "backend web\n server sorry sorry.example:80 backup\n server-template row 2 row.example:80",
@@ -199,7 +205,7 @@ describe("Roster", () => {
     expect(worker.told).toEqual(["set server web/row3 weight 0; set server web/row3 state drain"]);
   });
 
-  test("asks for a reload where a server has other settings", async () => {
+  test("the roster requests an HAProxy reload if a server's settings change", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 0");
     const outcome = await worker.roster().bring(config("a 10.0.0.1:80 check"), config("a 10.0.0.1:80"));
     expect(outcome).toEqual({ kind: "reload", why: "server web/a has other settings" });

@@ -10,7 +10,7 @@ const state = `1
 `;
 
 describe("readServersState", () => {
-  test("reads names, addresses, weights, and who was taken out of service", () => {
+  test("readServersState parses the name, address, weight and admin state of each HAProxy server", () => {
     expect(readServersState(state)).toEqual([
       { backend: "web", name: "a", address: "127.0.0.1", port: 18_081, weight: 10, admin: "ready" },
       { backend: "web", name: "v6", address: "::2", port: 18_090, weight: 1, admin: "drain" },
@@ -18,12 +18,12 @@ describe("readServersState", () => {
     ]);
   });
 
-  test("refuses what is no such table", () => {
+  test("readServersState throws on output that is not HAProxy's server state table", () => {
     expect(() => readServersState("Permission denied\n")).toThrow("HAProxy does not show the state of servers");
   });
 });
 
-test("connections are counted by server", () => {
+test("readConnections counts the open connections of each HAProxy server", () => {
   const text = `# bkname/svname bkid/svid addr port - purge_delay used_cur used_max need_est unsafe_nb safe_nb idle_lim idle_cur idle_per_thr[2]
 web/a 3/1 127.0.0.1 18081 - 5000 4 9 1 0 0 -1 0 0 0
 web/b 3/2 127.0.0.1 18082 - 0 0 0 0 0 0 0 0
@@ -38,7 +38,7 @@ web/b 3/2 127.0.0.1 18082 - 0 0 0 0 0 0 0 0
 });
 
 describe("readProcesses", () => {
-  test("tells the workers of the last configuration from those that end", () => {
+  test("readProcesses distinguishes current HAProxy workers from old ones", () => {
     const text = `#<PID>          <type>          <reloads>       <uptime>        <version>
 23447           master          2 [failed: 1]   0d00h00m02s     2.6.12-1+deb12u4
 # workers
@@ -50,7 +50,7 @@ describe("readProcesses", () => {
     expect(readProcesses(text)).toEqual({ pid: 23_447, reloads: 2, failed: 1, workers: [23_501] });
   });
 
-  test("knows the additional column of HAProxy 2.4", () => {
+  test("readProcesses handles the additional column of HAProxy 2.4", () => {
     const text = `#<PID>          <type>          <relative PID>  <reloads>       <uptime>        <version>
 17822           master          0               2               0d00h00m03s     2.4.0-6cbbecf09
 # workers
@@ -61,7 +61,7 @@ describe("readProcesses", () => {
     expect(readProcesses(text)).toEqual({ pid: 17_822, reloads: 2, failed: 0, workers: [] });
   });
 
-  test("knows what is no answer of a master process", () => {
+  test("readProcesses returns undefined for output that is not from an HAProxy master", () => {
     expect(readProcesses("Unknown command\n")).toBeUndefined();
   });
 });

@@ -10,7 +10,7 @@ function member(name: string, rest: Partial<PluginMember> = {}): PluginMember {
   return { name, address: "10.0.0.1", port: 7946, status: "alive", tags: {}, ...rest };
 }
 
-describe("the block", () => {
+describe("the hosts block", () => {
   test.each([
     ["an empty file", "", `${begin}\na\n${end}\n`],
     ["the end of a file", "127.0.0.1 localhost\n", `127.0.0.1 localhost\n${begin}\na\n${end}\n`],
@@ -27,13 +27,13 @@ describe("the block", () => {
       `${blockMarks("other").begin}\n${blockMarks("other").end}\n`,
       `${blockMarks("other").begin}\n${blockMarks("other").end}\n${begin}\na\n${end}\n`,
     ],
-  ])("goes to %s", (_, before, after) => {
+  ])("writing the hosts block is idempotent (target: %s)", (_, before, after) => {
     expect(withBlock(before, "hosts", ["a"])).toBe(after);
     expect(withBlock(after, "hosts", ["a"])).toBe(after);
   });
 
   test.each(["", "a\n", "a\r\n\r\n \t#\n", "\xff\xfe\0\x80\n", `${blockMarks("other").begin}\n`])(
-    "leaves %j around it as it was, in and out again",
+    "adding and removing the hosts block leaves the surrounding text %j unchanged",
     (file) => {
       const written = withBlock(file, "hosts", ["1.2.3.4 a"]);
       expect(withBlock(written, "hosts", undefined)).toBe(file);
@@ -48,14 +48,14 @@ describe("the block", () => {
     [`${begin}\n${begin}\n${end}\n`, "line 2 is a second beginning"],
     [`${begin}\n${end}\n${begin}\n${end}\n`, "line 3 is a second beginning"],
     [`${begin}\n${end}\n${end}\n`, "line 3 is an end without a beginning"],
-  ])("is refused where its marks are broken: %j", (file, message) => {
+  ])("the hosts file %j is rejected because its block markers are broken", (file, message) => {
     expect(() => withBlock(file, "hosts", [])).toThrow(message);
     expect(() => withBlock(file, "hosts", undefined)).toThrow(message);
   });
 });
 
-describe("names", () => {
-  test("are those of nodes, in the domain too, and those in tags", () => {
+describe("host names", () => {
+  test("a hosts line has the node name, the name with the domain, and the aliases from tags", () => {
     const members = [
       member("Web-1", { tags: { role: "web, www", other: "x" } }),
       member("web-2", { address: "fd00::2", tags: { role: "web" } }),
@@ -93,7 +93,7 @@ describe("names", () => {
     `${"a.".repeat(130)}b`,
     begin,
     end,
-  ])("are not %j, neither of a node nor in a tag", (name) => {
+  ])("the hosts plugin rejects %j as a node name and as an alias", (name) => {
     const members = [member(name), member("fine", { tags: { role: `${name},ok`.replaceAll("\n", "\n") } })];
     const { lines, refused } = hostLines(members, { ...rules, aliasTags: ["role"] }, "");
     // Each part of a tag's list is checked separately.
@@ -101,14 +101,14 @@ describe("names", () => {
     expect(refused.length).toBeGreaterThan(0);
   });
 
-  test("of any domain are taken if that is asked for, and those that mean something never", () => {
+  test("the hosts plugin can allow names of any domain, but never localhost", () => {
     const members = [member("github.com", { tags: { a: "localhost" } })];
     expect(hostLines(members, { ...rules, anyDomain: true, aliasTags: ["a"] }, "").lines).toEqual([
       "10.0.0.1\tgithub.com",
     ]);
   });
 
-  test("that stand elsewhere in the file are left to whoever wrote them", () => {
+  test("the hosts plugin skips names that are already defined elsewhere in the file", () => {
     const { lines, refused } = hostLines(
       [member("web"), member("db")],
       rules,
@@ -118,14 +118,14 @@ describe("names", () => {
     expect(refused).toEqual(['"web" of "web" stands elsewhere in the file']);
   });
 
-  test("of a node are not shared with one whose name differs by its case", () => {
+  test("only one of two nodes whose names differ by case gets a hosts entry", () => {
     const members = [member("WEB", { address: "6.6.6.6" }), member("web"), member("Db"), member("DB")];
     const { lines, refused } = hostLines(members, rules, "");
     expect(lines).toEqual(["10.0.0.1\tweb", "10.0.0.1\tdb"]);
     expect(refused).toEqual(["WEB", "DB"].map((name) => `"${name}" differs from another node's name only by its case`));
   });
 
-  test("of a node are not taken by another member's tag or full name", () => {
+  test("another member's alias or full name cannot take over a node's host name", () => {
     const members = [
       member("db"),
       member("db.serf", { address: "6.6.6.6" }),

@@ -26,8 +26,8 @@ const members = [
   member("db-1", { role: "db", metrics: "9187" }),
 ];
 
-describe("targets for Prometheus", () => {
-  test("have ports from the option or the tag, and labels from tags, sorted by role", () => {
+describe("Prometheus targets", () => {
+  test("Prometheus targets get ports from the option or a tag and labels from tags, sorted by role", () => {
     const { content, refused } = prometheusFile(members, prometheus);
     expect(refused).toEqual([]);
     expect(JSON.parse(content)).toEqual([
@@ -69,7 +69,7 @@ describe("targets for Prometheus", () => {
   });
 
   test.each(["", "x", "0", "65536", "80;81", "80/metrics", "-1", "1,", "9".repeat(99)])(
-    "are left out where the tag holds no port but %j",
+    "a member whose port tag is %j is omitted from the Prometheus targets",
     (metrics) => {
       const { content, refused } = prometheusFile([member("a", { metrics }), member("b")], prometheus);
       expect(JSON.parse(content)).toMatchObject([{ labels: { node: "b" } }]);
@@ -77,7 +77,7 @@ describe("targets for Prometheus", () => {
     },
   );
 
-  test("take no label from a tag that the operator did not list, and none over ours", () => {
+  test("only listed tags become Prometheus labels, and none overrides the node label", () => {
     const tags = { __address__: "6.6.6.6:1", job: "x", node: "other", instance: "y", "1": "z" };
     const [entry] = JSON.parse(
       prometheusFile([member("a", tags)], { ...prometheus, labelTags: ["node", "1"] }).content,
@@ -99,8 +99,8 @@ describe("targets for Prometheus", () => {
   });
 });
 
-describe("hosts for Nagios", () => {
-  test("are in groups by role, and have the services of their tags", () => {
+describe("Nagios hosts", () => {
+  test("Nagios hosts are grouped by role and get the services that match their tags", () => {
     const { content } = nagiosFile(members.slice(1, 3), nagios);
     expect(content.slice(content.indexOf("\n") + 1)).toBe(`
 define hostgroup {
@@ -139,7 +139,7 @@ define service {
 `);
   });
 
-  test("cannot end their line or mean something to Nagios, whatever they are called", () => {
+  test("member names and tags are sanitized so that they cannot inject Nagios configuration", () => {
     const strangers = [
       member(hostile, { role: hostile }),
       member("null", { role: "*" }),
@@ -161,13 +161,16 @@ define service {
     ["check_http!-u /app\\;v=2;", "check_http!-u /app\\;v=2\\;"],
     ["check_disk!C:\\", "check_disk!C:\\\\"],
     ["check_disk!C:\\\\", "check_disk!C:\\\\"],
-  ])("have the command %s whole", (checkCommand, written) => {
-    const services = [{ ...nagios.services[0]!, checkCommand }];
-    const { content } = nagiosFile([member("a", { role: "web" })], { ...nagios, services });
-    expect(content).toContain(`  check_command ${written}\n}`);
-  });
+  ])(
+    "the Nagios check command %s is written with semicolons and trailing backslashes escaped",
+    (checkCommand, written) => {
+      const services = [{ ...nagios.services[0]!, checkCommand }];
+      const { content } = nagiosFile([member("a", { role: "web" })], { ...nagios, services });
+      expect(content).toContain(`  check_command ${written}\n}`);
+    },
+  );
 
-  test("whose names become the same are one, and the other is told of", () => {
+  test("if two members get the same Nagios host name, one is written and the other is reported", () => {
     const { content, refused } = nagiosFile([member("a b"), member("a_b")], nagios);
     expect(content.match(/host_name/g)).toHaveLength(1);
     expect(refused).toEqual(['"a_b": another host is called a_b here']);
@@ -186,6 +189,6 @@ test.each([
   [{ nagios_file: "/a", nagios_services: [{ description: "null", check_command: "x" }] }, "does not allow"],
   [{ nagios_file: "/a", nagios_services: [{ description: "a", check_command: "x\n}" }] }, "has a control character"],
   [{ nagios_file: "/a", nagios_use: "a b" }, "is no name of a template"],
-])("options %j are refused", (fileOptions, message) => {
+])("the monitoring plugin rejects the options %j", (fileOptions, message) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(message);
 });

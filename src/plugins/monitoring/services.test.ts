@@ -11,7 +11,7 @@ const a = {
 } as const;
 const b = { ...a, name: "b", tags: { port: "80" } };
 
-test("a service that is down stays a target of Prometheus, at its own port", () => {
+test("a service that is down stays a Prometheus target, at its own port", () => {
   const rule = { service: "api", port: 9100, portTag: "port" };
   expect([targetsOf(a, rule), targetsOf(b, rule)]).toEqual([["10.0.0.1:9000"], undefined]);
 });

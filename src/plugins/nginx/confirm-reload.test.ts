@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { confirmReload } from "./workers.ts";
 
-test("a new worker of another nginx does not confirm a reload that is still trying to bind", async () => {
+test("a worker of another nginx does not confirm a reload that fails to bind its port", async () => {
   const complaints = ["bind() to *:80 failed", "bind() to *:80 failed; still could not bind()"];
   const confirming = confirmReload(
     async () => new Set([1, 2]),

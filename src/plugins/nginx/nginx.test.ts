@@ -14,7 +14,7 @@ const member = (name: string, tags: Record<string, string>): PluginMember => ({
   tags,
 });
 
-describe("options of nginx", () => {
+describe("nginx plugin options", () => {
   test.each([
     [{}, "the pool needs bind"],
     [{ bind: ["*:80"], pools: [{ name: "web", bind: ["*:81"] }] }, "with pools, bind, tag and name stand in each"],
@@ -23,12 +23,12 @@ describe("options of nginx", () => {
     [{ bind: ["*:80"], config: "nginx.conf" }, "files need absolute paths"],
     [{ bind: ["*:80"], check: "true" }, "check is for run=service"],
     [{ bind: ["*:80;\n"] }, "lines without control characters"],
-  ])("%j are refused", (fileOptions, problem) => {
+  ])("the nginx plugin rejects the options %j", (fileOptions, problem) => {
     expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
   });
 });
 
-test("servers get their share, and one with a share of 0 none", () => {
+test("nginx servers get their weight from a tag, and weight 0 marks a server as down", () => {
   const options = resolveOptions(nginxOptions, { bind: ["*:80"], balance: "leastconn", maxconn: 9 });
   const members = [member("a", { weight: "3" }), member("b", { weight: "0" })];
   const { pools } = modelOf(members, templatePools(options, "web"), serverSettings);

@@ -5,6 +5,6 @@ test.each([
   ["include a.conf;", ["a.conf"]],
   ['http{include "b c/*.conf";\r\n  include\t/d ;}', ["b c/*.conf", "/d"]],
   ["# include a;\nreturn 200 'include b;'; set $x include c;", []],
-])("the includes of %j are %j", (text, expected) => {
+])("the nginx configuration %j includes the files %j", (text, expected) => {
   expect(includesIn(text)).toEqual(expected);
 });

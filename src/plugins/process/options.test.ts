@@ -17,10 +17,10 @@ test.each([
   [{ programs: [{ ...web, restart_min: "1h" }] }, "restart_min must not be longer"],
   [{ programs: [{ ...web, signals: { SIGTERM: "SIGHUP" } }] }, "signals: SIGTERM is none of SIGHUP, SIGUSR1"],
   [{ programs: [{ ...web, signals: { SIGHUP: "HUP" } }] }, "signals: HUP is none of SIGTERM"],
-])("options %j of process are refused", (fileOptions, problem) => {
+])("the process plugin rejects the options %j", (fileOptions, problem) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
 });
 
-test("process 1 is told that it does not reap", () => {
+test("the process plugin recommends an init such as tini only when it runs as PID 1", () => {
   expect([describeInit(1), describeInit(2)]).toEqual([expect.stringContaining("tini or s6"), undefined]);
 });

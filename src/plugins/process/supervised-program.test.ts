@@ -71,8 +71,8 @@ function supervise(options: Partial<ProgramOptions> = {}) {
   return { program, started, startedAtMs, log, states, finished, world, advance, settle };
 }
 
-describe("a program", () => {
-  test("without a check is ready when it has run for a second", async () => {
+describe("supervised programs", () => {
+  test("a supervised program without a check is ready after it has run for a second", async () => {
     const { program, states, advance } = supervise();
     await program.start();
     await advance(999);
@@ -81,7 +81,7 @@ describe("a program", () => {
     expect(states).toEqual(["starting", "ready"]);
   });
 
-  test("that ends is started again, later and later, and soon again after a steady minute", async () => {
+  test("a supervised program that exits restarts with a backoff, which resets after a stable minute", async () => {
     const { program, started, startedAtMs, advance } = supervise({ restartMinMs: 1000, restartMaxMs: 4000 });
     await program.start();
     for (let n = 0; n < 5; n++) {
@@ -97,7 +97,7 @@ describe("a program", () => {
     expect(program.starts).toBe(7);
   });
 
-  test("that cannot be started again is tried again", async () => {
+  test("a failed restart of a supervised program is retried", async () => {
     const { program, started, world, states, advance } = supervise();
     await program.start();
     world.isMissing = true;
@@ -109,7 +109,7 @@ describe("a program", () => {
     expect(states.slice(-2)).toEqual(["starting", "ready"]);
   });
 
-  test("is ready while its check passes, and not for one failure", async () => {
+  test("a supervised program is ready once its check passes, and tolerates a single failed check", async () => {
     const { program, states, world, advance } = supervise({ check: "true", checkEveryMs: 5000, checkFailures: 2 });
     world.isWell = false;
     await program.start();
@@ -128,7 +128,7 @@ describe("a program", () => {
     expect(states.at(-1)).toBe("ready");
   });
 
-  test("whose end means that the node leaves is not started again", async () => {
+  test("a supervised program with on_exit=leave is not restarted", async () => {
     const { program, started, finished, startedAtMs, advance } = supervise({ onExit: "leave" });
     await program.start();
     started[0]?.end(0);
@@ -136,7 +136,7 @@ describe("a program", () => {
     expect([finished, startedAtMs, program.state]).toEqual([["web ended with 0"], [0], "stopped"]);
   });
 
-  test("that does not end when asked is ended", async () => {
+  test("a supervised program that ignores its stop signal is killed with SIGKILL", async () => {
     const { program, started, log, startedAtMs, advance } = supervise({ stopSignal: "SIGINT", stopTimeoutMs: 100 });
     await program.start();
     await program.stop();
@@ -146,7 +146,7 @@ describe("a program", () => {
     expect(startedAtMs).toEqual([0]);
   });
 
-  test("that waits to be started again can be stopped, and restarted by hand", async () => {
+  test("a supervised program that waits for a restart can be stopped, and restarted manually", async () => {
     const { program, started, startedAtMs, settle, advance } = supervise();
     await program.start();
     started[0]?.end(1);
@@ -159,7 +159,7 @@ describe("a program", () => {
     expect([program.state, program.starts]).toEqual(["ready", 2]);
   });
 
-  test("gets signals of the agent as it is told, and no others", async () => {
+  test("a supervised program receives only the agent's signals that are mapped to it", async () => {
     const { program, started } = supervise({ signals: { SIGHUP: "SIGUSR2" } });
     await program.start();
     program.forward("SIGHUP");

@@ -19,8 +19,8 @@ async function running(options: Parameters<typeof createPluginBench>[1] = {}) {
   return { bench, context: context! };
 }
 
-describe("members on the bench", () => {
-  test("are listed by name, this node among them, and the listener comes after the change", async () => {
+describe("members in the plugin bench", () => {
+  test("the plugin bench lists members by name, including this node, and calls listeners after a change", async () => {
     const { bench, context } = await running({ self: "m", members: [{ name: "z", tags: { role: "web" } }] });
     const seen: string[] = [];
     context.members.onChange(() =>
@@ -37,7 +37,7 @@ describe("members on the bench", () => {
     expect(context.members.self()).toMatchObject({ name: "m", status: "alive" });
   });
 
-  test("bring the events of an agent, of which leaving is none", async () => {
+  test("member changes in the plugin bench raise an agent's member events, with none for leaving", async () => {
     const { bench, context } = await running();
     const seen: string[] = [];
     context.events.onMembers("*", (members, kind) => seen.push(`${kind} ${members[0]?.name}`));
@@ -60,7 +60,7 @@ describe("members on the bench", () => {
     ]);
   });
 
-  test("that change while the plugin starts are told when it has", async () => {
+  test("member changes during a plugin's start are delivered after it has started", async () => {
     const seen: string[] = [];
     let proceed = (): void => undefined;
     const plugin = pluginOf(async ({ members }) => {
@@ -80,14 +80,14 @@ describe("members on the bench", () => {
   });
 });
 
-describe("a plugin's failure", () => {
+describe("plugin failures", () => {
   test.each<[string, (context: PluginContext) => void]>([
     ["a throw of a listener", ({ members }) => void members.onChange(() => raise("broken"))],
     ["a rejection of one", ({ members }) => void members.onChange(async () => raise("broken"))],
     ["a throw in a timer", ({ scheduler }) => void scheduler.after(5, () => raise("broken"))],
     ["a rejection in one", ({ scheduler }) => void scheduler.every(5, async () => raise("broken"))],
     ["what it says itself", ({ fail }) => fail(new Error("broken"))],
-  ])("is %s", async (_, cause) => {
+  ])("a plugin is marked as failed by an error from this source: %s", async (_, cause) => {
     const { bench, context } = await running();
     cause(context);
     bench.setMember({ name: "a" });
@@ -95,7 +95,7 @@ describe("a plugin's failure", () => {
     expect(bench.failure).toBe("broken");
   });
 
-  test("is not a query that it cannot answer", async () => {
+  test("a query handler that throws is logged and does not fail the plugin", async () => {
     const { bench, context } = await running();
     context.queries.answer("uptime", () => raise("no clock"));
     expect(await bench.query("uptime")).toBeUndefined();
@@ -103,7 +103,7 @@ describe("a plugin's failure", () => {
     expect(bench.failure).toBeUndefined();
   });
 
-  test("of start rejects", async () => {
+  test("starting a plugin rejects if its start function throws or returns no object", async () => {
     await expect(createPluginBench(pluginOf(() => raise("no port"))).start()).rejects.toThrow("no port");
     await expect(createPluginBench(pluginOf(() => undefined as never)).start()).rejects.toThrow(
       "must return an object",
@@ -111,8 +111,8 @@ describe("a plugin's failure", () => {
   });
 });
 
-describe("what a plugin asks of its agent", () => {
-  test("is recorded: events, queries, tags, leaving, status", async () => {
+describe("plugin requests to the agent", () => {
+  test("the plugin bench records a plugin's events, queries, tags, leave and status", async () => {
     const { bench, context } = await running({
       ask: (name) => ({ responses: [{ from: "b", payload: Buffer.from(`${name}!`) }] }),
     });
@@ -135,7 +135,7 @@ describe("what a plugin asks of its agent", () => {
     expect(context.members.self().tags).toEqual({ role: "web" });
   });
 
-  test("reaches only the plugins it builds on, with what can be cloned", async () => {
+  test("a plugin can call only the plugins that it lists in buildsOn", async () => {
     const plugin = definePlugin({
       name: "user",
       description: "Uses another",
@@ -153,7 +153,7 @@ describe("what a plugin asks of its agent", () => {
   });
 });
 
-describe("the options of a plugin", () => {
+describe("plugin options", () => {
   const plugin = definePlugin({
     name: "options",
     description: "Has some",
@@ -169,7 +169,7 @@ describe("the options of a plugin", () => {
     },
   });
 
-  test("are given by name or as a file has them, and completed", async () => {
+  test("plugin options are accepted by name or by file key, and completed with defaults", async () => {
     const byName = await createPluginBench(plugin, { options: { count: 4 } }).start();
     const byKey = await createPluginBench(plugin, { fileOptions: { wait: "2s", count: 4 } }).start();
     expect([byName.status, byKey.status]).toEqual([
@@ -183,12 +183,12 @@ describe("the options of a plugin", () => {
     [{ cont: 1 }, 'unknown option "cont", did you mean "count"?'],
     [{ wait: 5 }, 'wait: must be a duration like "30s", in quotes'],
     [{ count: 6 }, "more than 5 need a label"],
-  ])("%j are refused", (fileOptions, problem) => {
+  ])("the invalid plugin options %j are rejected", (fileOptions, problem) => {
     expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
   });
 });
 
-describe("a declaration", () => {
+describe("plugin declarations", () => {
   test.each([
     [undefined, "the module has no export named `plugin`"],
     [{ name: "No" }, "the plugin's name must be"],
@@ -196,7 +196,7 @@ describe("a declaration", () => {
     [{ name: "a", description: "" }, "a has no function start"],
     [{ name: "a", description: "", start: () => ({}), buildsOn: ["a"] }, "a builds on itself"],
     [{ name: "a", description: "", start: () => ({}), options: { b: {} } }, "option b of a must have type"],
-  ])("like %j is none", (declared, problem) => {
+  ])("%j is not a valid plugin declaration", (declared, problem) => {
     expect(() => createPluginBench(declared as never)).toThrow(problem);
   });
 });

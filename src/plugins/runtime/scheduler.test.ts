@@ -15,7 +15,7 @@ function world() {
 }
 
 describe("debounced work", () => {
-  test("waits for quiet", async () => {
+  test("debounced work runs after a quiet period", async () => {
     const { scheduler, advance, timers } = world();
     const done: number[] = [];
     const ask = scheduler.debounce(() => void done.push(timers.nowMs()), { quietMs: 100, waitMaxMs: 1000 });
@@ -28,7 +28,7 @@ describe("debounced work", () => {
     expect(done).toEqual([190]);
   });
 
-  test("waits no longer than the maximum, however often it is asked for", async () => {
+  test("debounced work runs after the maximum wait, however often it is requested", async () => {
     const { scheduler, advance, timers } = world();
     const done: number[] = [];
     const ask = scheduler.debounce(() => void done.push(timers.nowMs()), { quietMs: 100, waitMaxMs: 250 });
@@ -39,7 +39,7 @@ describe("debounced work", () => {
     expect(done).toEqual([250, 550]);
   });
 
-  test("is never done twice at once, and once more when it was asked for meanwhile", async () => {
+  test("debounced work never overlaps, and runs once more if it was requested during a run", async () => {
     const { scheduler, advance } = world();
     let working = 0;
     let done = 0;
@@ -71,8 +71,8 @@ describe("debounced work", () => {
   });
 });
 
-describe("timers of a plugin", () => {
-  test("repeat until they are ended, and none outlives the stop", async () => {
+describe("plugin timers", () => {
+  test("a plugin's interval repeats until it is cancelled, and no timer fires after the scheduler stops", async () => {
     const { scheduler, advance } = world();
     const fired: string[] = [];
     const end = scheduler.every(10, () => void fired.push("often"));

@@ -9,7 +9,7 @@ function textsOf(characters: string, lengthMax: number): string[] {
   return [...shorter, ...longest.flatMap((text) => [...characters].map((character) => text + character))];
 }
 
-test("a pattern fits just what the same regular expression does", () => {
+test("a glob pattern matches the same strings as the equivalent regular expression", () => {
   for (const pattern of textsOf("ab*?", 5)) {
     const regex = new RegExp(`^${pattern.replace(/\*+/g, ".*").replaceAll("?", ".")}$`);
     const wrong = textsOf("ab", 6).filter((text) => fitsGlob(pattern, text) !== regex.test(text));
@@ -17,7 +17,7 @@ test("a pattern fits just what the same regular expression does", () => {
   }
 });
 
-test("characters of regular expressions mean themselves", () => {
+test("regular expression metacharacters are literal in a glob pattern", () => {
   expect([fitsGlob("a.c", "abc"), fitsGlob("(a|b)+", "(a|b)+"), fitsGlob("", ""), fitsGlob("", "a")]).toEqual([
     false,
     true,
@@ -26,6 +26,6 @@ test("characters of regular expressions mean themselves", () => {
   ]);
 });
 
-test("a pattern that would stall a regular expression is done at once", () => {
+test("glob matching finishes on a pattern that would stall a regular expression", () => {
   expect(fitsGlob(`${"*a".repeat(50)}b`, "a".repeat(50_000))).toBe(false);
 });

@@ -14,7 +14,7 @@ test.each<[string, number, (keyof typeof kinds)[], number, number]>([
   ["the only member stays", 0, ["answers"], 1, 1],
   ["a member whose service does not answer goes, but counts", 1, ["answers", "dead"], 2, 1],
   ["killed members go, and do not count", 1, ["killed", "killed", "answers"], 0, 0],
-])("%s", (_, serving, absent, doubted, kept) => {
+])("when members of a pool fail, %s", (_, serving, absent, doubted, kept) => {
   const verdict = judgePool(
     serving,
     absent.map((kind) => kinds[kind]),

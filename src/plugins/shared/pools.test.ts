@@ -16,7 +16,7 @@ const endpoints = (members: PluginMember[], given?: Partial<PoolChoice>) =>
   serversOf(members, pool(given)).servers.map(({ name, endpoint, weight }) => `${name} ${endpoint} ${weight}`);
 
 describe("serversOf", () => {
-  test("takes members that are alive and have the tags, sorted by name", () => {
+  test("a pool contains the alive members with matching tags, sorted by name", () => {
     const members = [
       member("b", { role: "web" }),
       member("a", { role: "web" }),
@@ -28,19 +28,19 @@ describe("serversOf", () => {
     expect(endpoints(members, { tag: "role=web" })).toEqual(["a 10.0.0.1:80 1", "b 10.0.0.1:80 1"]);
   });
 
-  test("leaves out a member whose own checks fail, and no other", () => {
+  test("a pool excludes a member whose check tag is down, but not one with another check value", () => {
     const members = [member("a", { check: "down" }), member("b", { check: "up" }), member("c", { check: "web" })];
     expect(endpoints(members)).toEqual(["b 10.0.0.1:80 1", "c 10.0.0.1:80 1"]);
   });
 
-  test("takes port and weight from tags, else from the options", () => {
+  test("a pool server's port and weight come from tags, or else from the options", () => {
     const members = [member("a", { port: "81", weight: "0" }), member("b", {}, { address: "fd00::2" })];
     expect(endpoints(members, { port: 8080, weight: 7 })).toEqual(["a 10.0.0.1:81 0", "b [fd00::2]:8080 7"]);
     expect(endpoints(members, { portTag: "", weightTag: "" })).toEqual(["a 10.0.0.1:80 1", "b [fd00::2]:80 1"]);
   });
 
   test.each(["", "0", "65536", "80x", "80 ", "-1", "1e3", "٨٠", "80\n"])(
-    "leaves out a member whose port is %j",
+    "a pool excludes a member whose port tag is %j",
     (port) => {
       const { servers, problems } = serversOf([member("a", { port })], pool());
       expect(servers).toEqual([]);
@@ -48,13 +48,13 @@ describe("serversOf", () => {
     },
   );
 
-  test("counts a member whose weight is wrong as the option says", () => {
+  test("a pool server with an invalid weight tag gets the configured weight", () => {
     const { servers, problems } = serversOf([member("a", { weight: "257" })], pool({ weight: 3 }));
     expect(servers[0]?.weight).toBe(3);
     expect(problems[0]).toContain("no weight from 0 to 256");
   });
 
-  test("keeps names apart that would become the same, and never has two servers of one name", () => {
+  test("sanitized server names stay distinct, and a pool never has two servers with one name", () => {
     expect(serverName("web-1.example")).toBe("web-1.example");
     expect(serverName("web 1")).toMatch(/^web_1-[0-9a-f]{12}$/);
     expect(serverName("web 1")).not.toBe(serverName("web;1"));
@@ -64,7 +64,7 @@ describe("serversOf", () => {
   });
 });
 
-test("the pool of a service has its available instances at its own port, and never the tag port", () => {
+test("a service's pool has its available instances at the service's port, and ignores the port tag", () => {
   const members = [
     member("a", { "svc.api": "9000:up", "svc.web": "80:down", port: "80" }),
     member("b", { "svc.api": "9001" }),

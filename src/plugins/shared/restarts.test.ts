@@ -8,7 +8,7 @@ const member = (tags: Record<string, string>) => ({ name: "a", address: "", stat
 test.each([
   ["a node whose check fails stays down", { check: "down" }, { check: "down" }],
   ["a node whose maintenance has ended is back", { check: "down", "serf.maint": "" }, {}],
-])("across a restart, %s until its first result", (_, before, shown) => {
+])("across an agent restart, %s until its first check result", (_, before, shown) => {
   const restarts = new Restarts(scheduler, [], () => {});
   const tagsShown = (tags: Record<string, string>) => restarts.apply([member(tags)], false)[0]!.tags;
   tagsShown({ ...before, "serf.restarting": "" });

@@ -36,7 +36,7 @@ async function setUp(fileOptions = {}, status: "alive" | "failed" = "alive") {
   return { bench, ports, asked, render, pool, fail, first: await pool() };
 }
 
-test("members that fail one after another come back when they are the majority, and the pool has no gap", async () => {
+test("failed members whose service answers return to the pool once they are the majority", async () => {
   const { bench, asked, pool, fail, render } = await setUp();
   fail("a");
   expect([await pool(), asked]).toEqual(["bc", []]);
@@ -60,7 +60,7 @@ test.each<[string, Record<string, Answer>, string]>([
   ],
   ["whose service refuses go", { "10.0.1.1:80": "refused" }, "bc"],
   ["whose service is silent go", { "10.0.1.1:80": "silent" }, "bc"],
-])("failed members %s", async (_, answers, expected) => {
+])("when all members of a pool fail, members %s", async (_, answers, expected) => {
   const { bench, ports, pool, fail } = await setUp();
   Object.assign(ports, answers);
   fail("c", "b", "a");
@@ -68,7 +68,7 @@ test.each<[string, Record<string, Answer>, string]>([
   expect(await pool()).toBe(expected);
 });
 
-test("a kept member survives one missed test, and is given up after ten minutes of silence", async () => {
+test("a failed member kept in a pool survives one missed test, and is given up after ten silent minutes", async () => {
   const { bench, ports, pool, fail } = await setUp();
   fail(...names);
   await bench.settle();
@@ -83,7 +83,7 @@ test("a kept member survives one missed test, and is given up after ten minutes 
   expect(await pool()).toBe("bc");
 });
 
-test("a kept member goes when its agent's port begins to refuse", async () => {
+test("a failed member is removed from the pool when its agent's port starts to refuse connections", async () => {
   const { bench, ports, pool, fail } = await setUp();
   fail(...names);
   await bench.advance(10_000);
@@ -92,7 +92,7 @@ test("a kept member goes when its agent's port begins to refuse", async () => {
   expect(await pool()).toBe("bc");
 });
 
-test("members that had left or failed their check are not kept", async () => {
+test("members that had left or failed their check are not kept in the pool", async () => {
   const { bench, pool, fail } = await setUp();
   bench.setMember({ name: "a", status: "left" });
   bench.setMember({ name: "b", tags: { "svc.web": "80:down" } });
@@ -101,13 +101,13 @@ test("members that had left or failed their check are not kept", async () => {
   expect(await pool()).toBe("c");
 });
 
-test("a plugin that starts after the failures has the members in its first file, unless the option is off", async () => {
+test("a plugin that starts after members failed keeps them in the pool, unless keep_silent is off", async () => {
   expect((await setUp({}, "failed")).first).toBe("abc");
   const { first, asked } = await setUp({ keep_silent: false }, "failed");
   expect([first, asked]).toEqual(["", []]);
 });
 
-test("a plugin starts after three seconds, however many failed members wait for their test", async () => {
+test("a plugin finishes starting even if the connection tests of failed members never return", async () => {
   const bench = createPluginBench(plugin, {
     fileOptions: { templates: [{ text: '{{#each (where alive service="web")}}{{name}}{{/each}}', destination }] },
     members: names.map((name) => ({ name, tags: up, status: "failed" })),
@@ -119,7 +119,7 @@ test("a plugin starts after three seconds, however many failed members wait for 
   await expect.poll(() => bench.advance(1_000).then(() => hasStarted), { timeout: 20_000 }).toBe(true);
 });
 
-test("a member whose agent restarts stays until the first result of its check", async () => {
+test("a member whose agent restarts stays in the pool until its first check result", async () => {
   const { bench, pool, fail, render } = await setUp();
   bench.setMember({ name: "a", tags: restarting });
   fail("a");
@@ -132,7 +132,7 @@ test("a member whose agent restarts stays until the first result of its check", 
   expect(await pool()).toBe("bc");
 });
 
-test("a member that is not back a minute after it announced a restart goes", async () => {
+test("a member is removed from the pool if it is not back a minute after announcing a restart", async () => {
   const { bench, pool, fail } = await setUp();
   bench.setMember({ name: "a", tags: restarting });
   fail("a");

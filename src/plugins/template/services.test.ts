@@ -12,7 +12,7 @@ test.each([
   ['{{#each (where services service="api")}}{{port}};{{/each}}', "9000;"],
   ['{{count (where alive service="db")}}', "0"],
   ["{{#each services}}{{service}} {{name}} {{health}};{{/each}}", "api a up;web a unchecked;api b down;"],
-])("the template %s gives the services %s", (template, expected) => {
+])("the service template %s renders as %s", (template, expected) => {
   const variables = templateVariables({ list: () => members, self: () => members[0] } as never, []);
   expect(compileTemplate(template).render(variables)).toBe(expected);
 });

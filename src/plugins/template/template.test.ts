@@ -26,7 +26,7 @@ function render(text: string, list: readonly PluginMember[] = listed, data?: Rec
   return compileTemplate(text).render(templateVariables(members, ["TEMPLATE_TEST"], data));
 }
 
-describe("a template", () => {
+describe("template variables", () => {
   test.each([
     ["{{#each members}}{{name}} {{status}};{{/each}}", "db-1 failed;self alive;web-10 alive;web-2 alive;"],
     ["{{#each alive}}{{name}}:{{default tags.port 80}} {{/each}}", "self:80 web-10:8080 web-2:80 "],
@@ -36,12 +36,12 @@ describe("a template", () => {
     ["<{{env.TEMPLATE_TEST}}>", "<>"],
     ["{{#if pools}}{{pools.[0].name}}{{/if}}", "p"],
     ["'{{quote}}' & {{{quote}}}", `'"<>&'' & "<>&'`],
-  ])("%s", (text, expected) => {
+  ])("the template %s renders the expected text", (text, expected) => {
     expect(render(text, listed, { pools: [{ name: "p" }], quote: `"<>&'` })).toBe(expected);
   });
 });
 
-describe("helpers", () => {
+describe("template helpers", () => {
   test.each([
     ['{{join (where members status="alive" tag="role=web") " " "name"}}', "web-10 web-2"],
     ['{{join (where members status="failed,left") " " "name"}}', "db-1"],
@@ -60,12 +60,12 @@ describe("helpers", () => {
     ['{{join (split "a, b,,c") "|"}} {{upper "ab"}} {{lower "AB"}}', "a|b|c AB ab"],
     ['{{#if (and (eq self.status "alive") (ne self.name "x") (not (or "" 0)))}}yes{{/if}}', "yes"],
     ['{{#if (eq self.port "7946")}}yes{{/if}}', "yes"],
-  ])("%s", (text, expected) => {
+  ])("the helpers in the template %s render the expected text", (text, expected) => {
     expect(render(text)).toBe(expected);
   });
 });
 
-describe("a mistake in a template", () => {
+describe("template errors", () => {
   test.each([
     ["a\n{{membrs}}", 'line 2: the template, outside of blocks, has no "membrs", did you mean "members"?'],
     ["{{#each membrs}}{{/each}}", 'line 1: the template, outside of blocks, has no "membrs"'],
@@ -87,35 +87,35 @@ describe("a mistake in a template", () => {
     ["{{self.constructor}}", 'a member has no "constructor"'],
     ["{{tags.constructor.name}}", "line 1: "],
     ["{{lookup tags '__proto__'}}{{lookup self 'toString'}}", 'a member has no "toString"'],
-  ])("%s", (text, message) => {
+  ])("the invalid template %s fails with an error that explains the mistake", (text, message) => {
     expect(() => render(text)).toThrow(message);
   });
 });
 
-describe("what a stranger puts into tags and names", () => {
+describe("untrusted tags and names in templates", () => {
   const list = [member("self"), member(hostile, { tags: { role: hostile, __proto__x: "a" } })];
 
   test.each([
     "{{#each members}}{{name}}{{tags.role}}\n{{/each}}",
     "{{#each members}}{{word name}}{{word tags.role}}\n{{/each}}",
-  ])("stays in its line: %s", (text) => {
+  ])("untrusted names and tags cannot add lines or control characters to the template %s", (text) => {
     const safe = list.map(({ name, tags }) => member(name, { tags: { role: "", ...tags } }));
     const rendered = render(text, safe);
     expect(rendered.split("\n")).toHaveLength(list.length + 1);
     expect(rendered.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u2028]/u);
   });
 
-  test("is one word of harmless characters by `word`", () => {
+  test("the template helper `word` turns any value into one word of safe characters", () => {
     expect(render("{{word members.[1].name}}|{{word ''}}|{{word 'ä/b c;\"d'}}", list)).toBe(
       "web_server_evil_6.6.6.6:80___31m_|_|__b_c__d",
     );
   });
 
-  test("stays a string in JSON", () => {
+  test("the template helper `json` preserves untrusted names and tags as strings", () => {
     expect(JSON.parse(render("{{json members}}", list))).toEqual(list);
   });
 
-  test("is a string in YAML by `json`, and text in XML and in a URL by their helpers", () => {
+  test("the template helpers `json`, `xml` and `url` escape a tag for YAML, XML and URLs", () => {
     const text = `- "a": 'b' #c & <d>\\\n%/?`;
     const members = [member("self", { tags: { text } })];
     expect(parseYaml(render("a: {{json tags.text}}", members))).toEqual({ a: text });
@@ -128,7 +128,7 @@ describe("what a stranger puts into tags and names", () => {
     ]);
   });
 
-  test("is data, not a template or a way to the engine", () => {
+  test("a tag is rendered as data, even if it looks like a template or is named __proto__", () => {
     const tags = JSON.parse('{"__proto__": "p", "a": "{{self.name}}", "constructor": "c"}') as Record<string, string>;
     expect(render("{{tags.a}} {{lookup tags '__proto__'}} {{tags.constructor}}", [member("self", { tags })])).toBe(
       "{{self.name}} p c",

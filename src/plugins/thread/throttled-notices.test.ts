@@ -14,7 +14,7 @@ function world() {
   return { notices, posted, advance };
 }
 
-test("of a flood of lines a hundred a second are told, and how many were left out", () => {
+test("a plugin logs at most 100 lines a second, and the number of dropped lines is reported", () => {
   const { notices, posted, advance } = world();
   for (let i = 0; i < 1000; i++) notices.notify({ kind: "log", level: "INFO", line: `${i}` });
   expect(posted).toHaveLength(100);
@@ -30,7 +30,7 @@ test("of a flood of lines a hundred a second are told, and how many were left ou
   expect(posted).toHaveLength(102);
 });
 
-test("of many statuses the last is told, at once and then ten times a second", () => {
+test("a plugin's status updates are throttled to ten a second, and the last one is delivered", () => {
   const { notices, posted, advance } = world();
   for (let i = 0; i < 1000; i++) {
     notices.notify({ kind: "status", text: `${i}` });
@@ -43,7 +43,7 @@ test("of many statuses the last is told, at once and then ten times a second", (
   expect(posted.filter(({ kind }) => kind === "status").at(-1)).toEqual({ kind: "status", text: "999" });
 });
 
-test("what waits is told at the end, and a failure never waits", () => {
+test("a flush delivers a plugin's pending notices, and a failure notice is never delayed", () => {
   const { notices, posted } = world();
   notices.notify({ kind: "status", text: "last" });
   notices.notify({ kind: "failed", reason: "why" });

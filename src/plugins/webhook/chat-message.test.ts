@@ -36,18 +36,18 @@ test.each<[ChatFormat, object]>([
   ["mattermost", { text: markdown }],
   ["discord", { content: markdown, allowed_mentions: { parse: [] } }],
   ["teams", card(hostile)],
-])("a message for %s notifies nobody and hides no link", (format, message) => {
+])("a chat message for %s neutralizes mentions and disguised links", (format, message) => {
   expect(render(hostile, format)).toEqual(message);
 });
 
-test("what means nothing stays as it is", () => {
+test("chat messages escape only characters that have a special meaning", () => {
   const text = "web-1 (10.0.0.1) joined\nevent compile: hello|git@git.example:hello.git http://x.example/a-b?c=d#e";
   expect(render(text, "chat")).toEqual({ text });
   expect(render("# a\n#b", "mattermost")).toEqual({ text: "\\# a\n\\#b" });
   expect(render(text, "teams")).toEqual(card(...text.split("\n")));
 });
 
-test("long texts are cut between characters, and escaped ones stay within the limit of Discord", () => {
+test("long chat messages are cut between characters, and stay within Discord's limit after escaping", () => {
   expect(render("😀".repeat(2001), "chat")).toEqual({ text: `${"😀".repeat(1999)}…` });
   const { content } = render("*".repeat(3000), "discord") as { readonly content: string };
   expect(content).toBe(`${"\\*".repeat(999)}…`);

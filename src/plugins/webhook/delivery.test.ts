@@ -41,8 +41,8 @@ function deliveryTo(behaviour: Behaviour, options: Partial<TargetOptions> = {}) 
   return { delivery, seen, warnings, advance, push };
 }
 
-describe("posts to one URL", () => {
-  test("are tried again, later and later, and keep their order", async () => {
+describe("webhook delivery", () => {
+  test("failed webhook posts are retried with a backoff and keep their order", async () => {
     let failures = 4;
     const { delivery, seen, advance, push } = deliveryTo(() => ({ status: failures-- > 0 ? 503 : 200 }), {
       retryMaxMs: 3000,
@@ -62,7 +62,7 @@ describe("posts to one URL", () => {
     expect(new Set(seen.map(({ request }) => request.headers["Serf-Delivery"])).size).toBe(2);
   });
 
-  test("wait as long as the other side says", async () => {
+  test("a webhook retry waits as long as Retry-After asks", async () => {
     const { seen, advance, push } = deliveryTo(() => ({ status: 429, retryAfterMs: 20_000 }));
     push("a");
     await advance(20_000);
@@ -72,7 +72,7 @@ describe("posts to one URL", () => {
   test.each([
     [400, "HTTP 400"],
     [302, "HTTP 302, a redirect, which is not followed"],
-  ])("are given up at once for HTTP %i", async (status, why) => {
+  ])("a webhook post is dropped without a retry after HTTP %i", async (status, why) => {
     const { delivery, seen, warnings, advance, push } = deliveryTo(() => ({ status }));
     push("a");
     await advance(60_000);
@@ -81,7 +81,7 @@ describe("posts to one URL", () => {
     expect(warnings).toEqual([`hooks.example: a post is dropped: ${why}`]);
   });
 
-  test("are given up after so many attempts, and the next has its turn", async () => {
+  test("a webhook post is dropped after the maximum number of attempts, and the next one is sent", async () => {
     const { delivery, seen, advance, push } = deliveryTo(
       ({ body }) => {
         if (body === "a") throw new Error("ECONNREFUSED");
@@ -95,7 +95,7 @@ describe("posts to one URL", () => {
     expect(delivery.counts).toEqual({ sent: 1, dropped: 1 });
   });
 
-  test("are bounded: of too many the oldest that waits is dropped", async () => {
+  test("a full webhook queue drops the oldest waiting post", async () => {
     let answer = (): void => undefined;
     const { delivery, seen, advance, push } = deliveryTo(
       () => new Promise((resolve) => (answer = () => resolve({ status: 200 }))),
@@ -112,7 +112,7 @@ describe("posts to one URL", () => {
     expect(seen.map(({ request }) => request.body)).toEqual(["a", "c", "d"]);
   });
 
-  test("are tried once more when the plugin stops, and not after a failure", async () => {
+  test("a stopping webhook plugin retries once, and drops all waiting posts if that fails", async () => {
     const { delivery, seen, push, advance } = deliveryTo(() => ({ status: 503 }));
     push("a", "b", "c");
     await advance(0);
@@ -121,7 +121,7 @@ describe("posts to one URL", () => {
     expect(delivery.counts).toEqual({ sent: 0, dropped: 3 });
   });
 
-  test("hold up the end of the agent no longer than they may", async () => {
+  test("a hanging webhook post is aborted when the time limit for shutdown expires", async () => {
     const { delivery, push, advance } = deliveryTo(
       ({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("cut off")))),
     );
@@ -131,7 +131,7 @@ describe("posts to one URL", () => {
     expect([delivery.counts, delivery.problem]).toEqual([{ sent: 0, dropped: 2 }, "cut off"]);
   });
 
-  test("carry a signature of time and body", async () => {
+  test("a webhook post carries a signature of its timestamp and body", async () => {
     const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), {
       secret: "key",
       headers: { "X-Team": "ops" },
@@ -151,7 +151,7 @@ describe("posts to one URL", () => {
   });
 });
 
-test("Retry-After holds beyond retry_max, and for the next post after one was dropped", async () => {
+test("Retry-After overrides retry_max, and also delays the next webhook post after a dropped one", async () => {
   const answer = { status: 429, retryAfterMs: 30_000, reason: "rate_limited" };
   const { seen, warnings, advance, push } = deliveryTo(() => answer, { retryMaxMs: 2000, attemptsMax: 2 });
   push("a", "b");
@@ -160,7 +160,7 @@ test("Retry-After holds beyond retry_max, and for the next post after one was dr
   expect(warnings).toEqual(["hooks.example: a post is dropped: HTTP 429: rate_limited, after 2 attempts"]);
 });
 
-test("a plugin that stops does not post before the end of Retry-After", async () => {
+test("a stopping webhook plugin does not post before Retry-After has passed", async () => {
   const { delivery, seen, advance, push } = deliveryTo(() => ({ status: 429, retryAfterMs: 30_000 }));
   push("a");
   await advance(1);
@@ -179,7 +179,7 @@ test("Slack gets one post a second, and a burst is merged without losing a line"
   expect(seen.flatMap(({ request }) => JSON.parse(request.body).text.split("\n"))).toEqual(["first", ...burst]);
 });
 
-test("the format chat has no rate limit, so each sentence has its own post", async () => {
+test("the webhook format chat has no rate limit, so each message gets its own post", async () => {
   const { seen, advance, push } = deliveryTo(() => ({ status: 200 }), { format: "chat" });
   push(..."abcdef");
   await advance(1);

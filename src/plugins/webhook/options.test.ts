@@ -5,7 +5,7 @@ import { plugin } from "./index.ts";
 
 const url = "https://hooks.example/x";
 
-describe("options of webhook", () => {
+describe("webhook plugin options", () => {
   test.each([
     [{}, "one of urls and listen is needed"],
     [{ urls: [{ url: "ftp://x" }] }, "urls, entry 1: url must be given, and begin with http"],
@@ -19,7 +19,7 @@ describe("options of webhook", () => {
     [{ listen: "7380", token: "short" }, "listen needs a token of at least 16 characters"],
     [{ listen: "example.com:80", token: "x".repeat(16) }, "must be a port, or address:port"],
     [{ urls: [{ url }], ask: [{}] }, "ask: every entry needs the name of a query"],
-  ])("%j are refused", (fileOptions, problem) => {
+  ])("the webhook plugin rejects the options %j", (fileOptions, problem) => {
     expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
   });
 
@@ -28,7 +28,7 @@ describe("options of webhook", () => {
     [":7380", { host: "127.0.0.1", port: 7380 }],
     ["0.0.0.0:80", { host: "0.0.0.0", port: 80 }],
     ["[::1]:80", { host: "::1", port: 80 }],
-  ])("listen %s is understood", (text, endpoint) => {
+  ])("the webhook listen address %s is parsed into a host and a port", (text, endpoint) => {
     expect(readEndpoint(text)).toEqual(endpoint);
   });
 });

@@ -12,11 +12,11 @@ test.each([
   [{ "retry-after": "Wed, 01 Jan 2020 00:00:30 GMT" }, 0],
   [{ "retry-after": "-1" }, undefined],
   [{}, undefined],
-])("the headers %j ask for a pause of %s ms", (headers, ms) => {
+])("the response headers %j give a retry delay of %s ms", (headers, ms) => {
   expect(readRetryAfter(headers, Date.UTC(2026, 0, 1))).toBe(ms);
 });
 
-test("the reason of a refusal is one line without the secrets of the request", () => {
+test("the reason for a rejected webhook post is one line, with the request's secrets redacted", () => {
   const request = {
     url: "https://chat.example/hook/s3cr3tpath?sig=s3cr3tsig",
     headers: { Authorization: "Bearer t0ken123" },

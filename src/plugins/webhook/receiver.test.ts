@@ -51,8 +51,8 @@ function receiverOf(options: Partial<WebhookOptions> = {}, failsWith?: Error) {
   return { ask, done, pass: (ms: number) => (nowMs += ms) };
 }
 
-describe("a request", () => {
-  test("with bytes as its body sends them as they are", async () => {
+describe("incoming webhook requests", () => {
+  test("the webhook receiver sends a raw request body unchanged as the event payload", async () => {
     const { ask, done } = receiverOf();
     expect(await ask({ target: "/event/compile" }, "hello|http://git/hello.git")).toEqual({
       status: 202,
@@ -61,7 +61,7 @@ describe("a request", () => {
     expect(done).toEqual([["event", "compile", "hello|http://git/hello.git", true]]);
   });
 
-  test("with JSON may say more", async () => {
+  test("a JSON body sets the payload and options of a webhook event or query", async () => {
     const { ask, done } = receiverOf();
     const contentType = "application/json; charset=utf-8";
     await ask({ target: "/event/a%7Cb", contentType }, '{"payload_base64": "aGk=", "coalesce": false}');
@@ -76,7 +76,7 @@ describe("a request", () => {
     ]);
   });
 
-  test("is read with a byte-order mark, and refused where its text could only be garbled", async () => {
+  test("the webhook receiver accepts JSON with a byte-order mark and rejects JSON that is not UTF-8", async () => {
     const { ask, done } = receiverOf();
     const contentType = "application/json";
     await ask({ target: "/event/a", contentType }, '\ufeff{"payload": "ü"}');
@@ -88,7 +88,7 @@ describe("a request", () => {
     });
   });
 
-  test("for a query is answered with what the members said", async () => {
+  test("the webhook receiver answers a query request with the members' acks and responses", async () => {
     const { ask } = receiverOf();
     expect(await ask({ target: "/query/load" })).toEqual({
       status: 200,
@@ -118,7 +118,7 @@ describe("a request", () => {
     ["a name of Serf's own", { target: "/query/_serf_stats" }, 400, "INVALID_NAME"],
     ["another method", { target: "/event/a", method: "GET" }, 405, "METHOD_NOT_ALLOWED"],
     ["an event that is not allowed", { target: "/event/halt" }, 403, "FORBIDDEN"],
-  ])("with %s is refused", async (_what, head, status, code) => {
+  ])("the webhook receiver rejects a request with %s", async (_what, head, status, code) => {
     const { ask, done } = receiverOf({ eventsAllowed: ["a"] });
     expect(await ask(head)).toMatchObject({ status, body: { error: { code } } });
     expect(done).toEqual([]);
@@ -130,7 +130,7 @@ describe("a request", () => {
     ['{"paylod": "x"}', /did you mean "payload"/],
     ['{"payload": "x", "payload_base64": "eA=="}', /both/],
     ['{"coalesce": "yes"}', /coalesce/],
-  ])("with the JSON %s is refused", async (body, message) => {
+  ])("the webhook receiver rejects the JSON body %s", async (body, message) => {
     const { ask, done } = receiverOf();
     expect(await ask({ target: "/event/a", contentType: "application/json" }, body)).toMatchObject({
       status: 400,
@@ -143,11 +143,11 @@ describe("a request", () => {
     [new SerfError("USER_EVENT_TOO_LARGE", "too large"), 413],
     [new SerfError("PLUGIN_BUSY", "busy"), 503],
     [new Error("broken"), 500],
-  ])("that fails with %s says so", async (error, status) => {
+  ])("the webhook receiver maps the error %s to an HTTP status", async (error, status) => {
     expect((await receiverOf({}, error).ask({ target: "/event/a" })).status).toBe(status);
   });
 
-  test("beyond the rate is refused, for that address alone", async () => {
+  test("the webhook receiver limits the request rate of each client address separately", async () => {
     const { ask, pass } = receiverOf({ rate: 2 });
     const statuses = [];
     for (let n = 0; n < 5; n++) statuses.push((await ask({ target: "/event/a" })).status);

@@ -28,7 +28,7 @@ function createNode() {
 }
 
 describe("anti-entropy", () => {
-  test("asks nobody while nothing is missing", () => {
+  test("anti-entropy does not pull while no event is missing", () => {
     const { network, state, hear } = createNode();
     for (let time = 1; time <= 40; time++) {
       hear(time);
@@ -38,7 +38,7 @@ describe("anti-entropy", () => {
     expect(state.asked).toBe(0);
   });
 
-  test("gives gossip a moment to fill a gap, and then asks", () => {
+  test("anti-entropy gives gossip 200 ms to fill a gap in the events before it pulls", () => {
     const { network, host, state, hear } = createNode();
     hear(1);
     hear(3);
@@ -54,7 +54,7 @@ describe("anti-entropy", () => {
     expect(host.metrics.counters.get("serf.events.pulls")).toBe(1);
   });
 
-  test("asks once a second until two members in a row have nothing new", () => {
+  test("anti-entropy pulls once a second until two pulls in a row bring no new event", () => {
     const { network, state, hear, answer } = createNode();
     hear(1);
     hear(9);
@@ -74,7 +74,7 @@ describe("anti-entropy", () => {
     expect(state.asked).toBe(7);
   });
 
-  test("asks after a burst, in which events may be missing without a gap, and not while it lasts", () => {
+  test("anti-entropy pulls after a burst of events, even without a gap, but not during the burst", () => {
     const { network, state, hearAll } = createNode();
     for (let time = 1; time < 1_000; time += 10) {
       hearAll(time, time + 10);
@@ -85,7 +85,7 @@ describe("anti-entropy", () => {
     expect(state.asked).toBe(1);
   });
 
-  test("asks another member if one does not answer in two seconds, and ignores a later end", () => {
+  test("anti-entropy pulls again if a pull gets no answer in two seconds, and ignores its late completion", () => {
     const { network, state, hear, answer } = createNode();
     hear(1);
     hear(3);
@@ -103,7 +103,7 @@ describe("anti-entropy", () => {
     expect(state.asked).toBe(3);
   });
 
-  test("asks nobody where there is no other member, until there is news", () => {
+  test("anti-entropy without other members stops trying to pull until a new event arrives", () => {
     const { network, state, hear } = createNode();
     state.hasPeers = false;
     hear(1);
@@ -115,7 +115,7 @@ describe("anti-entropy", () => {
     expect(state.asked).toBe(2);
   });
 
-  test("asks nobody any more once it is stopped", () => {
+  test("anti-entropy does not pull after it is stopped", () => {
     const { network, state, antiEntropy, hear, answer } = createNode();
     hear(1);
     hear(3);

@@ -56,19 +56,22 @@ const table: readonly (readonly [keyof typeof told, keyof typeof now, string])[]
 const changesOf = (before: keyof typeof told, after: keyof typeof now) =>
   outcomeOf(told[before], { member: now[after], isReaped: after.endsWith("reaped") });
 
-test("the table has every pair", () => {
+test("the test table of coalescing outcomes covers every pair of previous and current member state", () => {
   const pairs = new Set(table.map(([before, after]) => `${before}, ${after}`));
   expect(pairs.size).toBe(Object.keys(told).length * Object.keys(now).length);
 });
 
-test.each(table)("told %s, now %s: %s", (before, after, kinds) => {
-  const changes = changesOf(before, after);
-  expect(changes.map(({ kind }) => kind.replace("member-", "")).join(" ")).toBe(kinds);
-  const last = changes.at(-1)?.member ?? now[after];
-  expect(last).toEqual(now[after]);
-});
+test.each(table)(
+  "a member last reported as '%s' and now '%s' is coalesced into the events '%s'",
+  (before, after, kinds) => {
+    const changes = changesOf(before, after);
+    expect(changes.map(({ kind }) => kind.replace("member-", "")).join(" ")).toBe(kinds);
+    const last = changes.at(-1)?.member ?? now[after];
+    expect(last).toEqual(now[after]);
+  },
+);
 
-test("a departure has the address and tags that were told, by which a script removes what it added", () => {
+test("a coalesced departure carries the address and tags that were last reported for the member", () => {
   const before = serfMember("a", { tags: { role: "db" } });
   const elsewhere = { address: "10.0.0.2", tags: { role: "web" } };
   const failed = { kind: "member-failed", member: { ...before, status: "failed" } };
@@ -79,7 +82,7 @@ test("a departure has the address and tags that were told, by which a script rem
   expect(outcomeOf(before, { member: gone, isReaped: true })).toEqual([failed, { kind: "member-reap", member: gone }]);
 });
 
-test("tags in another order are the same tags", () => {
+test("the same tags in a different order cause no member update", () => {
   const before = serfMember("a", { tags: { role: "web", zone: "b" } });
   const member = serfMember("a", { tags: { zone: "b", role: "web" } });
   expect(outcomeOf(before, { member, isReaped: false })).toEqual([]);

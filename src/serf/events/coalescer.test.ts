@@ -50,7 +50,7 @@ function createPipeline(coalesce: CoalesceOptions["coalesce"]) {
 }
 
 describe("coalescing of member events", () => {
-  test("tells the first after a quiet time at once, and merges those that follow closely", () => {
+  test("leading coalescing delivers the first member event at once and merges those that follow closely", () => {
     const { told, see, run } = createPipeline("leading");
     see("member-join", "a");
     run(500);
@@ -65,14 +65,14 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["0 member-join a", "2000 member-join b,c", "2000 member-failed c"]);
   });
 
-  test("members that one message brings are one event", () => {
+  test("members that join in the same instant are coalesced into one event", () => {
     const { told, see, run } = createPipeline("leading");
     for (const name of ["a", "b", "c"]) see("member-join", name);
     run(0);
     expect(told).toEqual(["0 member-join a,b,c"]);
   });
 
-  test("trailing, every event waits until it is quiet", () => {
+  test("trailing coalescing holds every member event until the quiescent period has passed", () => {
     const { told, see, run } = createPipeline("trailing");
     see("member-join", "a");
     run(500);
@@ -83,7 +83,7 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["1500 member-join a,b"]);
   });
 
-  test("does not wait for quiet longer than the period", () => {
+  test("a steady stream of member events is delivered after each coalesce period", () => {
     const joinSlowly = (coalesce: CoalesceOptions["coalesce"]) => {
       const { told, see, run } = createPipeline(coalesce);
       for (const name of ["a", "b", "c", "d", "e", "f", "g", "h", "i"]) {
@@ -101,7 +101,7 @@ describe("coalescing of member events", () => {
     ]);
   });
 
-  test("a member whose tags change while its join waits is one join with its current tags", () => {
+  test("a tag update during a pending join is coalesced into one join with the current tags", () => {
     const { told, see, run } = createPipeline("leading");
     see("member-join", "a");
     run(100);
@@ -111,7 +111,7 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["0 member-join a", "1100 member-join b:web"]);
   });
 
-  test("a member that failed and is back counts by what changed", () => {
+  test("a member that fails and returns within a coalesce period is reported only if its tags changed", () => {
     const { told, see, run } = createPipeline("trailing");
     for (const name of ["a", "b"]) see("member-join", name);
     run(1000);
@@ -122,7 +122,7 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["1000 member-join a,b", "2000 member-update b:web"]);
   });
 
-  test("departures come before joins, so that the newcomer at an address is not removed", () => {
+  test("coalesced departures are delivered before coalesced joins", () => {
     const { told, see, run } = createPipeline("trailing");
     see("member-join", "old");
     run(1000);
@@ -132,7 +132,7 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["1000 member-join old", "2000 member-failed old", "2000 member-join new"]);
   });
 
-  test("tells every update, each with its tags", () => {
+  test("the coalescer delivers each separate member update with its own tags", () => {
     const { told, see, run } = createPipeline("leading");
     see("member-join", "a");
     for (const role of ["web", "db"]) {
@@ -143,7 +143,7 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["0 member-join a", "1000 member-update a:web", "2000 member-update a:db"]);
   });
 
-  test("an update is not told again when another member's event is flushed", () => {
+  test("a member update is not delivered again when another member's event is flushed", () => {
     const { told, see, run } = createPipeline("trailing");
     see("member-join", "a");
     run(1000);
@@ -154,7 +154,7 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["1000 member-join a", "2000 member-update a:web", "3000 member-join b"]);
   });
 
-  test("tells a member's join again after it was reaped", () => {
+  test("the coalescer delivers a new join of a member that was reaped", () => {
     const { told, see, run } = createPipeline("trailing");
     for (const kind of ["member-join", "member-leave", "member-reap", "member-join"] as const) {
       see(kind, "a");
@@ -163,13 +163,13 @@ describe("coalescing of member events", () => {
     expect(told).toEqual(["1000 member-join a", "2000 member-leave a", "3000 member-reap a", "4000 member-join a"]);
   });
 
-  test("a flood is told early", () => {
+  test("the coalescer flushes early when 8,192 member events are pending", () => {
     const { told, see } = createPipeline("trailing");
     for (let index = 0; index < 8192; index++) see("member-join", `node-${index}`);
     expect(told).toHaveLength(1);
   });
 
-  test("flush tells what is pending and leaves no timer", () => {
+  test("a coalescer flush delivers the pending events at once, and nothing follows later", () => {
     const { told, see, run, flush } = createPipeline("trailing");
     see("member-join", "a");
     flush();
@@ -179,7 +179,7 @@ describe("coalescing of member events", () => {
 });
 
 describe("coalescing of user events", () => {
-  test("tells the first of a name at once, and of those that follow closely the last", () => {
+  test("leading coalescing delivers the first user event of a name at once, then the last of a burst", () => {
     const { told, send, run } = createPipeline("leading");
     for (const payload of ["v1", "v2", "v3"]) {
       send("deploy", payload);
@@ -191,7 +191,7 @@ describe("coalescing of user events", () => {
     expect(told).toEqual(["0 user deploy v1", "1200 user deploy v3", "2300 user deploy v4"]);
   });
 
-  test("an event of another name does not wait, and what came before it goes first", () => {
+  test("a user event with a new name is delivered at once, after the pending coalesced events", () => {
     const { told, send, run } = createPipeline("leading");
     send("deploy", "v1");
     run(100);
@@ -210,7 +210,7 @@ describe("coalescing of user events", () => {
     ]);
   });
 
-  test("held events are told in the order of their Lamport times", () => {
+  test("coalesced user events are delivered in Lamport order", () => {
     const { told, send, run } = createPipeline("trailing");
     for (const [name, payload] of [
       ["a", "1"],
@@ -222,7 +222,7 @@ describe("coalescing of user events", () => {
     expect(told).toEqual(["1000 user b 2", "1000 user a 3"]);
   });
 
-  test("trailing, of each name the events of the newest time are told once it is quiet", () => {
+  test("trailing coalescing delivers only the user events with the newest Lamport time of each name", () => {
     const { told, send, run } = createPipeline("trailing");
     send("foo", "old", { lamportTime: 1 });
     send("foo", "new", { lamportTime: 2 });
@@ -233,7 +233,7 @@ describe("coalescing of user events", () => {
     expect(told).toEqual(["1000 user foo new", "1000 user bar one", "1000 user bar two"]);
   });
 
-  test("trailing, an event that is not to be coalesced passes those that wait", () => {
+  test("with trailing coalescing, a user event that is not coalesced overtakes the pending events", () => {
     const { told, send, run } = createPipeline("trailing");
     send("deploy");
     send("alarm", "", { coalesce: false });
@@ -242,7 +242,7 @@ describe("coalescing of user events", () => {
     expect(told).toEqual(["0 user alarm", "1000 user deploy"]);
   });
 
-  test("member events and user events do not wait for each other", () => {
+  test("a pending user event does not delay coalesced member events", () => {
     const { told, see, send, run } = createPipeline("trailing");
     see("member-join", "a");
     run(500);
@@ -251,7 +251,7 @@ describe("coalescing of user events", () => {
     expect(told).toEqual(["1000 member-join a"]);
   });
 
-  test("of a flood of names the oldest count as quiet", () => {
+  test("the coalescer forgets the oldest user event names when it tracks more than 8,192", () => {
     const { told, send, run } = createPipeline("leading");
     for (let index = 0; index <= 8193; index++) send(`event-${index}`);
     run(0);

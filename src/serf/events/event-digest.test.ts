@@ -11,27 +11,27 @@ function digestOf(times: readonly number[], slotCount = 4_096) {
 
 const range = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
 
-describe("the digest of events", () => {
-  test("shows no difference where both know the same, in whatever order they heard it", () => {
+describe("the event digest", () => {
+  test("event digests of the same events are equal, whatever the order of arrival", () => {
     const one = digestOf([...range(1, 200), 200]);
     const other = digestOf([200, ...range(1, 200).reverse()]);
     expect(other.compare(one.encode(1, 201), 201)).toEqual([]);
   });
 
-  test("shows the runs of times in which an event is missing, or is another one", () => {
+  test("comparing event digests finds the blocks of Lamport times with a missing or different event", () => {
     const known = range(1, 320);
     const mine = digestOf(known.filter((time) => time !== 70));
     mine.add(300, { name: "restart", payload: new Uint8Array(0) });
     expect(digestOf(known).compare(mine.encode(1, 320), 320)).toEqual([64, 288]);
   });
 
-  test("shows all runs after the last one that the other has heard of, and none from before it was there", () => {
+  test("comparing event digests finds all blocks that a lagging peer lacks, but none from before it joined", () => {
     expect(digestOf(range(1, 320)).compare(digestOf([100]).encode(100, 101), 320)).toEqual([
       96, 128, 160, 192, 224, 256, 288,
     ]);
   });
 
-  test("covers the times that are remembered, and forgets older ones", () => {
+  test("the event digest covers only the Lamport times that are still in the buffer", () => {
     const old = digestOf(range(1, 1_000), 64);
     // Of the run from 928 on a part is forgotten.
     expect(digestOf(range(960, 1_000), 64).encode(0, 1_000)).toEqual(old.encode(0, 1_000));
@@ -39,12 +39,12 @@ describe("the digest of events", () => {
     expect(digestOf([], 64).compare(old.encode(0, 1_000), 1_000)).toEqual([960, 992]);
   });
 
-  test("has the bytes that docs/dev/PROTOCOL.md describes", () => {
+  test("the event digest is encoded as docs/dev/PROTOCOL.md describes", () => {
     const bytes = digestOf([40, 41, 70]).encode(40, 71);
     expect(hexEncode(bytes)).toBe("4040000000000000e247735e91158d75");
   });
 
-  test("from another node may be any bytes", () => {
+  test("comparing with arbitrary bytes as an event digest never throws, and invalid digests are rejected", () => {
     const digest = digestOf(range(1, 100));
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), fc.nat(2_000), (bytes, to) => {

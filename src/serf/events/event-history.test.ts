@@ -13,10 +13,10 @@ function addAll(history: EventHistory, from: number, to: number, bytes = 3): voi
     history.add(time, { name: "deploy", payload: utf8Encode(`${time}`.padEnd(bytes)) });
 }
 
-describe("the events for a push/pull", () => {
+describe("the events in a push/pull answer", () => {
   const times = (events: readonly { readonly time: number }[]) => events.map(({ time }) => time);
 
-  test("are those that its beginner lacks, however old", () => {
+  test("a push/pull answer contains the block of events that the initiator lacks, however old", () => {
     const one = createHistory();
     const other = createHistory();
     addAll(one, 1, 1_000);
@@ -25,7 +25,7 @@ describe("the events for a push/pull", () => {
     expect(times(one.eventsFor(other.digest()))).toEqual(Array.from({ length: 32 }, (_, index) => 64 + index));
   });
 
-  test("are those of the last 512 times for a member that sends no digest", () => {
+  test("a member that sends no digest gets the events of the last 512 Lamport times", () => {
     const history = createHistory();
     addAll(history, 1, 1_000);
     const events = times(history.eventsFor(new Uint8Array(0)));
@@ -33,7 +33,7 @@ describe("the events for a push/pull", () => {
     expect(events.at(-1)).toBe(999);
   });
 
-  test("do not reach back to before a node joined", () => {
+  test("a push/pull answer omits events from before the initiator joined", () => {
     const one = createHistory();
     const other = createHistory();
     addAll(one, 1, 1_000);
@@ -44,7 +44,7 @@ describe("the events for a push/pull", () => {
     expect(times(one.eventsFor(other.digest()))[0]).toBe(960);
   });
 
-  test("have some megabytes at most", () => {
+  test("the events in a push/pull answer are limited to about 4 MB", () => {
     const history = createHistory();
     addAll(history, 1, 1_001, 9_000);
     const beginner = createHistory();

@@ -13,14 +13,14 @@ function createOrder(waitMs = 1_000, window = 512) {
   return { network, order, told, take };
 }
 
-describe("the order of events", () => {
-  test("begins with the first, and what comes in order is told at once", () => {
+describe("event ordering", () => {
+  test("events that arrive in Lamport order are delivered at once", () => {
     const { told, take } = createOrder();
     take(7, 8, 9);
     expect(told).toEqual(["7", "8", "9"]);
   });
 
-  test("has a first event not wait, whatever its time", () => {
+  test("the first event is delivered at once, whatever its Lamport time", () => {
     const { told, order, take } = createOrder();
     take(300, 301);
     order.settleBefore(400);
@@ -28,7 +28,7 @@ describe("the order of events", () => {
     expect(told).toEqual(["300", "301", "400"]);
   });
 
-  test("is restored when what was missing comes", () => {
+  test("events held behind a gap are delivered in order when the missing event arrives", () => {
     const { told, take } = createOrder();
     take(1, 4, 3);
     expect(told).toEqual(["1"]);
@@ -36,7 +36,7 @@ describe("the order of events", () => {
     expect(told).toEqual(["1", "2", "3", "4"]);
   });
 
-  test("is not waited for beyond the limit, and what comes later still is told then", () => {
+  test("an event behind a gap is delivered after the wait limit, and late events are delivered on arrival", () => {
     const { network, told, take } = createOrder();
     take(1, 4);
     network.run(500);
@@ -51,7 +51,7 @@ describe("the order of events", () => {
     expect(told).toEqual(["1", "4", "3", "2", "6"]);
   });
 
-  test("holds nobody up whose event is far ahead", () => {
+  test("an event far ahead releases the held events that fall outside the ordering window", () => {
     const { told, take } = createOrder(1_000, 10);
     take(1, 5, 100);
     expect(told).toEqual(["1", "5"]);
@@ -59,7 +59,7 @@ describe("the order of events", () => {
     expect(told).toEqual(["1", "5", "90", "91", "92", "93", "94", "95", "96", "97", "98", "99", "100"]);
   });
 
-  test("does not matter to one's own, which others pass in their turn", () => {
+  test("a node's own event is delivered at once, while events of other members stay in order", () => {
     const { order, told, take } = createOrder();
     take(1);
     order.take(4, "own", true);
@@ -69,7 +69,7 @@ describe("the order of events", () => {
     expect(told).toEqual(["1", "own", "2", "3", "5"]);
   });
 
-  test("does not hold up events that have a time in common", () => {
+  test("events with the same Lamport time do not delay each other", () => {
     const { told, order, take } = createOrder();
     take(1);
     order.take(1, "1 of another", false);
@@ -78,7 +78,7 @@ describe("the order of events", () => {
     expect(told).toEqual(["1", "1 of another", "2 of another", "3"]);
   });
 
-  test("is kept among the events of a push/pull and those that wait", () => {
+  test("events from a push/pull are merged in Lamport order with the held events", () => {
     const { order, told, take } = createOrder();
     take(1, 3, 4);
     const pulled = [2, 3, 4].map((time) => [time, `${time} of another`] as const);
@@ -86,20 +86,20 @@ describe("the order of events", () => {
     expect(told).toEqual(["1", "2 of another", "3", "3 of another", "4", "4 of another"]);
   });
 
-  test("is not kept where that is switched off", () => {
+  test("events are delivered in arrival order if ordering is disabled", () => {
     const { told, take } = createOrder(0);
     take(1, 3, 2);
     expect(told).toEqual(["1", "3", "2"]);
   });
 
-  test("is kept of what waits when it is told at the end", () => {
+  test("a flush delivers the held events in Lamport order", () => {
     const { order, told, take } = createOrder();
     take(1, 9, 5);
     order.flush();
     expect(told).toEqual(["1", "5", "9"]);
   });
 
-  test("survives a listener that sends an event", () => {
+  test("event ordering delivers each event once if a listener sends an event during delivery", () => {
     const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
     const told: number[] = [];
     const order = new EventOrder<number>({ waitMs: 1_000, window: 512 }, host, (time) => {

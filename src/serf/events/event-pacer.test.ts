@@ -22,8 +22,8 @@ function createPacer(perSecond = 1_000, waitingMax = 10_000) {
   return { network, room, pacer, sent, outcomes, admit };
 }
 
-describe("the pacer of events", () => {
-  test("sends a few at once, and then so many a second, in order", () => {
+describe("the event pacer", () => {
+  test("the event pacer sends 64 events at once, then the rest in order at the configured rate", () => {
     const { network, sent, outcomes, admit } = createPacer();
     admit(0, 500);
     expect(sent).toHaveLength(64);
@@ -36,7 +36,7 @@ describe("the pacer of events", () => {
     expect(outcomes).toEqual(range(500).map(() => undefined));
   });
 
-  test("keeps to a rate of few events", () => {
+  test("the event pacer keeps to a rate of one event per second", () => {
     const { network, sent, admit } = createPacer(1);
     admit(0, 100);
     network.run(10_000);
@@ -44,7 +44,7 @@ describe("the pacer of events", () => {
     expect(sent.length).toBeLessThanOrEqual(64 + 11);
   });
 
-  test("lets no event overtake one that waits", () => {
+  test("the event pacer does not let a new event overtake a queued one", () => {
     const { network, sent, admit } = createPacer();
     admit(0, 70);
     network.run(3);
@@ -53,7 +53,7 @@ describe("the pacer of events", () => {
     expect(sent).toEqual(range(71));
   });
 
-  test("waits while there is no room", () => {
+  test("the event pacer holds events while the broadcast queue is full", () => {
     const { network, room, sent, admit } = createPacer();
     room.has = false;
     admit(0, 3);
@@ -64,7 +64,7 @@ describe("the pacer of events", () => {
     expect(sent).toEqual([0, 1, 2]);
   });
 
-  test("refuses one more than may wait", () => {
+  test("the event pacer rejects an event when its queue is full", () => {
     const { network, sent, admit } = createPacer(1_000, 10);
     admit(0, 74);
     expect(() => admit(74, 75)).toThrow(
@@ -77,7 +77,7 @@ describe("the pacer of events", () => {
     expect(sent).toEqual(range(74));
   });
 
-  test("gives the reason to callers whose events it does not send", () => {
+  test("the event pacer passes the error to the caller of each queued event that it discards", () => {
     const { network, pacer, sent, outcomes, admit } = createPacer();
     admit(0, 70);
     pacer.refuseWaiting(new SerfError("NOT_RUNNING", "the node leaves"));
@@ -86,7 +86,7 @@ describe("the pacer of events", () => {
     expect(sent).toHaveLength(64);
   });
 
-  test("throws the error of an event that can leave now, and reports that of one that had to wait", () => {
+  test("the event pacer throws the error of an immediate send, and passes that of a queued send to its callback", () => {
     const { network, pacer, admit } = createPacer();
     const fail = () => {
       throw new SerfError("TOO_MANY_LARGE_MESSAGES", "later");

@@ -68,28 +68,31 @@ function changeLive(before: SerfMember, { kind, role }: Step): SerfMember | unde
   return kind === "member-failed" ? { ...before, status: "failed" } : undefined;
 }
 
-test.each(["leading", "trailing"] as const)("%s: once it is quiet a script knows all live members", (coalesce) => {
-  const periods = {
-    coalescePeriodMs: 3000,
-    quiescentPeriodMs: 1000,
-    userCoalescePeriodMs: 0,
-    userQuiescentPeriodMs: 0,
-  };
-  const follow = (story: readonly Step[]) => {
-    const network = new SimulatedNetwork({ seed: 1 });
-    const balancer = new Balancer();
-    const host = network.createHost({ address: "10.0.0.1" });
-    const pipeline = new EventPipeline({ coalesce, ...periods }, host, (event) => balancer.handle(event));
-    const cluster = new Cluster();
-    for (const step of story) {
-      const event = cluster.take(step);
-      if (event === undefined) continue;
-      pipeline.report(event);
-      network.run(step.pauseMs);
-    }
-    network.run(3000);
-    const servers = cluster.live.map(({ address, tags }) => [address, tags["role"]] as const);
-    expect(balancer.roles).toEqual(new Map(servers));
-  };
-  fc.assert(fc.property(fc.array(anyStep, { maxLength: 30 }), follow), { numRuns: 500 });
-});
+test.each(["leading", "trailing"] as const)(
+  "with %s coalescing, a script that follows member events ends up with exactly the live members",
+  (coalesce) => {
+    const periods = {
+      coalescePeriodMs: 3000,
+      quiescentPeriodMs: 1000,
+      userCoalescePeriodMs: 0,
+      userQuiescentPeriodMs: 0,
+    };
+    const follow = (story: readonly Step[]) => {
+      const network = new SimulatedNetwork({ seed: 1 });
+      const balancer = new Balancer();
+      const host = network.createHost({ address: "10.0.0.1" });
+      const pipeline = new EventPipeline({ coalesce, ...periods }, host, (event) => balancer.handle(event));
+      const cluster = new Cluster();
+      for (const step of story) {
+        const event = cluster.take(step);
+        if (event === undefined) continue;
+        pipeline.report(event);
+        network.run(step.pauseMs);
+      }
+      network.run(3000);
+      const servers = cluster.live.map(({ address, tags }) => [address, tags["role"]] as const);
+      expect(balancer.roles).toEqual(new Map(servers));
+    };
+    fc.assert(fc.property(fc.array(anyStep, { maxLength: 30 }), follow), { numRuns: 500 });
+  },
+);

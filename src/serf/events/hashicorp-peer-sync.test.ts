@@ -90,8 +90,8 @@ function createSync(
   return { network, clock, sync, asked, syncedBefore, burst, receive, broadcasts };
 }
 
-describe("during a burst of this node", () => {
-  test("no event leaves that a HashiCorp agent would refuse before it has those before it", () => {
+describe("syncing HashiCorp Serf agents during a local burst", () => {
+  test("a burst of events never gets 512 Lamport times ahead of the slowest HashiCorp Serf agent", () => {
     const { network, clock, syncedBefore, burst } = createSync(["a", "b"], {
       syncMs: (name) => (name === "a" ? 20 : 90),
     });
@@ -102,7 +102,7 @@ describe("during a burst of this node", () => {
     expect([...syncedBefore.values()]).toEqual([clock.time, clock.time]);
   });
 
-  test("each agent is asked for about every two hundred events, and not afterwards", () => {
+  test("a burst of events causes a push/pull with each HashiCorp Serf agent every 150 to 512 events", () => {
     const { network, asked, burst } = createSync(["a", "b"]);
     burst(5_000, 4);
     network.run(60_000);
@@ -110,14 +110,14 @@ describe("during a burst of this node", () => {
     expect(asked.length / 2).toBeLessThan(5_000 / 150);
   });
 
-  test("many agents are asked a few at a time", () => {
+  test("a burst of events completes without leaving any of 60 HashiCorp Serf agents 512 events behind", () => {
     const names = Array.from({ length: 60 }, (_, index) => `agent-${index}`);
     const { sent, behindMax } = createSync(names).burst(2_000, 8);
     expect(sent).toBe(2_000);
     expect(behindMax).toBeLessThan(timesRemembered);
   });
 
-  test("another burst soon after it is not held up", () => {
+  test("a second burst of events to HashiCorp Serf agents completes when it starts soon after the first", () => {
     for (let pauseMs = 60; pauseMs < 300; pauseMs += 3) {
       const { network, burst, receive } = createSync(["a", "b"], { syncMs: () => 90 });
       burst(1_000, 8);
@@ -127,7 +127,7 @@ describe("during a burst of this node", () => {
     }
   });
 
-  test("it waits two seconds for an agent that does not answer, and then goes on without it", () => {
+  test("a burst of events waits two seconds for an unresponsive HashiCorp Serf agent, then continues", () => {
     const { asked, burst } = createSync(["a", "b"], { syncMs: (name) => (name === "b" ? never : 20) });
     const { sent, passedMs } = burst(5_000, 8);
     expect(sent).toBe(5_000);
@@ -136,19 +136,19 @@ describe("during a burst of this node", () => {
     expect(asked.filter((name) => name === "b")).toHaveLength(1);
   });
 
-  test("an agent that cannot be reached is left out", () => {
+  test("a burst of events skips a HashiCorp Serf agent after a failed push/pull", () => {
     const { asked, burst } = createSync(["a", "b"], { syncMs: (name) => (name === "a" ? -5 : 20) });
     expect(burst(5_000, 8).sent).toBe(5_000);
     expect(asked.filter((name) => name === "a")).toHaveLength(1);
   });
 
-  test("nothing waits where there is no HashiCorp agent", () => {
+  test("a burst of events is not throttled in a cluster without HashiCorp Serf agents", () => {
     const { asked, burst } = createSync([]);
     expect(burst(5_000, 10)).toMatchObject({ sent: 5_000, passedMs: 500 });
     expect(asked).toEqual([]);
   });
 
-  test("nothing waits any more once it is stopped", () => {
+  test("events stop waiting for HashiCorp Serf agents once the peer sync is stopped", () => {
     const { network, sync, asked, burst } = createSync(["a"], { syncMs: () => 50_000 });
     burst(1, 1);
     for (let index = 0; index < 1_000 && sync.isReady; index++) burst(1, 1);
@@ -161,8 +161,8 @@ describe("during a burst of this node", () => {
   });
 });
 
-describe("at a slow pace", () => {
-  test("no event of this node waits, and no agent is asked", () => {
+describe("syncing HashiCorp Serf agents at a low event rate", () => {
+  test("events sent at a low rate are not delayed and cause no push/pull with HashiCorp Serf agents", () => {
     const { network, asked, burst } = createSync(["a"]);
     for (let index = 0; index < 2_000; index++) {
       expect(burst(1, 1).passedMs).toBe(1);
@@ -171,15 +171,15 @@ describe("at a slow pace", () => {
     expect(asked).toEqual([]);
   });
 
-  test("few events of others are left to the regular push/pulls", () => {
+  test("events received at a low rate cause no extra push/pull with HashiCorp Serf agents", () => {
     const { asked, receive } = createSync(["a", "b"]);
     receive(20, 30);
     expect(asked).toEqual([]);
   });
 });
 
-describe("while other members send many events", () => {
-  test("each agent is asked before it forgets them, and once more after the last", () => {
+describe("syncing HashiCorp Serf agents while other members send many events", () => {
+  test("a node that receives many events syncs each HashiCorp Serf agent regularly and after the last event", () => {
     const { network, clock, asked, syncedBefore, receive } = createSync(["a", "b"]);
     receive(200, 30);
     expect(asked.filter((name) => name === "a").length).toBeGreaterThanOrEqual(6_000 / timesRemembered);
@@ -191,14 +191,14 @@ describe("while other members send many events", () => {
     expect(asked).toHaveLength(before);
   });
 
-  test("the serf-ts nodes divide the agents among them", () => {
+  test("serf-ts nodes divide the HashiCorp Serf agents to sync among themselves", () => {
     const { asked, receive } = createSync(["a", "b", "c", "d"], { others: ["one", "other"] });
     receive(200, 10);
     // "self" is the last of three in alphabetical order.
     expect(new Set(asked)).toEqual(new Set(["c"]));
   });
 
-  test("there are two push/pulls a second at most", () => {
+  test("a flood of received events causes at most two push/pulls a second with HashiCorp Serf agents", () => {
     const { asked, receive } = createSync(["a", "b"]);
     receive(4_000, 10);
     expect(asked.length).toBeGreaterThanOrEqual(16);
@@ -206,7 +206,7 @@ describe("while other members send many events", () => {
     expect(Math.abs(asked.filter((name) => name === "a").length - asked.length / 2)).toBeLessThanOrEqual(1);
   });
 
-  test("an event that only a HashiCorp agent had is passed on", () => {
+  test("an event from a push/pull is rebroadcast only during a sync with a HashiCorp Serf agent", () => {
     const { sync, receive, broadcasts } = createSync(["a"], { syncMs: () => 5_000 });
     sync.noteReceived(event, "push-pull");
     expect(broadcasts.events.length).toBe(0);

@@ -4,7 +4,7 @@ import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, noteRep
 const gossiped = (lamportTime: number, arrivedMs: number) => ({ by: "gossip", lamportTime, arrivedMs }) as const;
 const listed = (lamportTime: number, sentAtMs?: number) => ({ by: "push-pull", lamportTime, sentAtMs }) as const;
 
-describe("an event", () => {
+describe("old and new events at the event horizon", () => {
   const horizon: Horizon = {
     restoredTime: 3,
     sinceMs: 1_000,
@@ -26,7 +26,7 @@ describe("an event", () => {
     ["in the history of another cluster is old", listed(5, 4_999), true],
     ["of such a time from after that join is new", listed(5, 5_000), false],
     ["in the answer of strangers is old", { ...listed(50, 8_000), by: "introduction" } as const, true],
-  ])("%s", (_, event, expected) => {
+  ])("an event %s", (_, event, expected) => {
     expect(isOld(event, horizon)).toBe(expected);
   });
 
@@ -35,7 +35,7 @@ describe("an event", () => {
     ["after a few repeats is old if its time is not", [10, 11], gossiped(11, 2_000), true],
     ["after the repeats of a burst is old", [10, 50], gossiped(60, 2_899), true],
     ["a second after the repeats of a burst is new", [10, 50], gossiped(60, 2_900), false],
-  ])("that gossip brings %s", (_, times, event, expected) => {
+  ])("a gossiped event that arrives %s", (_, times, event, expected) => {
     const later = times.reduce<Horizon>((one, time) => noteRepeat(one, time, 1_900), { ...horizon, sinceTime: 100 });
     expect(isOld(event, later)).toBe(expected);
   });
@@ -57,17 +57,17 @@ describe("an event", () => {
       true,
     ],
     ["close to the clock is new there", { blindUntilMs: 99 }, { ...gossiped(51, 98), clockTime: 20 }, false],
-  ])("that gossip brings %s", (_, fields, event, expected) => {
+  ])("a gossiped event %s", (_, fields, event, expected) => {
     expect(isOld(event, { ...horizon, ...fields })).toBe(expected);
   });
 
-  test("that gossip brings far behind the members' clock is old", () => {
+  test("a gossiped event far behind the members' Lamport clock counts as old", () => {
     const later = { ...horizon, sinceTime: 1_000 };
     expect([744, 745].map((time) => isOld(gossiped(time, 2_000), later))).toEqual([true, false]);
   });
 });
 
-describe("a push/pull", () => {
+describe("moving the event horizon at a push/pull", () => {
   const [startedMs, beganMs, nowMs] = [100, 5_000, 5_010];
   const newcomer = { beganMs, isNewcomer: true };
   const member = { beganMs, isNewcomer: false };
@@ -140,7 +140,7 @@ describe("a push/pull", () => {
       { ...joined, sinceTime: 9 },
       false,
     ],
-  ])("%s", (_, given, expected, skipsAll) => {
+  ])("a push/pull %s", (_, given, expected, skipsAll) => {
     const meeting: Meeting = {
       isFirst: false,
       replay: false,

@@ -26,7 +26,7 @@ function message(name: string, lamportTime: number, payload = ""): UserEventMess
 }
 
 describe("receiving a user event", () => {
-  test("tells it once and passes it on once", () => {
+  test("a received user event is delivered once and rebroadcast once", () => {
     const { host, told, events } = createUserEvents();
     expect(events.receive(message("deploy", 5, "v1"))).toBe(true);
     expect(events.receive(message("deploy", 5, "v1"))).toBe(false);
@@ -35,20 +35,20 @@ describe("receiving a user event", () => {
     expect(host.metrics.counters.get("serf.events.deploy")).toBe(1);
   });
 
-  test("takes events of one time and name for different if their payloads are", () => {
+  test("user events with the same time and name but different payloads are both delivered", () => {
     const { told, events } = createUserEvents();
     expect(events.receive(message("deploy", 5, "v1"))).toBe(true);
     expect(events.receive(message("deploy", 5, "v2"))).toBe(true);
     expect(told).toHaveLength(2);
   });
 
-  test("moves the clock beyond the event's time", () => {
+  test("a received user event advances the event clock past its Lamport time", () => {
     const { events } = createUserEvents();
     events.receive(message("deploy", 41));
     expect(events.clock.time).toBe(42);
   });
 
-  test("refuses what is older than the buffer reaches, with a warning a minute", () => {
+  test("user events older than the event buffer are rejected, with a rate-limited warning", () => {
     const { host, told, events } = createUserEvents();
     events.receive(message("new", 1000));
     expect(events.receive(message("old", 488))).toBe(false);
@@ -60,7 +60,7 @@ describe("receiving a user event", () => {
     ]);
   });
 
-  test("ignores what a former process of this node has seen", () => {
+  test("a restarted node ignores user events up to the last Lamport time that it had seen", () => {
     const { told, events } = createUserEvents();
     events.resumeAfter(9);
     events.resumeAfter(2);
@@ -69,7 +69,7 @@ describe("receiving a user event", () => {
     expect(told).toEqual(["10 new"]);
   });
 
-  test("says whether gossip or a push/pull brought it; this node's own events are not received", () => {
+  test("a received event is reported with its source, gossip or push/pull, and a node's own event is not", () => {
     const { received, events } = createUserEvents();
     events.addOwn(message("own", 1));
     events.receive(message("gossiped", 2));
@@ -79,7 +79,7 @@ describe("receiving a user event", () => {
     expect(received).toEqual(["gossiped gossip", "pulled push-pull"]);
   });
 
-  test("keeps no view of the packet it came in", () => {
+  test("a stored user event keeps its own copy of the payload", () => {
     const { events } = createUserEvents();
     const event = message("deploy", 5, "v1");
     events.receive(event);

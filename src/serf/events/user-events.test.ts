@@ -10,21 +10,21 @@ function createNode() {
 }
 
 describe("sending a user event", () => {
-  test("reports it here at once, and moves the clock on", () => {
+  test("sending a user event delivers it locally at once and advances the event clock", () => {
     const { serf, told } = createNode();
     serf.userEvent("deploy", utf8Encode("v1"), true);
     expect(told()).toEqual(["1 deploy"]);
     expect(serf.stats()["event_time"]).toBe("2");
   });
 
-  test("of the same content twice makes two events", () => {
+  test("sending the same user event twice creates two events", () => {
     const { serf, told } = createNode();
     serf.userEvent("deploy", utf8Encode("v1"), true);
     serf.userEvent("deploy", utf8Encode("v1"), true);
     expect(told()).toEqual(["1 deploy", "2 deploy"]);
   });
 
-  test("limits name and payload together, in bytes", () => {
+  test("the size limit of a user event counts the bytes of name and payload together", () => {
     const { serf } = createNode();
     expect(() => serf.userEvent("é", new Uint8Array(511), true)).toThrow(
       expect.objectContaining({
@@ -34,7 +34,7 @@ describe("sending a user event", () => {
     );
   });
 
-  test("limits the encoded message as well, and leaves the clock alone", () => {
+  test("a user event that is too large after encoding is rejected without advancing the clock", () => {
     const { serf, told } = createNode();
     expect(() => serf.userEvent("x", new Uint8Array(511), true)).toThrow(
       "encoded user event exceeds configured limit of 512 bytes after encoding",
@@ -44,7 +44,7 @@ describe("sending a user event", () => {
     expect(told()).toEqual(["1 x"]);
   });
 
-  test("refuses at once an event that is too large, also while others wait", () => {
+  test("an oversized user event is rejected at once, even while other events are queued", () => {
     const { serf } = createNode();
     for (let index = 0; index < 100; index++) serf.userEvent("x", new Uint8Array(0), true);
     expect(() => serf.userEvent("x", new Uint8Array(600), true)).toThrow("exceeds configured limit");

@@ -34,13 +34,13 @@ function createNode() {
   return { network, membership, intents: broadcasts.intents, done, leave };
 }
 
-test("a leave alone is told at once", () => {
+test("a node without other members leaves at once", () => {
   const { done, leave } = createNode();
   leave();
   expect(done).toEqual(["memberlist 0"]);
 });
 
-test("a leave that was sent at once goes ahead of what memberlist says of it", () => {
+test("a leave intent that is sent at once still precedes the memberlist leave by 400 ms", () => {
   const { network, membership, intents, done, leave } = createNode();
   membership.memberJoined(memberlistMember("other"));
   // As a policy does that tells everybody at once, so that one packet of the gossiper's is enough.
@@ -53,7 +53,7 @@ test("a leave that was sent at once goes ahead of what memberlist says of it", (
   expect(done).toEqual(["memberlist 400"]);
 });
 
-test("a leave that nobody takes is given up in time", () => {
+test("a leave proceeds after the broadcast timeout if its intent is never gossiped", () => {
   const { network, membership, done, leave } = createNode();
   membership.memberJoined(memberlistMember("other"));
   leave();

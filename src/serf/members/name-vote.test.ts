@@ -52,8 +52,8 @@ function resultOf(...answers: readonly Uint8Array[]): string {
 const stays = "INFO serf: majority in name conflict resolution";
 const goes = "WARN serf: minority in name conflict resolution, quiting";
 
-describe("a vote on a name", () => {
-  test("is won by more than half, and lost with half, or without an answer", () => {
+describe("the name conflict vote", () => {
+  test("a node wins a name conflict vote with more than half of the answers, and shuts down otherwise", () => {
     expect(resultOf(forUs, forUs, forOther)).toBe(`${stays} [2 / 3] stays`);
     expect(resultOf(forUs)).toBe(`${stays} [1 / 1] stays`);
     expect(resultOf(forUs, forOther)).toBe(`${goes} [1 / 2] out`);
@@ -61,14 +61,14 @@ describe("a vote on a name", () => {
     expect(resultOf()).toBe(`${goes} [0 / 0] out`);
   });
 
-  test("counts who knows nobody by the name against, and what cannot be read not at all", () => {
+  test("a name conflict vote counts an answer without a member against the node, and ignores unreadable ones", () => {
     expect(resultOf(forUs, forNobody)).toBe(`${goes} [1 / 2] out`);
     expect(resultOf(forUs, Uint8Array.of(5, 0xc0), Uint8Array.of(6, 0xc1), new Uint8Array(0))).toBe(
       `${stays} [1 / 1] stays`,
     );
   });
 
-  test("is one at a time, and without a verdict if it was stopped", () => {
+  test("only one name conflict vote runs at a time, and a stopped vote has no result", () => {
     const { vote, world } = createVote();
     vote.begin();
     vote.begin();
@@ -79,7 +79,7 @@ describe("a vote on a name", () => {
     expect(world.asked).toHaveLength(2);
   });
 
-  test("of another node is answered with the member known by the name, but not by a party to it", () => {
+  test("a node answers a name conflict query with the member it knows, unless the name is its own", () => {
     const answers: (Uint8Array | string)[] = [];
     const ask = (name: string): QueryEvent => ({
       kind: "query",

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { RecentIntents } from "./recent-intents.ts";
 
 describe("recent intents", () => {
-  test("keep the newest intent of a name and say whether it was news", () => {
+  test("the recent-intent buffer keeps the newest intent per name and reports whether an intent is new", () => {
     const intents = new RecentIntents();
     expect(intents.keep("web", "join", 5, 0)).toBe(true);
     expect(intents.keep("web", "join", 5, 1)).toBe(false);
@@ -12,7 +12,7 @@ describe("recent intents", () => {
     expect(intents.find("db")).toBeUndefined();
   });
 
-  test("are forgotten after their time, each from when it was last renewed", () => {
+  test("a recent intent expires after the timeout, counted from its last update", () => {
     const intents = new RecentIntents();
     intents.keep("web", "join", 1, 0);
     intents.keep("db", "join", 1, 100);
@@ -24,7 +24,7 @@ describe("recent intents", () => {
     expect(intents.size).toBe(0);
   });
 
-  test("are bounded: the oldest go first, many at a time", () => {
+  test("the recent-intent buffer drops its oldest 4,096 entries when it exceeds 65,536", () => {
     const intents = new RecentIntents();
     for (let index = 0; index < 65_536; index++) intents.keep(`node-${index}`, "join", 1, index);
     expect(intents.size).toBe(65_536);

@@ -7,18 +7,18 @@ describe("reconnecting", () => {
   const { random } = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
   const failed = ["a", "b", "c"].map((name) => serfMember(name, { status: "failed" }));
 
-  test("tries nobody where nobody failed", () => {
+  test("the reconnector picks no member if none has failed", () => {
     expect(decideReconnect([], 5, random)).toBeUndefined();
   });
 
-  test("always tries one where as many failed as are alive, or all did", () => {
+  test("the reconnector always picks a member if at least as many members have failed as are alive", () => {
     for (let round = 0; round < 100; round++) {
       expect(decideReconnect(failed, 3, random)).toBeDefined();
       expect(decideReconnect(failed, 0, random)).toBeDefined();
     }
   });
 
-  test("tries with probability failed / alive, each failed member equally often", () => {
+  test("the reconnector tries with probability failed / alive, and picks each failed member equally often", () => {
     const tries = new Map<string, number>();
     for (let round = 0; round < 30_000; round++) {
       const name = decideReconnect(failed, 30, random)?.name ?? "nobody";

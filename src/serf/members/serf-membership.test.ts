@@ -37,8 +37,8 @@ function createMembership() {
   return { network, host, node, membership, told, erased, leave, join, statusOf, log };
 }
 
-describe("a leave that does not happen", () => {
-  test("is told once more when its time is over; who then neither goes nor says that it is here, stays", () => {
+describe("an overdue leave", () => {
+  test("an overdue leave intent is repeated once after 30 s, and the member is alive again 15 s later", () => {
     const { network, membership, leave, statusOf } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     leave("web", 5);
@@ -60,7 +60,7 @@ describe("a leave that does not happen", () => {
     expect(membership.overdueLeaves()).toHaveLength(1);
   });
 
-  test("is told no more once the member says that it is here", () => {
+  test("a leave intent is not repeated after a newer join intent from the member", () => {
     const { network, membership, leave, join } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     leave("web", 5);
@@ -69,7 +69,7 @@ describe("a leave that does not happen", () => {
     expect(membership.overdueLeaves()).toEqual([]);
   });
 
-  test("is also noticed of a member that was heard of after the intent", () => {
+  test("a leave also becomes overdue if the intent arrived before the member was known", () => {
     const { network, membership, leave } = createMembership();
     leave("web", 5);
     network.run(100_000);
@@ -83,8 +83,8 @@ describe("a leave that does not happen", () => {
   });
 });
 
-describe("what memberlist says of a member", () => {
-  test("alive makes it a member, with its tags and versions", () => {
+describe("notifications from memberlist", () => {
+  test("a memberlist join adds an alive member with its tags and address", () => {
     const { membership, told, log } = createMembership();
     membership.memberJoined(memberlistMember("web", { tags: { role: "web" }, address: "10.0.0.2" }));
     expect(membership.member("web")).toMatchObject({ tags: { role: "web" }, status: "alive", address: "10.0.0.2" });
@@ -92,7 +92,7 @@ describe("what memberlist says of a member", () => {
     expect(log()).toContain("INFO serf: EventMemberJoin: web 10.0.0.2");
   });
 
-  test("gone without a word is failed, gone after a leave intent is left", () => {
+  test("a departed member is marked as left after a leave intent, and as failed without one", () => {
     const { membership, told, leave, log } = createMembership();
     for (const name of ["crashed", "leaver"]) membership.memberJoined(memberlistMember(name));
     leave("leaver", 5);
@@ -107,7 +107,7 @@ describe("what memberlist says of a member", () => {
     expect(log()).toContain("INFO serf: EventMemberLeave: leaver 10.0.0.1");
   });
 
-  test("gone by its own word is left, whether its intent was heard before, after, or not at all", () => {
+  test("a member that memberlist reports as left is marked as left once, even if its intent arrives later", () => {
     const { membership, told, leave } = createMembership();
     membership.memberJoined(memberlistMember("leaver"));
     membership.memberLeft({ ...memberlistMember("leaver"), state: "left" });
@@ -117,7 +117,7 @@ describe("what memberlist says of a member", () => {
     expect(told).toEqual(["member-join leaver", "member-leave leaver"]);
   });
 
-  test("gone of one never heard of, or gone twice, says nothing new", () => {
+  test("the departure of an unknown or already failed member causes no event", () => {
     const { membership, told } = createMembership();
     membership.memberLeft(memberlistMember("stranger"));
     membership.memberJoined(memberlistMember("web"));
@@ -126,7 +126,7 @@ describe("what memberlist says of a member", () => {
     expect(told).toEqual(["member-join web", "member-failed web"]);
   });
 
-  test("updated changes tags and address and keeps the status", () => {
+  test("a memberlist update changes a member's tags and address, and keeps its status", () => {
     const { membership, told, leave, log } = createMembership();
     membership.memberUpdated(memberlistMember("stranger"));
     membership.memberJoined(memberlistMember("web"));
@@ -137,7 +137,7 @@ describe("what memberlist says of a member", () => {
     expect(log()).toContain("INFO serf: EventMemberUpdate: web");
   });
 
-  test("back within the flap time counts as a flap, later it does not", () => {
+  test("a failed member counts as a flap only if it returns within the flap timeout", () => {
     const { network, host, membership } = createMembership();
     for (const awayMs of [minuteMs - 1, minuteMs]) {
       membership.memberJoined(memberlistMember("web"));
@@ -149,14 +149,14 @@ describe("what memberlist says of a member", () => {
     expect(host.metrics.counters.get("serf.member.failed")).toBe(2);
   });
 
-  test("tags nobody can read are logged and leave the member without any", () => {
+  test("a member with undecodable tags joins without tags, and the error is logged", () => {
     const { membership, log } = createMembership();
     membership.memberJoined(memberlistMember("web", { meta: Uint8Array.of(255, 0xc1) }));
     expect(membership.member("web")).toMatchObject({ tags: {}, status: "alive" });
     expect(log().some((line) => line.startsWith("ERR serf: Failed to decode tags: "))).toBe(true);
   });
 
-  test("a member shown once stays as it was", () => {
+  test("a returned member object does not change when the member later fails", () => {
     const { membership } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     const before = membership.member("web");
@@ -166,7 +166,7 @@ describe("what memberlist says of a member", () => {
 });
 
 describe("an intent", () => {
-  test("about a member not yet heard of is kept until it is", () => {
+  test("an intent about an unknown member is kept and applied when the member joins", () => {
     const { membership, leave, join, statusOf } = createMembership();
     expect(leave("web", 5)).toBe(true);
     expect(leave("web", 5)).toBe(false);
@@ -183,7 +183,7 @@ describe("an intent", () => {
     );
   });
 
-  test("moves the clock beyond its time, also when it changes nothing", () => {
+  test("an intent advances the membership clock past its Lamport time, even if it changes no status", () => {
     const { membership, leave, join } = createMembership();
     leave("stranger", 41);
     expect(membership.clock.time).toBe(42);
@@ -191,7 +191,7 @@ describe("an intent", () => {
     expect(membership.clock.time).toBe(51);
   });
 
-  test("to join calls off an older leave", () => {
+  test("a join intent cancels an older leave intent", () => {
     const { membership, leave, join, statusOf } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     expect(leave("web", 5)).toBe(true);
@@ -201,7 +201,7 @@ describe("an intent", () => {
     expect(join("web", 6)).toBe(false);
   });
 
-  test("to leave is passed on once only, also about a member that is leaving or left", () => {
+  test("each leave intent is rebroadcast only once, even for a member that is leaving or has left", () => {
     const { membership, leave } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     expect([leave("web", 5), leave("web", 5), leave("web", 6), leave("web", 6)]).toEqual([true, false, true, false]);
@@ -209,7 +209,7 @@ describe("an intent", () => {
     expect([leave("web", 7), leave("web", 7), leave("web", 6)]).toEqual([true, false, false]);
   });
 
-  test("to leave about ourselves is refuted while we stay, and not passed on", () => {
+  test("a node that is not leaving refutes a leave intent about itself and does not rebroadcast it", () => {
     const { node, leave, statusOf } = createMembership();
     expect(leave("self", 5)).toBe(false);
     expect(node.refutations).toBe(1);
@@ -220,7 +220,7 @@ describe("an intent", () => {
     expect(node.refutations).toBe(1);
   });
 
-  test("to leave about a failed member makes it left", () => {
+  test("a leave intent marks a failed member as left", () => {
     const { membership, told, leave, statusOf, log } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     membership.memberLeft(memberlistMember("web"));
@@ -232,7 +232,7 @@ describe("an intent", () => {
 });
 
 describe("pruning", () => {
-  test("forgets a failed or left member at once", () => {
+  test("a leave intent with prune removes a failed member at once", () => {
     const { membership, told, leave, statusOf, log } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     membership.memberLeft(memberlistMember("web"));
@@ -242,7 +242,7 @@ describe("pruning", () => {
     expect(log()).toContain("INFO serf: EventMemberReap (forced): web 10.0.0.1");
   });
 
-  test("gives a member that is leaving six seconds, by a timer", () => {
+  test("a leave intent with prune removes a leaving member after six seconds", () => {
     const { network, membership, told, leave, statusOf } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     leave("web", 5, true);
@@ -255,7 +255,7 @@ describe("pruning", () => {
     expect(told).toEqual(["member-join web", "member-leave web", "member-reap web"]);
   });
 
-  test("spares a member that took its leave back meanwhile", () => {
+  test("a pending prune spares a member that cancels its leave with a join intent", () => {
     const { network, membership, leave, join, statusOf } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     leave("web", 5, true);
@@ -264,7 +264,7 @@ describe("pruning", () => {
     expect(statusOf("web")).toBe("alive");
   });
 
-  test("never forgets this node itself", () => {
+  test("a node never prunes itself", () => {
     const { network, node, leave, statusOf } = createMembership();
     node.staying = false;
     leave("self", 5, true);
@@ -272,7 +272,7 @@ describe("pruning", () => {
     expect(statusOf("self")).toBe("leaving");
   });
 
-  test("starts no timer twice and leaves none behind", () => {
+  test("stopping the membership cancels a pending prune, even after repeated prune intents", () => {
     const { network, membership, told, leave } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     leave("web", 5, true);
@@ -286,7 +286,7 @@ describe("pruning", () => {
 describe("reaping", () => {
   const timeouts = { intentMs: 5 * minuteMs, failedMs: dayMs, leftMs: 2 * dayMs };
 
-  test("forgets failed and left members, each after its own time, and never one that is alive", () => {
+  test("the reaper removes failed and left members after their timeouts, and never an alive member", () => {
     const { network, membership, told, erased, leave, log } = createMembership();
     for (const name of ["crashed", "leaver", "alive"]) membership.memberJoined(memberlistMember(name));
     leave("leaver", 5);
@@ -306,7 +306,7 @@ describe("reaping", () => {
     expect(membership.members().map(({ name }) => name)).toEqual(["self", "alive"]);
   });
 
-  test("keeps a single member longer or shorter where that is asked for", () => {
+  test("a timeout override makes the reaper keep individual members for a longer or shorter time", () => {
     const { network, membership, erased, leave } = createMembership();
     const names = ["short", "usual", "long", "for ever", "no number"];
     for (const name of names) membership.memberJoined(memberlistMember(name));
@@ -337,7 +337,7 @@ describe("reaping", () => {
     expect(erased).toEqual(["short", "usual", "long"]);
   });
 
-  test("spares a member that came back", () => {
+  test("the reaper spares a failed member that has rejoined", () => {
     const { network, membership, statusOf } = createMembership();
     membership.memberJoined(memberlistMember("web"));
     membership.memberLeft(memberlistMember("web"));
@@ -347,7 +347,7 @@ describe("reaping", () => {
     expect(statusOf("web")).toBe("alive");
   });
 
-  test("forgets intents about members that never came", () => {
+  test("the reaper discards expired intents about members that never joined", () => {
     const { network, membership, leave, statusOf } = createMembership();
     leave("web", 5);
     network.run(5 * minuteMs + 1);
@@ -356,7 +356,7 @@ describe("reaping", () => {
     expect(statusOf("web")).toBe("alive");
   });
 
-  test("spares this node itself, however long ago it left", () => {
+  test("a node never reaps itself, however long ago it left", () => {
     const { network, node, membership, leave, statusOf } = createMembership();
     node.staying = false;
     leave("self", 5);

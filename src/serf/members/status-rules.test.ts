@@ -3,24 +3,24 @@ import { memberStatuses } from "./member.ts";
 import { decideDeparture, decideJoin, decideLeave } from "./status-rules.ts";
 
 describe("a leave intent", () => {
-  test("that is not newer than the status is ignored, whatever the status", () => {
+  test("a leave intent that is not newer than the member's status is ignored", () => {
     for (const status of memberStatuses) {
       expect(decideLeave({ status, statusTime: 5 }, 5, false)).toBe("ignore");
       expect(decideLeave({ status, statusTime: 5 }, 4, true)).toBe("ignore");
     }
   });
 
-  test("makes an alive member leaving and a failed one left", () => {
+  test("a leave intent marks an alive member as leaving and a failed member as left", () => {
     expect(decideLeave({ status: "alive", statusTime: 5 }, 6, false)).toBe("leaving");
     expect(decideLeave({ status: "failed", statusTime: 5 }, 6, false)).toBe("left");
   });
 
-  test("about a member that is leaving or left moves its time alone", () => {
+  test("a leave intent for a leaving or left member only updates its status time", () => {
     expect(decideLeave({ status: "leaving", statusTime: 5 }, 6, false)).toBe("witness");
     expect(decideLeave({ status: "left", statusTime: 5 }, 6, false)).toBe("witness");
   });
 
-  test("about ourselves is refuted while we are staying, and followed when we are leaving", () => {
+  test("a node refutes a leave intent about itself, unless it is really leaving", () => {
     expect(decideLeave({ status: "alive", statusTime: 5 }, 6, true)).toBe("refute");
     // Of two words of one time others keep the one that they heard first.
     expect(decideLeave({ status: "alive", statusTime: 5 }, 5, true)).toBe("refute");
@@ -29,29 +29,29 @@ describe("a leave intent", () => {
 });
 
 describe("a join intent", () => {
-  test("that is not newer than the status is ignored", () => {
+  test("a join intent that is not newer than the member's status is ignored", () => {
     expect(decideJoin({ status: "leaving", statusTime: 5 }, 5)).toBe("ignore");
   });
 
-  test("calls off a leave that is older", () => {
+  test("a newer join intent returns a leaving member to alive", () => {
     expect(decideJoin({ status: "leaving", statusTime: 5 }, 6)).toBe("alive");
   });
 
-  test("does not bring back a member that is gone: only memberlist can see it up", () => {
+  test("a join intent for an alive, left or failed member only updates its status time", () => {
     for (const status of ["alive", "left", "failed"] as const)
       expect(decideJoin({ status, statusTime: 5 }, 6)).toBe("witness");
   });
 });
 
 describe("a departure", () => {
-  test("is a leave if one was announced or the member says so itself, and a failure otherwise", () => {
+  test("a departure counts as a leave if the member announced it, and as a failure otherwise", () => {
     expect(decideDeparture("leaving", false)).toBe("left");
     expect(decideDeparture("leaving", true)).toBe("left");
     expect(decideDeparture("alive", true)).toBe("left");
     expect(decideDeparture("alive", false)).toBe("failed");
   });
 
-  test("happens once", () => {
+  test("a member that has already left or failed does not depart again", () => {
     expect(decideDeparture("left", true)).toBeUndefined();
     expect(decideDeparture("failed", false)).toBeUndefined();
   });

@@ -13,22 +13,22 @@ function roundTrip(tags: Tags): Tags {
 
 describe("tags", () => {
   // Bytes written by go-msgpack 0.5.5, as Debian's serf uses it.
-  test("are written as the reference writes them", () => {
+  test("tags are encoded to the same bytes as in HashiCorp Serf", () => {
     expect(hexEncode(encodeTags({ role: "web" }, 5))).toBe("ff81a4726f6c65a3776562");
     expect(hexEncode(encodeTags({}, 3))).toBe("ff80");
   });
 
-  test("shrink to the bare role in protocol 2", () => {
+  test("protocol 2 encodes only the role tag, as a plain string", () => {
     expect(utf8Decode(encodeTags({ role: "web", dc: "east" }, 2))).toBe("web");
     expect(encodeTags({ dc: "east" }, 2)).toHaveLength(0);
   });
 
-  test("of a member of protocol 2 are its role", () => {
+  test("the metadata of a protocol 2 member is decoded as its role tag", () => {
     expect(decodeTags(utf8Encode("web"))).toEqual({ tags: { role: "web" } });
     expect(decodeTags(new Uint8Array(0))).toEqual({ tags: { role: "" } });
   });
 
-  test("survive encoding and decoding, whatever they are named", () => {
+  test("any tags survive encoding and decoding", () => {
     fc.assert(
       fc.property(fc.dictionary(fc.string({ unit: "grapheme" }), fc.string({ unit: "grapheme" })), (tags) => {
         expect(Object.entries(roundTrip(tags))).toEqual(Object.entries(tags));
@@ -36,17 +36,17 @@ describe("tags", () => {
     );
   });
 
-  test("named __proto__ change no object", () => {
+  test("a tag named __proto__ is an ordinary tag and changes no prototype", () => {
     const tags = roundTrip(Object.fromEntries([["__proto__", "x"]]));
     expect(Object.entries(tags)).toEqual([["__proto__", "x"]]);
     expect(Object.getPrototypeOf(tags)).toBe(Object.prototype);
   });
 
-  test("are not taken for a rejection, though they look like one", () => {
+  test("tags that look like a decoder rejection are decoded as ordinary tags", () => {
     expect(roundTrip({ kind: "rejected", reason: "truncated" })).toEqual({ kind: "rejected", reason: "truncated" });
   });
 
-  test("that are not MessagePack are rejected, never thrown", () => {
+  test("tags that are not valid MessagePack are rejected without an exception", () => {
     expect(decodeTags(Uint8Array.of(255, 0x81, 0xa4))).toMatchObject({ kind: "rejected" });
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {

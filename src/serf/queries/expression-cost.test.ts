@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { expressionCost, expressionCostMax } from "./expression-cost.ts";
 
-describe("an expression", () => {
+describe("the cost of a regular expression", () => {
   test.each([
     "^(web|db)[0-9]{1,3}$",
     "(?i)^[[:alpha:]]+$",
@@ -9,7 +9,7 @@ describe("an expression", () => {
     "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$",
     "^\\pL[\\pL\\pN_-]{0,62}$",
     `^(${Array.from({ length: 60 }, (_, n) => `web-${n}`).join("|")})$`,
-  ])("that operators write is cheap: %s", (expression) => {
+  ])("a typical filter expression costs less than a tenth of the limit: %s", (expression) => {
     expect(expressionCost(expression)).toBeLessThan(expressionCostMax / 10);
   });
 
@@ -19,11 +19,11 @@ describe("an expression", () => {
     ["many repeats side by side", "[^a]{1000}".repeat(60)],
     ["many classes of Unicode", `(?i)[${"\\pL".repeat(300)}]`],
     ["the same, negated", "\\P{Latin}".repeat(150)],
-  ])("that would keep a node busy is dear: %s", (_, expression) => {
+  ])("an expensive filter expression exceeds the cost limit: %s", (_, expression) => {
     expect(expressionCost(expression)).toBeGreaterThan(expressionCostMax);
   });
 
-  test("costs at least an instruction for each letter and repetition", () => {
+  test("a regular expression costs at least one instruction per character and repetition", () => {
     expect(expressionCost("abc")).toBe(3);
     expect(expressionCost("a{7}")).toBe(4 + 7);
     expect(expressionCost("a{2,9}")).toBe(6 + 9);

@@ -30,35 +30,35 @@ function filtersOf(nodes: readonly string[], tags: Readonly<Record<string, strin
   return encodeFilters({ nodes, tags }) ?? [];
 }
 
-describe("filters of a query", () => {
-  test("are written as the reference writes them, and none is nil", () => {
+describe("query filters", () => {
+  test("query filters are encoded as in HashiCorp Serf, and an empty filter list is omitted", () => {
     expect(filtersOf(["a", "b"]).map(hexEncode)).toEqual(["0092a161a162"]);
     expect(filtersOf([], { role: "web.*" }).map(hexEncode)).toEqual(["0182a445787072a57765622e2aa3546167a4726f6c65"]);
     expect(encodeFilters({ nodes: [], tags: {} })).toBeUndefined();
   });
 
-  test("by name let those through that are named", () => {
+  test("a query's node filter matches only the named nodes", () => {
     expect(decideAddressed(filtersOf(["web-1", "web-2"]), web)).toBe(true);
     expect(decideAddressed(filtersOf(["web-2"]), web)).toBe(false);
   });
 
-  test("by tag match anywhere in the value, unless anchored", () => {
+  test("a query's tag filter matches anywhere in the value, unless it is anchored", () => {
     expect(decideAddressed(filtersOf([], { role: "e" }), web)).toBe(true);
     expect(decideAddressed(filtersOf([], { role: "^e" }), web)).toBe(false);
     expect(decideAddressed(filtersOf([], { role: "^(?i)WEB$", zone: "[[:alpha:]]{2}" }), web)).toBe(true);
   });
 
-  test("take a tag that is not there for empty, also one that every object has", () => {
+  test("a query's tag filter treats a missing tag as empty, even one named like an Object property", () => {
     expect(decideAddressed(filtersOf([], { zone: "^$" }), db)).toBe(true);
     expect(decideAddressed(filtersOf([], { constructor: "^$", toString: "^$" }), db)).toBe(true);
   });
 
-  test("must all match", () => {
+  test("a query addresses a node only if all of its filters match", () => {
     expect(decideAddressed(filtersOf(["web-1"], { role: "db" }), web)).toBe(false);
     expect(selectAddressed(filtersOf([], { role: "web|db", zone: "^$" }), [web, db])).toEqual([db]);
   });
 
-  test("that make no sense say why, and are for nobody", () => {
+  test("an invalid query filter reports its problem and matches no node", () => {
     const problemOf = (...filters: Uint8Array[]) => decideAddressed(filters, web);
     expect(problemOf(...filtersOf([], { role: "(" }))).toEqual({
       problem: "failed to compile filter regex ((): error parsing regexp: missing closing ): `(`",
@@ -70,14 +70,14 @@ describe("filters of a query", () => {
     expect(selectAddressed(filtersOf([], { role: "(" }), [web, db])).toEqual([]);
   });
 
-  test("take linear time whatever a stranger sends", () => {
+  test("a query filter does not backtrack catastrophically, and excessive repeat counts are rejected", () => {
     const hostile = filtersOf([], { role: "^(a+)+$", zone: "((a{20}){10}){10}" });
     const slow = { name: "x", tags: { role: `${"a".repeat(200)}!` } };
     expect(decideAddressed(hostile, slow)).toBe(false);
     expect(decideAddressed([hostile[1]!], slow)).toMatchObject({ problem: expect.stringContaining("repeat count") });
   });
 
-  test("are refused where their expressions cost too much, alone or together", () => {
+  test("query filters are rejected if their expressions are too expensive, alone or together", () => {
     const dear = filtersOf([], { role: `(?:${"a?".repeat(300)}){1000}` });
     expect(decideAddressed(dear, web)).toMatchObject({ problem: expect.stringContaining("too expensive") });
     expect(selectAddressed(dear, [web, db])).toEqual([]);
@@ -88,7 +88,7 @@ describe("filters of a query", () => {
     });
   });
 
-  test("are refused where one is too long, or there are too many", () => {
+  test("query filters are rejected if one exceeds 64 KiB or there are more than 1,024", () => {
     const long = new Uint8Array(65_537);
     expect(decideAddressed([long], web)).toEqual({ problem: "a filter of 65537 bytes" });
     const queryOf = (filters: number) =>
@@ -97,7 +97,7 @@ describe("filters of a query", () => {
     expect(decodeSerfMessage(queryOf(1_025))).toMatchObject({ reason: "too-large" });
   });
 
-  test("never throw, whatever bytes they are", () => {
+  test("evaluating arbitrary bytes as query filters never throws", () => {
     const hostile = fc.array(fc.oneof(fc.uint8Array({ maxLength: 64 }), taggedBytes), { maxLength: 3 });
     fc.assert(
       fc.property(hostile, (filters) => {
@@ -107,7 +107,7 @@ describe("filters of a query", () => {
     );
   });
 
-  test("with an expression of any letters are a verdict or a problem", () => {
+  test("a query's tag filter never throws, whatever its regular expression", () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 40, unit: fc.constantFrom(..."ab(|)[]{}*+?^$.\\pL1,-:") }), (expression) => {
         decideAddressed(filtersOf([], { role: expression }), web);

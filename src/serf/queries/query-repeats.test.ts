@@ -20,11 +20,11 @@ function roundsOf(count: number): [atMs: number, members: number][] {
   return rounds;
 }
 
-test("silent members are asked six times before the query's time is up", () => {
+test("a query is resent six times to members that do not answer before its timeout", () => {
   expect(roundsOf(3)).toEqual([2, 3, 4, 5, 6, 7].map((eighth) => [eighth * 1_000, 3]));
 });
 
-test("many silent members are asked a few at a time, each once in a round", () => {
+test("a query is resent to many silent members in batches of 32, once per member and round", () => {
   const rounds = roundsOf(1_000);
   expect(rounds.slice(0, 3)).toEqual([
     [2_000, 32],
@@ -36,6 +36,6 @@ test("many silent members are asked a few at a time, each once in a round", () =
   expect(rounds).toContainEqual([7_000, 32]);
 });
 
-test("nobody is asked where nobody is silent", () => {
+test("a query is not resent if all members have answered", () => {
   expect(roundsOf(0)).toEqual([]);
 });

@@ -14,6 +14,9 @@ test.each([
   ["two fail, and as many do not answer", "a:failed", "a:failed b:failed c:unclear d:unclear", 4, false],
   ["only one round has failures", "a:unclear", "a:failed b:failed", 2, false],
   ["no member has tried", "a:probes", "a:probes b:probes", 2, false],
-])("if %s (%s, then %s, of %i), a node is unreachable: %s", (_, before, last, others, expected) => {
-  expect(isUnreachable(roundOf(before), roundOf(last), others)).toBe(expected);
-});
+])(
+  "if %s (answers %s, then %s, from %i other members), the node counts as unreachable: %s",
+  (_, before, last, others, expected) => {
+    expect(isUnreachable(roundOf(before), roundOf(last), others)).toBe(expected);
+  },
+);

@@ -8,7 +8,7 @@ function read(text: string, keepsOnLeave = false) {
 }
 
 describe("reading a snapshot", () => {
-  test("takes the last word on each member and clock", () => {
+  test("the snapshot reader uses the last line for each member and each clock", () => {
     const text =
       "alive: a 10.0.0.1:7946\nalive: b 10.0.0.2:7946\nclock: 3\nevent-clock: 4\nquery-clock: 5\n" +
       "not-alive: a\nalive: b 10.0.0.9:7000\nclock: 7\n";
@@ -19,18 +19,18 @@ describe("reading a snapshot", () => {
     });
   });
 
-  test("splits name and address at the last space", () => {
+  test("the snapshot reader splits name and address at the last space", () => {
     expect(read("alive: my node one [::1]:7946\n").state.alive).toEqual(new Map([["my node one", "[::1]:7946"]]));
   });
 
-  test("keeps failed members apart, until they are alive or gone", () => {
+  test("the snapshot reader lists a member as failed until a later line marks it alive or not alive", () => {
     const failed = "alive: a 1.1.1.1:1\nnot-alive: a\n# failed: a 1.1.1.1:1\n";
     expect(read(failed).state).toMatchObject({ alive: new Map(), failed: new Map([["a", "1.1.1.1:1"]]) });
     expect(read(`${failed}alive: a 1.1.1.1:2\n`).state.failed.size).toBe(0);
     expect(read(`${failed}not-alive: a\n`).state.failed.size).toBe(0);
   });
 
-  test("forgets everything at a leave, unless it is to rejoin", () => {
+  test("a leave line in a snapshot clears all earlier state, unless rejoin after leave is enabled", () => {
     const text = "alive: a 1.1.1.1:1\nclock: 3\nevent-clock: 4\nquery-clock: 5\n# failed: b 1.1.1.1:2\nleave\n";
     expect(read(text).state).toEqual({ alive: new Map(), failed: new Map(), clock: 0, eventClock: 0, queryClock: 0 });
     expect(read(text, true).state).toEqual({
@@ -43,7 +43,7 @@ describe("reading a snapshot", () => {
     expect(read(`${text}alive: c 1.1.1.1:3\n`).state.alive.size).toBe(1);
   });
 
-  test("says nothing of comments and coordinates, and warns of what makes no sense", () => {
+  test("the snapshot reader skips comments and coordinates silently, and warns about invalid lines", () => {
     const text =
       "# failed: \n# other\n#\ncoordinate: {}\nalive: a\nclock: 1x\nevent-clock: 99999999999999999999\nquery-clock: \nwhat\n";
     expect(read(text).warnings).toEqual([
@@ -55,7 +55,7 @@ describe("reading a snapshot", () => {
     ]);
   });
 
-  test("leaves a torn last line out, and says so", () => {
+  test("the snapshot reader skips an incomplete last line and marks the file as torn", () => {
     const { state, isTorn, warnings } = read("clock: 12\nclock: 3");
     expect({ clock: state.clock, isTorn, warnings }).toEqual({ clock: 12, isTorn: true, warnings: [] });
     expect(read("").isTorn).toBe(false);
@@ -74,7 +74,7 @@ describe("reading a snapshot", () => {
     ["with blank lines and blanks at line ends", utf8Encode(`${sample.replaceAll("\n", "  \r\n")}\n  \n`)],
     ["with a byte-order mark", utf8Encode(`\ufeff${sample}`)],
     ["in UTF-16", Uint8Array.from(Buffer.from(`\ufeff${sample}`, "utf16le"))],
-  ])("takes a file %s, and has it written anew", (_, bytes) => {
+  ])("a snapshot file %s is read and marked for rewriting", (_, bytes) => {
     expect(readSnapshot(bytes, false)).toEqual({
       state: { alive, failed: new Map(), clock: 7, eventClock: 0, queryClock: 0 },
       isTorn: true,
@@ -82,16 +82,16 @@ describe("reading a snapshot", () => {
     });
   });
 
-  test("takes blank lines for nothing", () => {
+  test("the snapshot reader ignores blank lines", () => {
     expect(read(`\n${sample}\n \n`)).toMatchObject({ state: { alive, clock: 7 }, isTorn: false, warnings: [] });
   });
 
-  test("takes a leave as said, whatever an editor did to its line", () => {
+  test("the snapshot reader accepts a final leave line without a line end or with a Windows line end", () => {
     for (const leave of ["leave", "leave\r\n"]) expect(read(`${sample}${leave}`).state.alive.size).toBe(0);
     expect(read(`${sample}leav`).state.alive.size).toBe(1);
   });
 
-  test("keeps a carriage return that belongs to a name", () => {
+  test("the snapshot reader keeps a carriage return that is part of a member name", () => {
     expect(read("alive: a\r 1.1.1.1:1\nalive: a 1.1.1.1:2\nnot-alive: a\r\n").state.alive).toEqual(
       new Map([["a", "1.1.1.1:2"]]),
     );
@@ -105,7 +105,7 @@ describe("reading a snapshot", () => {
     ],
     ["with the rest of a longer line after them", `${sample}event-\0\0clock: 99\nnot-alive: please \0leave\n`],
     ["in a line of their own", `\0\0\0\n${sample}`],
-  ])("reads on behind zero bytes %s", (_, text) => {
+  ])("the snapshot reader warns about zero bytes %s, and reads the intact lines", (_, text) => {
     expect(read(text)).toEqual({
       state: { alive, failed: new Map(), clock: 7, eventClock: 0, queryClock: 0 },
       isTorn: true,
@@ -113,7 +113,7 @@ describe("reading a snapshot", () => {
     });
   });
 
-  test("never takes the rest of a line for a name or an address", () => {
+  test("the snapshot reader skips merged or truncated lines with a warning", () => {
     const joined = ["alive: c 10.0alive: d 10.0.0.4:7946", "alive: c 10.0clock: 8", "not-alive: calive: d 1.1.1.1:1"];
     const cut = ["alive: c 10.0.0.", "alive: c 7"];
     expect(read(`${sample}${[...joined, ...cut].join("\n")}\n`)).toMatchObject({
@@ -125,7 +125,7 @@ describe("reading a snapshot", () => {
     });
   });
 
-  test("leaves names out that are not UTF-8, as the gossip does", () => {
+  test("the snapshot reader skips a member name that is not UTF-8, with a warning", () => {
     const bytes = Uint8Array.from(Buffer.from(`alive: M\xfcnchen 10.0.0.3:7946\n${sample}`, "latin1"));
     expect(readSnapshot(bytes, false)).toMatchObject({
       state: { alive },
@@ -133,13 +133,13 @@ describe("reading a snapshot", () => {
     });
   });
 
-  test("does not fill the log with a file that is no snapshot", () => {
+  test("the snapshot reader returns at most 10 warnings and a summary for a file that is not a snapshot", () => {
     const { warnings } = read("x\n".repeat(5000));
     expect(warnings).toHaveLength(11);
     expect(warnings.at(-1)).toBe("Not read: 4990 more snapshot lines");
   });
 
-  test("never throws, whatever the file holds", () => {
+  test("the snapshot reader never throws, whatever the file contains", () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => void readSnapshot(bytes, false)));
     const words = fc.constantFrom("alive: ", "not-alive: ", "# failed: ", "clock: ", "leave", "\n", " ", "a", "7", "#");
     fc.assert(fc.property(fc.array(words), (parts) => void read(parts.join(""))));
@@ -154,7 +154,7 @@ describe("rendering a snapshot", () => {
     .array(fc.tuple(name, fc.constantFrom("10.0.0.1:7946", "[fe80::1]:1")))
     .map((all) => new Map(all));
 
-  test("is read back as it was", () => {
+  test("a rendered snapshot is read back as the same state", () => {
     const record = { alive: addresses, failed: addresses, clock: time, eventClock: time, queryClock: time };
     fc.assert(
       fc.property(fc.record(record), (given) => {
@@ -168,7 +168,7 @@ describe("rendering a snapshot", () => {
     );
   });
 
-  test("writes what the reference writes, and failed members as comments", () => {
+  test("a rendered snapshot has HashiCorp Serf's format, with failed members as comments", () => {
     const alive = new Map([["a", "10.0.0.1:7946"]]);
     const failed = new Map([["b", "10.0.0.2:7946"]]);
     expect(renderSnapshot({ alive, failed, clock: 7, eventClock: 3, queryClock: 1 }, true)).toBe(

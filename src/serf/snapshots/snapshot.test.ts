@@ -34,7 +34,7 @@ function createMachine(content?: string) {
 }
 
 describe("a snapshot", () => {
-  test("writes members, events and clocks in the reference's words", () => {
+  test("a snapshot records members and clocks in HashiCorp Serf's format", () => {
     const { network, open, text } = createMachine();
     const { snapshot, clocks, tell, event } = open();
     snapshot.start();
@@ -56,7 +56,7 @@ describe("a snapshot", () => {
     );
   });
 
-  test("writes the first line at once, and later ones at most every 20 ms", () => {
+  test("a snapshot writes the first line at once, and later lines at most every 20 ms", () => {
     const { network, open, text } = createMachine();
     const { event } = open();
     event(1);
@@ -71,7 +71,7 @@ describe("a snapshot", () => {
     expect(text()).toBe("event-clock: 1\nevent-clock: 2\nevent-clock: 3\n");
   });
 
-  test("writes nothing while nothing happens", () => {
+  test("a snapshot writes nothing while the node is idle", () => {
     const { network, open } = createMachine();
     const { snapshot, host, event } = open();
     snapshot.start();
@@ -83,7 +83,7 @@ describe("a snapshot", () => {
     expect(writes()).toBe(1);
   });
 
-  test("gives the next process what the former one left", () => {
+  test("a snapshot restores the members and the event clock after a crash", () => {
     const { network, open } = createMachine();
     const first = open();
     first.tell("member-join", "a");
@@ -98,7 +98,7 @@ describe("a snapshot", () => {
     expect(snapshot.formerFailed).toEqual([{ name: "b", address: "10.0.0.3:7946" }]);
   });
 
-  test("that is stopped writes and syncs what it still holds", () => {
+  test("a snapshot writes and syncs its pending lines when it is stopped", () => {
     const { network, disk, open, text } = createMachine();
     const { snapshot, clocks, event } = open();
     snapshot.start();
@@ -111,7 +111,7 @@ describe("a snapshot", () => {
     expect(text()).toBe("event-clock: 1\nevent-clock: 2\nclock: 3\n");
   });
 
-  test("of a node that left ends with the leave, which outlives a loss of power, and notes nothing more", () => {
+  test("a snapshot records nothing after a leave, and the leave line survives a power failure", () => {
     const { network, disk, open, text } = createMachine();
     const { snapshot, tell } = open();
     snapshot.start();
@@ -127,7 +127,7 @@ describe("a snapshot", () => {
     expect(open(true).snapshot.formerAlive).toHaveLength(1);
   });
 
-  test("does not let a member's name write lines of its own", () => {
+  test("a member name with a line feed cannot inject lines into the snapshot", () => {
     const { network, open, text } = createMachine();
     const { tell } = open();
     tell("member-join", "a\nleave");
@@ -136,7 +136,7 @@ describe("a snapshot", () => {
     expect(text()).toBe("");
   });
 
-  test("mends a torn end before it adds to the file", () => {
+  test("a snapshot with an incomplete last line is repaired before new lines are appended", () => {
     const { network, open, text } = createMachine("alive: a 10.0.0.2:7946\nclock: 3\nalive: b 10.0");
     const { event, log } = open();
     expect(log("serf: Left out the last snapshot line, which has no end: alive: b 10.0")).toHaveLength(1);
@@ -147,7 +147,7 @@ describe("a snapshot", () => {
     expect(text()).toBe("alive: a 10.0.0.2:7946\nclock: 3\nevent-clock: 1\nquery-clock: 0\nevent-clock: 2\n");
   });
 
-  test("survives that the machine dies in the midst of a write", () => {
+  test("a snapshot stays usable after a crash in the middle of a write", () => {
     for (let tornBytes = 0; tornBytes < 40; tornBytes++) {
       const { network, disk, open } = createMachine("alive: a 10.0.0.2:7946\n");
       disk.tornBytes = tornBytes;
@@ -163,18 +163,18 @@ describe("a snapshot", () => {
     }
   });
 
-  test("that cannot be opened is an error with Serf's words", () => {
+  test("a snapshot that cannot be opened fails with HashiCorp Serf's error message", () => {
     const { disk, open } = createMachine();
     disk.isReadOnly = true;
     expect(() => open()).toThrow("Failed to setup snapshot: failed to open snapshot: open /snapshot: read-only");
   });
 
-  test("warns of lines that make no sense, without their control characters", () => {
+  test("the warning about an invalid snapshot line escapes control characters", () => {
     const { open } = createMachine("what\x1b\n");
     expect(open().log("serf: Unrecognized snapshot line: what\\x1b")).toHaveLength(1);
   });
 
-  test("never takes the place of a keyring or a configuration", () => {
+  test("a snapshot refuses to overwrite a JSON file, such as a keyring or a configuration", () => {
     for (const content of ['[\n  "key"\n]', '\ufeff{"node_name": "a"}']) {
       const { open, text } = createMachine(content);
       expect(() => open()).toThrow("Failed to setup snapshot: /snapshot contains JSON. Choose another file");
@@ -182,7 +182,7 @@ describe("a snapshot", () => {
     }
   });
 
-  test("that a power failure damaged says so once, and is whole again afterwards", () => {
+  test("a snapshot damaged by a power failure logs one warning and is then repaired", () => {
     const { network, open, text } = createMachine(`alive: a 10.0.0.2:7946\n${"\0".repeat(3000)}`);
     const first = open();
     expect(first.log("serf: The snapshot has zero bytes")).toHaveLength(1);
@@ -193,8 +193,8 @@ describe("a snapshot", () => {
   });
 });
 
-describe("compaction of a snapshot", () => {
-  test("takes place above 128 KiB, and keeps every member", () => {
+describe("snapshot compaction", () => {
+  test("a snapshot is compacted at about 128 KiB and keeps every member", () => {
     const { network, disk, open } = createMachine();
     const { tell, event } = open();
     tell("member-join", "a");
@@ -213,7 +213,7 @@ describe("compaction of a snapshot", () => {
     expect([...snapshot.formerAlive, ...snapshot.formerFailed].map(({ name }) => name)).toEqual(["a", "b"]);
   });
 
-  test("waits for 256 bytes a member that is alive", () => {
+  test("the snapshot compaction threshold grows to 256 bytes per alive member", () => {
     const { network, disk, open } = createMachine();
     const { tell, event } = open();
     for (let index = 0; index < 1_000; index++) tell("member-join", `member-${index}`);
@@ -227,7 +227,7 @@ describe("compaction of a snapshot", () => {
     expect(longest).toBeLessThan(260_000);
   });
 
-  test("that fails loses nothing, and is tried again after 30 s", () => {
+  test("a failed snapshot compaction loses nothing and is retried after 30 s", () => {
     const { network, disk, open, text } = createMachine(`${"# filler of a file that is long\n".repeat(5_000)}`);
     const { event, log } = open();
     // Room to append, none for a second file.
@@ -249,7 +249,7 @@ describe("compaction of a snapshot", () => {
 });
 
 describe("a snapshot on a full or unwritable disk", () => {
-  test("is written anew once there is room, with all that happened meanwhile", () => {
+  test("a snapshot on a full disk is rewritten with all missed changes once space is free", () => {
     const { network, disk, open, text } = createMachine();
     const { tell, event, log } = open();
     tell("member-join", "a");
@@ -273,7 +273,7 @@ describe("a snapshot on a full or unwritable disk", () => {
     expect(text()).toMatch(/query-clock: 0\nevent-clock: 8\n$/);
   });
 
-  test("does no harm when the node is stopped meanwhile, and the file is still read as far as it goes", () => {
+  test("a snapshot stays readable if the node stops while the disk is read-only", () => {
     const { network, disk, open } = createMachine("alive: a 10.0.0.2:7946\n");
     const { snapshot, event } = open();
     snapshot.start();

@@ -20,7 +20,7 @@ function fileWith(name: string, content: string | Uint8Array): string {
   return path;
 }
 
-test("a configuration directory from Windows, with empty values and the agent's own files, is read", async () => {
+test("an agent reads a configuration directory with Windows encodings, empty values and its own state files", async () => {
   const folder = mkdtempSync(join(tmpdir(), "serf-ts-windows-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const [keyring, tags] = [join(folder, "keyring.json"), join(folder, "tags.json")];
@@ -51,12 +51,15 @@ test.each<[options: Partial<AgentOptions>, message: string, hint: string]>([
     "Failed to setup snapshot: failed to open snapshot: open /nowhere/a/snap: no such file or directory",
     "Create the directory /nowhere/a first.",
   ],
-])("%j: keeps HashiCorp Serf's text, and has the next step", async (options, message, hint) => {
-  const start = createAgent({ ...onLoopback, ...options });
-  await expect(start).rejects.toMatchObject({ message: expect.stringContaining(message), hint });
-});
+])(
+  "an agent with the options %j fails with HashiCorp Serf's error message and a hint",
+  async (options, message, hint) => {
+    const start = createAgent({ ...onLoopback, ...options });
+    await expect(start).rejects.toMatchObject({ message: expect.stringContaining(message), hint });
+  },
+);
 
-describe("secrets are in no error", () => {
+describe("secrets in error messages", () => {
   /** Returns all that an operator would read. */
   async function problemOf(start: () => unknown): Promise<string> {
     const outcome = await Promise.resolve()
@@ -66,12 +69,12 @@ describe("secrets are in no error", () => {
     return `${outcome.message} ${outcome.hint}`;
   }
 
-  test("of a flag", () => {
+  test("the error for an invalid -encrypt flag does not reveal the key", () => {
     const parsed = parseFlags(agentOptions, ["-encrypt=hush-no-key"]);
     expect(parsed).toEqual({ problem: expect.not.stringContaining("hush") });
   });
 
-  test("of the environment", async () => {
+  test("the error for an invalid SERF_ENCRYPT_KEY does not reveal the key", async () => {
     const environment = { SERF_ENCRYPT_KEY: "hush-no-key" };
     expect(await problemOf(() => loadConfig({}, "web", environment))).not.toContain("hush");
   });
@@ -84,13 +87,13 @@ describe("secrets are in no error", () => {
     ["a comma that is missing after a key", '{"encrypt_key": "hush-no-key" "rpc_auth": "hush-rpc"}'],
     ["a quote that is missing around a key", '{"encrypt_key": hush-no-key}'],
     ["a key with a line feed in it", '{"encrypt_key": "hush-\nno-key"}'],
-  ])("of a configuration file: %s", async (_, text) => {
+  ])("the error for a configuration file reveals no secret (%s)", async (_, text) => {
     const configPaths = [fileWith("agent.json", text)];
     expect(await problemOf(() => loadConfig({ configPaths }, "web"))).not.toMatch(/hush|aHVzaC/);
   });
 
   test.each(['["hush-no-key"]', '["hush-a" "hush-b"]', '{"hush-a": "hush-b"}', '["aHVzaC1ub25l"]'])(
-    "of a keyring: %s",
+    "the error for the invalid keyring file %s reveals no key",
     async (text) => {
       const keyringFile = fileWith("keyring.json", text);
       expect(await problemOf(() => createAgent({ ...onLoopback, keyringFile }))).not.toMatch(/hush|aHVzaC/);

@@ -52,8 +52,8 @@ function logged(agent: Agent, pattern: RegExp): Promise<string> {
   });
 }
 
-describe("an agent", () => {
-  test("joins another, and a user event runs the other's script", async () => {
+describe("agents", () => {
+  test("an agent joins another agent, and its user event runs the other agent's handler script", async () => {
     const one = await start("one", { eventHandlers: ['user:deploy=echo "$SERF_SELF_NAME got: $(cat)"'] });
     const two = await start("two", { tags: { role: "web" } });
     expect(await two.join([bindAddress(one)], false)).toEqual({ joined: 1, failures: [] });
@@ -65,14 +65,14 @@ describe("an agent", () => {
     ]);
   });
 
-  test("joins at its own port where an address names none", async () => {
+  test("an agent joins an address without a port at its own port", async () => {
     const agent = await start("one");
     const outcome = await agent.join(["127.0.0.1"], false);
     expect(outcome).toEqual({ joined: 0, reachedSelf: true, failures: [] });
     expect(agent.logs.lines().join("\n")).toContain(`Initiating push/pull sync with:  ${bindAddress(agent)}`);
   });
 
-  test("gives clients the time to authenticate that its options say", async () => {
+  test("an agent closes an RPC client that does not authenticate within rpcAuthTimeoutMs", async () => {
     const agent = await start("one", { rpcAuthKey: "secret", rpcAuthTimeoutMs: 100 });
     const { port } = new URL(`tcp://${agent.rpcAddress}`);
     const client = connect(Number(port), "127.0.0.1");
@@ -80,7 +80,7 @@ describe("an agent", () => {
     expect(agent.logs.lines().at(-1)).toMatch(/Closing ipc\.client: .*: no handshake or authentication in time$/);
   });
 
-  test("tells what it is and does, under the reference's sections", async () => {
+  test("an agent's statistics use HashiCorp Serf's sections", async () => {
     const agent = await start("one", { tags: { a: "b" }, eventHandlers: ["user:x,member-join=run.sh"] });
     expect(agent.stats()).toMatchObject({
       agent: { name: "one" },
@@ -91,7 +91,7 @@ describe("an agent", () => {
     });
   });
 
-  test("says in its log what it is asked for", async () => {
+  test("an agent logs join and user event requests and their failures", async () => {
     const agent = await start("one");
     await agent.join(["127.0.0.1:1", "x/"], true);
     await agent.userEvent("a\nb", Buffer.from([0xff]), true);
@@ -105,7 +105,7 @@ describe("an agent", () => {
     expect(lines).toContainEqual(expect.stringMatching(/^\[WARN\] agent: failed to send user event: .*limit/));
   });
 
-  test("keeps its log free of lines that others put into names", async () => {
+  test("an agent escapes line breaks in member and event names, so they cannot forge log lines", async () => {
     const one = await start("one");
     const forged = "\n2013/12/02 23:07:22 [INFO] agent: forged";
     const two = await start(`two${forged}`);
@@ -126,7 +126,7 @@ describe("an agent", () => {
     );
   });
 
-  test("that checks names takes none that does not fit, of its own or of others", async () => {
+  test("an agent with validateNodeNames rejects invalid names, both its own and those of other nodes", async () => {
     await expect(start("under_score", { validateNodeNames: true })).rejects.toMatchObject({
       code: "INVALID_OPTION",
       message: expect.stringContaining("Node name contains invalid characters under_score"),
@@ -139,7 +139,7 @@ describe("an agent", () => {
     expect(strict.serf.members().map(({ name }) => name)).toEqual(["strict"]);
   });
 
-  test("asked to leave by RPC answers first, then ends", async () => {
+  test("an agent answers an RPC leave request before it shuts down", async () => {
     const agent = await start("one");
     const client = await connectSerf({ address: agent.rpcAddress });
     await client.leave();
@@ -151,7 +151,7 @@ describe("an agent", () => {
     await agent.shutdown();
   });
 
-  test("sets and removes tags, those removed first, and refuses what is too large", async () => {
+  test("an agent's tag update removes tags before it sets them, and rejects tags that are too large", async () => {
     const agent = await start("one", { tags: { a: "1", b: "2" } });
     await agent.updateTags({ b: "3", c: "4" }, ["a", "b"]);
     expect(agent.serf.localMember.tags).toEqual({ b: "3", c: "4" });
@@ -160,7 +160,7 @@ describe("an agent", () => {
     expect(agent.serf.localMember.tags).toEqual({ b: "3", c: "4", e: "5" });
   });
 
-  test("reloads handlers and signals, and of the tags only what changed in the configuration", async () => {
+  test("a reload replaces handlers and signal settings, and only the tags changed in the configuration", async () => {
     const given = { nodeName: "one", ...onLoopback, tags: { kept: "1", changed: "1", gone: "1" } };
     const agent = await start("one", given);
     await agent.updateTags({ kept: "at run time", own: "at run time" }, []);
@@ -180,7 +180,7 @@ describe("an agent", () => {
     expect(agent.stats()).toMatchObject({ event_handlers: { "*:": "true" } });
   });
 
-  test("tells the scripts and listeners what was held back when it shuts down", async () => {
+  test("an agent delivers pending events to scripts and listeners when it shuts down", async () => {
     const agent = await start("one", { eventHandlers: ["member-join=echo joined $SERF_SELF_NAME"] });
     const joined = nextEvent(agent, ({ kind }) => kind === "member-join");
     await agent.shutdown();
@@ -189,8 +189,8 @@ describe("an agent", () => {
   });
 });
 
-describe("an agent that cannot start leaves nothing behind", () => {
-  test("where its port is taken", async () => {
+describe("failed agent starts", () => {
+  test("an agent fails to start if its port is in use", async () => {
     const one = await start("one");
     await expect(start("two", { bind: bindAddress(one) })).rejects.toMatchObject({
       code: "ADDRESS_IN_USE",
@@ -198,7 +198,7 @@ describe("an agent that cannot start leaves nothing behind", () => {
     });
   });
 
-  test("where the port of its RPC server is taken: then the other port is free again", async () => {
+  test("an agent whose RPC port is in use fails to start and releases its gossip port", async () => {
     const one = await start("one");
     const bind = await freeAddress();
     await expect(start("two", { bind, rpcAddress: one.rpcAddress })).rejects.toMatchObject({
@@ -232,7 +232,7 @@ describe("an agent that cannot start leaves nothing behind", () => {
       /^Error starting RPC listener: .*missing port in address$/,
     ],
     ["an unknown event", { eventHandlers: ["no=x"] }, /^Invalid event script: Event 'no' invoking 'x'$/],
-  ])("with %s", async (_, options, message) => {
+  ])("an agent fails to start with %s", async (_, options, message) => {
     await expect(start("one", options)).rejects.toMatchObject({ message: expect.stringMatching(message) });
   });
 });
@@ -247,7 +247,7 @@ function freeAddress(): Promise<string> {
   });
 }
 
-describe("an agent with a tags file", () => {
+describe("tags files", () => {
   async function startWithFile(): Promise<{ agent: Agent; tagsFile: string }> {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-tags-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -255,14 +255,14 @@ describe("an agent with a tags file", () => {
     return { agent: await start("one", { tagsFile }), tagsFile };
   }
 
-  test("keeps what is set, and nothing that no node could have", async () => {
+  test("an agent saves its tags to the tags file, but not tags that are too large", async () => {
     const { agent, tagsFile } = await startWithFile();
     await agent.updateTags({ a: "1" }, []);
     await expect(agent.updateTags({ b: "x".repeat(600) }, [])).rejects.toMatchObject({ code: "TAGS_TOO_LARGE" });
     expect(JSON.parse(readFileSync(tagsFile, "utf8"))).toEqual({ a: "1" });
   });
 
-  test("refuses a reload with tags, and keeps its own", async () => {
+  test("an agent with a tags file rejects a reload with configured tags, and keeps its saved tags", async () => {
     const { agent, tagsFile } = await startWithFile();
     await agent.updateTags({ a: "1" }, []);
     const { config } = loadConfig({ nodeName: "one", ...onLoopback, tags: { b: "2" } }, "host");

@@ -64,7 +64,7 @@ const answerEndlessly: RequestListener = (request, response) => {
   if (data !== undefined) response.write(data, () => then === "cut" && response.destroy());
 };
 
-describe("a check by HTTP", () => {
+describe("HTTP checks", () => {
   let url: string;
   beforeAll(async () => {
     url = `http://127.0.0.1:${await listen(createServer(service))}`;
@@ -96,12 +96,12 @@ describe("a check by HTTP", () => {
     ["/", { host: "shop.example", body: "I am shop.example," }, "passed", "HTTP 200"],
     ["/", { headers: { Authorization: "me" }, body: "you are me" }, "passed", "HTTP 200"],
     ["/", { body: "OK" }, "failed", 'HTTP 200, but the body does not contain "OK"'],
-  ])("of %s with %j has %s: %s", async (path, options, level, text) => {
+  ])("an HTTP check of %s with the options %j has %s: %s", async (path, options, level, text) => {
     expect(await look({ http: `${url}${path}`, ...options })).toMatchObject({ level, text });
   });
 });
 
-test("a check by TCP passes while something listens", async () => {
+test("a TCP check passes only while a server listens on the port", async () => {
   const server = createTcpServer();
   const port = await listen(server);
   expect(await look({ tcp: String(port) })).toEqual({ level: "passed", text: "connected" });
@@ -113,7 +113,7 @@ test("a check by TCP passes while something listens", async () => {
   });
 });
 
-describe("a check by TLS", () => {
+describe("TLS checks", () => {
   let port: number;
   let ca: string;
   beforeAll(async () => {
@@ -127,7 +127,7 @@ describe("a check by TLS", () => {
     port = await listen(createSecureServer({ key: readFileSync(keyFile), cert: readFileSync(ca) }, service));
   });
 
-  test("trusts a private CA for the name that is asked for", async () => {
+  test("an HTTPS check trusts a private CA only for the matching host name", async () => {
     const check = { http: `https://127.0.0.1:${port}/`, host: "shop.example", ca };
     expect(await look(check)).toEqual({ level: "passed", text: "HTTP 200" });
     expect(await look({ ...check, host: "" })).toMatchObject({ level: "failed" });
@@ -136,7 +136,7 @@ describe("a check by TLS", () => {
     expect((await look({ ...check, ca: "/nowhere/ca.pem" })).text).toContain("/nowhere/ca.pem");
   });
 
-  test("warns before the certificate expires, and fails when it has", async () => {
+  test("a TLS check warns before the certificate expires, and fails after it has expired", async () => {
     const levelAfter = async (days: number, options: object = {}) =>
       (await look({ tls: String(port), ...options }, () => Date.now() + days * dayMs)).level;
     expect(await levelAfter(1)).toBe("passed");
@@ -148,7 +148,7 @@ describe("a check by TLS", () => {
     expect(text).toMatch(/^the certificate expires on \d{4}-\d\d-\d\d, 29 days from now$/);
   });
 
-  test("a certificate fails before it is valid, and when its issuer has expired", async () => {
+  test("a TLS check fails if the certificate is not yet valid or its issuer has expired", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-chain-"));
     closings.push(() => rmSync(folder, { recursive: true }));
     const create = (name: string, more: string) => {
@@ -165,14 +165,14 @@ describe("a check by TLS", () => {
     expect(await inDays(3)).toEqual({ level: "failed", text: expect.stringContaining('issuer "issuer" expired') });
   });
 
-  test("does not wait for a server that says nothing", async () => {
+  test("a TLS check times out if the server does not answer", async () => {
     const silent = await listen(createTcpServer((socket) => socket.on("error", () => undefined)));
     const finding = await look({ tls: String(silent), timeout: "50ms" });
     expect(finding).toEqual({ level: "failed", text: "no connection in 50 ms" });
   });
 });
 
-test("a service that hangs takes the tag down, and one that answers again brings it back", async () => {
+test("the check tag goes down when an HTTP service hangs, and up when it answers again", async () => {
   let hangs = false;
   const server = createServer((_, response) => void (hangs || response.end("ok")));
   const http = `http://127.0.0.1:${await listen(server)}/health?token=hush`;
@@ -187,7 +187,7 @@ test("a service that hangs takes the tag down, and one that answers again brings
   await waitFor(() => expect(bench.tags).toEqual({ check: "up" }), { what: "the tag to be up again" });
 });
 
-test("the result of a Nagios plugin is its standard output", async () => {
+test("the result of a Nagios check comes from its standard output", async () => {
   const shell = async () => ({
     exitCode: 2,
     signal: null,

@@ -17,7 +17,7 @@ async function agentWith(nodeName: string, check?: object) {
   return agent;
 }
 
-test("a command can write to /dev/stderr, and the end of a long output is kept", async () => {
+test("a check command can write to /dev/stderr, and the end of its long output is kept", async () => {
   const { health } = await agentWith("a", {
     command: "set -e; seq 100000 >/dev/stdout; echo the cause >/dev/stderr; exit 3",
   });
@@ -27,7 +27,7 @@ test("a command can write to /dev/stderr, and the end of a long output is kept",
   expect(output.length).toBeLessThanOrEqual(4_096);
 });
 
-test("the body of a failed HTTP check is kept, also if it never ends", async () => {
+test("the body of a failed HTTP check is kept, even if it never ends", async () => {
   const server = createServer((_, response) => response.writeHead(503).write("no database")).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await new Promise((resolve) => server.once("listening", resolve));
@@ -35,13 +35,13 @@ test("the body of a failed HTTP check is kept, also if it never ends", async () 
   await expect.poll(() => health.checks(), soon).toMatchObject([{ result: "HTTP 503", output: "no database" }]);
 });
 
-test("a wait for health runs an hourly check at once", async () => {
+test("waiting for health runs an hourly check at once", async () => {
   const { health } = await agentWith("a", { command: "true", interval: "1h" });
   await expect.poll(() => health.checks(), soon).toMatchObject([{ state: "up" }]);
   expect(await health.untilPassed(AbortSignal.timeout(20_000))).toEqual({ passed: true, checks: 1, problem: "" });
 });
 
-test("a warning reaches the doctor, the agent's metrics, and the dashboard of another member", async () => {
+test("a check warning reaches serf doctor, the agent's metrics and another member's dashboard", async () => {
   const [web, watcher] = [
     await agentWith("web", { command: "echo soon; exit 1", nagios: true }),
     await agentWith("watcher"),
@@ -61,7 +61,7 @@ test("a warning reaches the doctor, the agent's metrics, and the dashboard of an
   );
 });
 
-test("members that a plugin keeps reach the doctor and the agent's metrics", async () => {
+test("failed members that a plugin keeps in a pool appear in serf doctor and the agent's metrics", async () => {
   const agent = await agentWith("lb");
   const plugins = [{ instance: "haproxy", plugin: "haproxy", state: "running", problem: "", kept: ["b1", "b2"] }];
   agent.plugins = { perform: async () => ({ plugins }), summary: () => ({}) } as never;

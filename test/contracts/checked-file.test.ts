@@ -17,7 +17,7 @@ async function newFolder(): Promise<string> {
   return folder;
 }
 
-test("a new file has its content and mode, and nothing is left beside it", async () => {
+test("writeFileChecked creates a file with its content and mode, and leaves no temporary file", async () => {
   const folder = await newFolder();
   const path = join(folder, "new.cfg");
   expect(await writeFileChecked({ path, content: "a\n", mode: 0o640 })).toEqual({ kind: "written" });
@@ -25,7 +25,7 @@ test("a new file has its content and mode, and nothing is left beside it", async
   expect(await readdir(folder)).toEqual(["new.cfg"]);
 });
 
-test("the same content again is not written, nor checked; another mode is", async () => {
+test("writeFileChecked skips the write and the check for unchanged content, but applies a new mode", async () => {
   const path = join(await newFolder(), "same.cfg");
   await writeFileChecked({ path, content: "a" });
   const { ino } = await stat(path);
@@ -36,7 +36,7 @@ test("the same content again is not written, nor checked; another mode is", asyn
   expect((await stat(path)).mode & 0o777).toBe(0o600);
 });
 
-test("the check sees the new content beside the old, and a problem keeps the old", async () => {
+test("writeFileChecked checks new content in a temporary file, and keeps the old file if that fails", async () => {
   const folder = await newFolder();
   const path = join(folder, "haproxy.cfg");
   await writeFile(path, "old");
@@ -53,14 +53,14 @@ test("the check sees the new content beside the old, and a problem keeps the old
   expect(await readdir(folder)).toEqual(["haproxy.cfg"]);
 });
 
-test("a check that throws leaves nothing behind either", async () => {
+test("writeFileChecked leaves no temporary file if the check throws", async () => {
   const folder = await newFolder();
   const check = () => Promise.reject(new Error("no such program"));
   await expect(writeFileChecked({ path: join(folder, "x"), content: "", check })).rejects.toThrow("no such program");
   expect(await readdir(folder)).toEqual([]);
 });
 
-test("a link stays one, and its target is replaced", async () => {
+test("writeFileChecked replaces the target of a symbolic link", async () => {
   const folder = await newFolder();
   await writeFile(join(folder, "target"), "old");
   await symlink("target", join(folder, "link"));
@@ -77,11 +77,11 @@ test("a file written in place keeps its inode", async () => {
   expect([await readFile(path, "utf8"), (await stat(path)).ino]).toEqual(["new", ino]);
 });
 
-test("a folder that is missing is a failure that names it", async () => {
+test("writeFileChecked fails with an error that names a missing directory", async () => {
   await expect(writeFileChecked({ path: "/no/such/folder/file", content: "" })).rejects.toThrow("/no/such/folder");
 });
 
-test("no program that reads every *.json of the folder finds the file before it is whole", async () => {
+test("the temporary file of writeFileChecked is hidden and does not match *.json", async () => {
   const folder = await newFolder();
   const seen: string[][] = [];
   const confirm = async () => {
@@ -93,7 +93,7 @@ test("no program that reads every *.json of the folder finds the file before it 
   expect(await readdir(folder)).toEqual(["targets.json"]);
 });
 
-test("a file written in place is checked first, without a file beside it", async () => {
+test("an in-place write is checked first, without a temporary file in the target directory", async () => {
   const folder = await newFolder();
   const path = join(folder, "hosts");
   await writeFile(path, "old");

@@ -22,41 +22,41 @@ async function connection() {
   return { client, accepted };
 }
 
-describe.skipIf(process.platform !== "linux")("an RPC client of the agent's user", () => {
-  test("is the owner, also after it has closed its side", async () => {
+describe.skipIf(process.platform !== "linux")("RPC client identity", () => {
+  test("an RPC client of the agent's user counts as the owner, even after it half-closes the connection", async () => {
     const { client, accepted } = await connection();
     expect(await whyNotOwner(accepted)).toBeUndefined();
     await once(client.end(), "finish");
     expect(await whyNotOwner(accepted)).toBeUndefined();
   });
 
-  test("is not taken for root when it has gone, although the kernel then lists user 0", async () => {
+  test("a disconnected RPC client is not mistaken for root, although the kernel then lists user 0", async () => {
     const { client, accepted } = await connection();
     await once(client.destroy(), "close");
     expect(await whyNotOwner(accepted)).toBe("its user is unknown");
   });
 
-  test("does not get the rights of a later connection from the same port", async () => {
+  test("a reset RPC connection does not get the rights of a later connection from the same port", async () => {
     const { client, accepted } = await connection();
     await once(client.resetAndDestroy(), "close");
     expect(await whyNotOwner(accepted, async () => 0)).toBe("it has disconnected");
   });
 
-  test("is refused if the tables cannot be read now", async () => {
+  test("an RPC client is not the owner if the kernel's socket tables cannot be read", async () => {
     const { accepted } = await connection();
     const failing = () => Promise.reject(new Error("too many open files"));
     expect(await whyNotOwner(accepted, failing)).toBe("its user is unknown: too many open files");
   });
 });
 
-test("a client on this machine is the owner where the system cannot name its user", async () => {
+test("only a local RPC client counts as the owner if the system cannot identify its user", async () => {
   const { accepted } = await connection();
   expect(await whyNotOwner(accepted, async () => "unsupported")).toBeUndefined();
   const remote = Object.create(accepted, { remoteAddress: { value: "192.0.2.1" } });
   expect(await whyNotOwner(remote, async () => "unsupported")).toContain("another machine");
 });
 
-test("only the row with both addresses and both ports names the user", () => {
+test("an RPC client's user comes only from the socket table row with both addresses and both ports", () => {
   const heading = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
   // The addresses read the same in both byte orders.
   const row = (from: string, to: string, state: string, user: number, inode: number) =>

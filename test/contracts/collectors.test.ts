@@ -68,8 +68,8 @@ function recordingLogger() {
 /** Each throws until what it says is the case. */
 const soon = { timeout: 10_000, interval: 10 };
 
-describe("a statsd", () => {
-  test("is sent counters, gauges and samples as lines, many in a packet", async () => {
+describe("statsd", () => {
+  test("the statsd sink sends counters, gauges and samples as lines, several in a packet", async () => {
     const { address, packets } = await startStatsd();
     const sink = new StatsdSink(address, silentLogger);
     closers.push(() => sink.close());
@@ -82,7 +82,7 @@ describe("a statsd", () => {
       .toEqual(["a.b:2.000000|c\nhealth:0.500000|g\nprobe:1.250000|ms\n"]);
   });
 
-  test("gets whole lines in packets of 1,400 bytes at most, and the last of them when the agent closes", async () => {
+  test("the statsd sink sends whole lines in packets of at most 1,400 bytes, and flushes on close", async () => {
     const { address, packets } = await startStatsd();
     const sink = new StatsdSink(address, silentLogger);
     const lines = new StatsLines(sink);
@@ -97,7 +97,7 @@ describe("a statsd", () => {
     }
   });
 
-  test("that cannot be found is told of once, and harms nobody", async () => {
+  test("the statsd sink logs an error and does not throw if its host name does not resolve", async () => {
     const { lines, logger } = recordingLogger();
     const sink = new StatsdSink("no-such-host.invalid:8125", logger);
     closers.push(() => sink.close());
@@ -107,13 +107,16 @@ describe("a statsd", () => {
     expect(lines[0]).toMatch(/^\[ERR\] agent: Error writing to statsd! Err: /);
   });
 
-  test.each(["nonsense", "host:0", "host:99999", "a:b:c"])("at %j is refused with the option's name", (address) => {
-    expect(() => new StatsdSink(address, silentLogger)).toThrow(/^statsd_addr: /);
-  });
+  test.each(["nonsense", "host:0", "host:99999", "a:b:c"])(
+    "the statsd address %j is rejected with an error that names statsd_addr",
+    (address) => {
+      expect(() => new StatsdSink(address, silentLogger)).toThrow(/^statsd_addr: /);
+    },
+  );
 });
 
-describe("a statsite", () => {
-  test("is sent lines over one connection, and the last ones when the agent closes", async () => {
+describe("statsite", () => {
+  test("the statsite sink sends lines over one connection, and flushes on close", async () => {
     const statsite = await Statsite.start();
     const sink = new StatsiteSink(`${loopback}:${statsite.port}`, silentLogger);
     sink.push("early:1.000000|c\n");
@@ -124,7 +127,7 @@ describe("a statsite", () => {
     expect(statsite.sockets).toHaveLength(1);
   });
 
-  test("that comes back is connected to again, and hears nothing of the time between", async () => {
+  test("the statsite sink reconnects after an outage and drops the metrics of the outage", async () => {
     const first = await Statsite.start();
     const { port } = first;
     const { lines, logger } = recordingLogger();
@@ -146,7 +149,7 @@ describe("a statsite", () => {
       .toMatch(/^(after:1\|c\n)+$/);
   });
 
-  test("that does not read costs bounded memory and one warning", async () => {
+  test("the statsite sink drops metrics with one warning if the server does not read", async () => {
     const statsite = await Statsite.start();
     const { lines, logger } = recordingLogger();
     const sink = new StatsiteSink(`${loopback}:${statsite.port}`, logger);
@@ -161,7 +164,7 @@ describe("a statsite", () => {
     await expect.poll(warned, soon).toEqual(["[WARN] agent: statsite is too slow, metrics are dropped"]);
   });
 
-  test("whose address is none is refused with the option's name", () => {
+  test("an invalid statsite address is rejected with an error that names statsite_addr", () => {
     expect(() => new StatsiteSink("nonsense", silentLogger)).toThrow(
       "statsite_addr: address nonsense: missing port in address",
     );
@@ -170,54 +173,51 @@ describe("a statsite", () => {
 
 const hasIpv6 = Object.values(networkInterfaces()).some((entries) => entries?.some(({ address }) => address === "::1"));
 
-describe.skipIf(!hasIpv6)(
-  "a collector whose name has an IPv6 address alone is found, and followed to another address",
-  () => {
-    /** A name with one address, which the test changes. */
-    function movable() {
-      const place = { address: "::1" };
-      const lookup = async () => [{ address: place.address, family: isIPv6(place.address) ? 6 : 4 }];
-      return { place, hostOptions: { lookup, lookupPeriodMs: 10 } };
-    }
+describe.skipIf(!hasIpv6)("collectors with an IPv6-only host name", () => {
+  /** A name with one address, which the test changes. */
+  function movable() {
+    const place = { address: "::1" };
+    const lookup = async () => [{ address: place.address, family: isIPv6(place.address) ? 6 : 4 }];
+    return { place, hostOptions: { lookup, lookupPeriodMs: 10 } };
+  }
 
-    test("statsd", async () => {
-      const { place, hostOptions } = movable();
-      const before = await startStatsd("::1");
-      const after = await startStatsd(loopback, before.port);
-      const sink = new StatsdSink(`collector.test:${before.port}`, silentLogger, hostOptions);
-      closers.push(() => sink.close());
-      sink.push("a:1|c\n");
-      await expect.poll(() => before.packets.map(String), soon).toEqual(["a:1|c\n"]);
-      place.address = loopback;
-      const sendAgain = () => {
-        sink.push("b:1|c\n");
-        return after.packets.length;
-      };
-      await expect.poll(sendAgain, soon).toBeGreaterThan(0);
-    });
+  test("statsd", async () => {
+    const { place, hostOptions } = movable();
+    const before = await startStatsd("::1");
+    const after = await startStatsd(loopback, before.port);
+    const sink = new StatsdSink(`collector.test:${before.port}`, silentLogger, hostOptions);
+    closers.push(() => sink.close());
+    sink.push("a:1|c\n");
+    await expect.poll(() => before.packets.map(String), soon).toEqual(["a:1|c\n"]);
+    place.address = loopback;
+    const sendAgain = () => {
+      sink.push("b:1|c\n");
+      return after.packets.length;
+    };
+    await expect.poll(sendAgain, soon).toBeGreaterThan(0);
+  });
 
-    test("statsite", async () => {
-      const { place, hostOptions } = movable();
-      const before = await Statsite.start(0, "::1");
-      const after = await Statsite.start(before.port);
-      const { lines, logger } = recordingLogger();
-      const sink = new StatsiteSink(`collector.test:${before.port}`, logger, hostOptions);
-      closers.push(() => sink.close());
-      sink.push("a:1|c\n");
-      await expect.poll(() => before.text, soon).toBe("a:1|c\n");
-      place.address = loopback;
-      const sendAgain = () => {
-        sink.push("b:1|c\n");
-        return after.text;
-      };
-      await expect.poll(sendAgain, soon).toMatch(/^(b:1\|c\n)+$/);
-      await expect.poll(() => before.sockets.every(({ destroyed }) => destroyed), soon).toBe(true);
-      expect([after.sockets.length, lines]).toEqual([1, []]);
-    });
-  },
-);
+  test("statsite", async () => {
+    const { place, hostOptions } = movable();
+    const before = await Statsite.start(0, "::1");
+    const after = await Statsite.start(before.port);
+    const { lines, logger } = recordingLogger();
+    const sink = new StatsiteSink(`collector.test:${before.port}`, logger, hostOptions);
+    closers.push(() => sink.close());
+    sink.push("a:1|c\n");
+    await expect.poll(() => before.text, soon).toBe("a:1|c\n");
+    place.address = loopback;
+    const sendAgain = () => {
+      sink.push("b:1|c\n");
+      return after.text;
+    };
+    await expect.poll(sendAgain, soon).toMatch(/^(b:1\|c\n)+$/);
+    await expect.poll(() => before.sockets.every(({ destroyed }) => destroyed), soon).toBe(true);
+    expect([after.sockets.length, lines]).toEqual([1, []]);
+  });
+});
 
-test("a statsd whose name server does not answer does not keep the agent from closing", async () => {
+test("the statsd sink closes even if its name lookup never returns", async () => {
   const lookup = () => new Promise<never>(() => undefined);
   const sink = new StatsdSink("collector.test:8125", silentLogger, { lookup });
   sink.push("a:1|c\n");
@@ -227,7 +227,7 @@ test("a statsd whose name server does not answer does not keep the agent from cl
 });
 
 describe("telemetry", () => {
-  test("names all after the service, and gauges after the host too, where somebody collects them", async () => {
+  test("telemetry prefixes all metrics with the service name, and gauges also with the host name", async () => {
     const { address, packets } = await startStatsd();
     const telemetry = startTelemetry({ statsdAddress: address, statsiteAddress: "" }, silentLogger);
     telemetry.metrics.increment("serf.events.a b:c|d\ne");

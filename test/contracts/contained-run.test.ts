@@ -12,7 +12,7 @@ console.log(JSON.stringify({ pid: server.pid, folder: process.env.TMPDIR, agent:
 test.skipIf(process.platform !== "linux").for([
   { end: "a failure", code: 3 },
   { end: "SIGINT", code: 130 },
-])("a test run removes its own processes and files after $end, and no others", async ({ end, code }) => {
+])("a contained test run removes its own processes and files after $end, and no others", async ({ end, code }) => {
   const bystander = new RunningProcess("sleep", ["60"], { title: "bystander" });
   onTestFinished(() => bystander.kill());
   const program = JSON.stringify(end === "SIGINT" ? careless : `${careless} process.exit(3)`);

@@ -31,19 +31,19 @@ async function deadAddress(): Promise<string> {
 }
 
 describe("createAgent", () => {
-  test("resolves when the agent has joined an address of startJoin", async () => {
+  test("createAgent resolves after the agent has joined an address in startJoin", async () => {
     const { address, port } = (await start("a")).bound;
     expect(membersOf(await start("b", { startJoin: [`${address}:${port}`] }))).toEqual(["b", "a"]);
   });
 
-  test("rejects if no address of startJoin answers, and frees the port", async () => {
+  test("createAgent rejects and frees the port if no address in startJoin answers", async () => {
     const address = await deadAddress();
     const bind = await deadAddress();
     await expect(start("b", { bind, startJoin: [address] })).rejects.toMatchObject({ code: "JOIN_FAILED" });
     expect((await start("c", { bind })).bound.port).toBe(Number(bind.split(":")[1]));
   });
 
-  test("has the agent try retryJoin until a member answers", async () => {
+  test("an agent retries the addresses in retryJoin until a member answers", async () => {
     const bind = await deadAddress();
     const agent = await start("b", { retryJoin: [bind], retryIntervalMs: 1_000 });
     expect(membersOf(agent)).toEqual(["b"]);
@@ -51,13 +51,13 @@ describe("createAgent", () => {
     await expect.poll(() => membersOf(agent), { timeout: 10_000 }).toEqual(["b", "a"]);
   });
 
-  test("has the agent shut down after retryMax failures", async () => {
+  test("an agent shuts down after retryMax failed join attempts", async () => {
     const agent = await start("b", { retryJoin: [await deadAddress()], retryIntervalMs: 1_000, retryMax: 1 });
     await agent.ended;
     expect(agent.serf.state).toBe("shutdown");
   });
 
-  test("takes undefined for an option that is not given", async () => {
+  test("createAgent treats an undefined option as unset", async () => {
     const agent = await start("b", { startJoin: undefined, tags: undefined } as unknown as Partial<AgentOptions>);
     expect(agent.serf.localMember.tags).toEqual({});
   });
@@ -75,24 +75,27 @@ test("commands warn while no seed has answered, and serf info shows why", async 
   );
 });
 
-test.each([10, 5_000])("a node or agent that starts, sends %i bytes and shuts down at once is heard", async (bytes) => {
-  const receiver = await start("receiver");
-  const heard: string[] = [];
-  receiver.on("user", ({ name }) => heard.push(name));
-  const join = [`127.0.0.1:${receiver.bound.port}`];
-  const starts = {
-    agent: () => start("agent", { retryJoin: join, userEventBytesMax: 9_000 }),
-    node: () => createSerf({ nodeName: "node", bind: "127.0.0.1:0", join, userEventBytesMax: 9_000 }),
-  };
-  for (const [name, startJob] of Object.entries(starts)) {
-    const job = await startJob();
-    await job.userEvent(name, new Uint8Array(bytes), { coalesce: false });
-    await job.shutdown();
-    await expect.poll(() => heard, { timeout: 10_000 }).toContain(name);
-  }
-});
+test.each([10, 5_000])(
+  "a user event of %i bytes arrives although its node or agent starts, sends and shuts down at once",
+  async (bytes) => {
+    const receiver = await start("receiver");
+    const heard: string[] = [];
+    receiver.on("user", ({ name }) => heard.push(name));
+    const join = [`127.0.0.1:${receiver.bound.port}`];
+    const starts = {
+      agent: () => start("agent", { retryJoin: join, userEventBytesMax: 9_000 }),
+      node: () => createSerf({ nodeName: "node", bind: "127.0.0.1:0", join, userEventBytesMax: 9_000 }),
+    };
+    for (const [name, startJob] of Object.entries(starts)) {
+      const job = await startJob();
+      await job.userEvent(name, new Uint8Array(bytes), { coalesce: false });
+      await job.shutdown();
+      await expect.poll(() => heard, { timeout: 10_000 }).toContain(name);
+    }
+  },
+);
 
-test("an agent with a snapshot reports its first attempt through the deprecated serf.recovery", async () => {
+test("an agent with a snapshot reports its first rejoin attempt through the deprecated serf.recovery", async () => {
   const { serf } = await start("a", { snapshotPath: `${await sandbox.folder()}/snapshot` });
   expect(await new Promise((resolve) => serf.recovery!.onceTried(resolve))).toBe(false);
   expect(serf.recovery?.isJoining).toBe(false);

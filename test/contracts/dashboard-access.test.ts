@@ -7,8 +7,8 @@ import { startDashboard } from "../../src/dashboard/index.ts";
 import { userEvent } from "../support/agent-stand-in.ts";
 import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
 
-describe("without a token", () => {
-  test("answers for names of this machine alone", async () => {
+describe("dashboard without a token", () => {
+  test("a dashboard without a token answers only for loopback host names", async () => {
     const { url } = await serveDashboard();
     const { port } = new URL(url);
     for (const host of [`127.0.0.1:${port}`, `localhost:${port}`, "[::1]:80", "LOCALHOST"])
@@ -22,7 +22,7 @@ describe("without a token", () => {
     await askJson(`${url}/v1/members`, { headers: { Host: "x@localhost" } }, 400);
   });
 
-  test("refuses requests of other web sites, but not a link to the page", async () => {
+  test("the dashboard refuses cross-site requests, but allows a link to its page", async () => {
     const { url } = await serveDashboard();
     const status = async (headers: Record<string, string>, method = "GET") =>
       (await ask(url, { method, headers })).status;
@@ -39,7 +39,7 @@ describe("without a token", () => {
   test.each([
     ["0.0.0.0:0", "a token and a TLS certificate with its key"],
     ["[::]:0", "a token and a TLS certificate with its key"],
-  ])("does not listen on %s", async (listen, missing) => {
+  ])("the dashboard refuses to listen on %s without a token and TLS", async (listen, missing) => {
     const { cluster } = await serveDashboard();
     await expect(startDashboard({ cluster, listen, rpcAddress: "" })).rejects.toThrow(
       `Refusing to listen on ${listen}, which other machines can reach, without a token and TLS. Set ${missing}, or use 127.0.0.1.`,
@@ -50,8 +50,8 @@ describe("without a token", () => {
   });
 });
 
-describe("with a token", () => {
-  test("takes it as a header, and from a browser by a form", async () => {
+describe("dashboard with a token", () => {
+  test("the dashboard accepts its token as a bearer header or through the login form", async () => {
     const { url } = await serveDashboard({ token: "s3cret" });
     const members = `${url}/v1/members`;
     expect((await askJson(members, {}, 401)).detail).toContain("Authorization: Bearer TOKEN");
@@ -99,8 +99,8 @@ describe("with a token", () => {
   });
 });
 
-describe("limits", () => {
-  test("refuses a large body and large headers", async () => {
+describe("dashboard limits", () => {
+  test("the dashboard refuses an oversized request body and oversized headers", async () => {
     const { url } = await serveDashboard({ limits: { bodyBytesMax: 10, headerBytesMax: 1_000 }, token: "t" });
     const body = "token=tttttttt";
     expect((await askJson(`${url}/login`, { method: "POST", body }, 413)).detail).toBe(
@@ -109,21 +109,21 @@ describe("limits", () => {
     expect((await ask(url, { headers: { Large: "x".repeat(2_000) } })).status).toBe(431);
   });
 
-  test("refuses requests that come too fast", async () => {
+  test("the dashboard answers requests over the rate limit with status 429", async () => {
     const { url } = await serveDashboard({ limits: { requestsPerSecond: 0.01, requestsAtOnceMax: 3 } });
     const answers = [await ask(url), await ask(url), await ask(url), await ask(url)];
     expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 429]);
     expect(answers.at(-1)?.headers["retry-after"]).toBe("1");
   });
 
-  test("strangers do not use up the rate of clients with the token", async () => {
+  test("unauthenticated clients do not use up the rate limit of dashboard clients with the token", async () => {
     const { url } = await serveDashboard({ token: "t", limits: { requestsPerSecond: 0.01, requestsAtOnceMax: 2 } });
     const answers = [await ask(url), await ask(url), await ask(url)];
     expect(answers.map(({ status }) => status)).toEqual([401, 401, 429]);
     expect((await ask(url, { headers: { Authorization: "Bearer t" } })).status).toBe(200);
   });
 
-  test("does not disconnect a client that waits for an answer", async () => {
+  test("the dashboard does not disconnect a client that waits for a slow answer", async () => {
     const { agent, url } = await serveDashboard({ limits: { stalledMsMax: 100 } });
     const asked = askJson(`${url}/v1/queries/load`, { method: "POST" });
     await new Promise((resolve) => setTimeout(resolve, 500));
@@ -131,7 +131,7 @@ describe("limits", () => {
     expect(await asked).toEqual({ acks: [], responses: [], unanswered: ["one", "two"] });
   });
 
-  test("refuses one stream too many, until another has ended", async () => {
+  test("the dashboard refuses event streams over the limit until another stream ends", async () => {
     const { url } = await serveDashboard({ limits: { streamsMax: 1 } });
     const first = new AbortController();
     await fetch(`${url}/v1/events`, { signal: first.signal });
@@ -140,7 +140,7 @@ describe("limits", () => {
     await expect.poll(async () => (await ask(`${url}/v1/events`, { method: "HEAD" })).status).toBe(200);
   });
 
-  test("a slow reader loses the oldest events, and is told how many", async () => {
+  test("a slow reader of the dashboard's event stream loses old events and gets their count", async () => {
     const { agent, url } = await serveDashboard({ pollMs: 60_000 });
     const { hostname, port } = new URL(url);
     const socket = connect(Number(port), hostname);

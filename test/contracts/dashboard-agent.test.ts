@@ -12,7 +12,7 @@ import { requirePeer } from "../support/peers.ts";
 
 const promtool = requirePeer("promtool");
 
-test("shows the agent, and notices when it ends", async () => {
+test("the HTTP API shows the agent's state, and reports when the agent disconnects", async () => {
   const { server, url } = await serveDashboard({ readOnly: true });
   expect(await askJson(`${url}/v1/agent`)).toEqual({
     name: "one",
@@ -30,7 +30,7 @@ test("shows the agent, and notices when it ends", async () => {
   expect((await ask(`${url}/metrics`)).text).toContain("\nserf_agent_up 0\n");
 });
 
-test("is ready when the agent sees another living member", async () => {
+test("/readyz succeeds once the agent sees another alive member", async () => {
   const { agent, url } = await serveDashboard({ token: "t" });
   expect((await askJson(`${url}/readyz`, {}, 503)).detail).toBe(
     'The agent sees no other living member. Join a cluster with "serf join ADDRESS".',
@@ -41,7 +41,7 @@ test("is ready when the agent sees another living member", async () => {
   expect(await askJson(`${url}/healthz`)).toEqual({ status: "ok" });
 });
 
-test("counts members, events and round trip times for Prometheus", async () => {
+test("/metrics counts members, events and round-trip times for Prometheus", async () => {
   const agent = new AgentStandIn();
   agent.membersNow = [member("one", "alive", {}), member("near", "alive", {}), member("far", "alive", {})];
   for (const [name, seconds] of [
@@ -91,7 +91,7 @@ function everyMetric(): readonly AgentMetric[] {
   }));
 }
 
-test.skipIf(promtool === undefined)("promtool finds nothing wrong with the metrics", async () => {
+test.skipIf(promtool === undefined)("promtool finds no problem in the dashboard's metrics", async () => {
   const agent = new AgentStandIn();
   agent.stats = () => ({ ...serfTsStats, serf: { health_score: "0", event_queue: "3" } });
   agent.metricsNow = everyMetric();
@@ -102,7 +102,7 @@ test.skipIf(promtool === undefined)("promtool finds nothing wrong with the metri
   expect(execFileSync(promtool!, ["check", "metrics"], { input: text, encoding: "utf8" })).toBe("");
 });
 
-test("has the agent's telemetry with units and labels", async () => {
+test("/metrics exports the agent's telemetry with units and labels", async () => {
   const agent = new AgentStandIn();
   agent.stats = () => serfTsStats;
   agent.metricsNow = [
@@ -127,7 +127,7 @@ test("has the agent's telemetry with units and labels", async () => {
   );
 });
 
-test("asks an agent that does not know the command for its telemetry only once", async () => {
+test("the dashboard requests telemetry only once from an agent that does not support the command", async () => {
   const agent = new AgentStandIn();
   agent.stats = () => serfTsStats;
   const { cluster } = await serveDashboard({}, agent);

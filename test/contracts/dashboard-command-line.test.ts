@@ -4,7 +4,7 @@ import { eventCommand, forceLeaveCommand, queryCommand } from "../../src/dashboa
 
 const local = "127.0.0.1:7373";
 
-test("a shell reads the command as the words that were meant", () => {
+test("the dashboard quotes a suggested command so that a shell reads the intended arguments", () => {
   const payload = `it's 'so' "$HOME" \`id\` ; rm\n*`;
   const command = eventCommand({ name: "a b", payload, coalesce: false }, "10.0.0.5:7373");
   const words = execFileSync("sh", ["-c", command.replace(/^serf/, "printf '%s\\0'")], { encoding: "utf8" });
@@ -17,7 +17,7 @@ test("a shell reads the command as the words that were meant", () => {
   ]);
 });
 
-test("the command has only the flags that differ from the defaults", () => {
+test("a command suggested by the dashboard has only the flags that differ from the defaults", () => {
   const query = { name: "load", payload: "", nodes: [], tags: [], timeout: "" };
   expect(queryCommand(query, local)).toBe("serf query load");
   expect(queryCommand({ ...query, nodes: ["a", "b"], tags: ["role=web"], timeout: "5s" }, local)).toBe(
@@ -25,7 +25,7 @@ test("the command has only the flags that differ from the defaults", () => {
   );
 });
 
-test("a name that begins with a dash is not a flag", () => {
+test("a command suggested by the dashboard puts -- before a name that begins with a dash", () => {
   expect(forceLeaveCommand("-prune", local)).toBe("serf force-leave -- -prune");
 });
 

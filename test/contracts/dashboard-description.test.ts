@@ -7,7 +7,7 @@ import { routes } from "../../src/dashboard/routes/index.ts";
 import { askJson, serveDashboard } from "../support/dashboard.ts";
 
 test.each(routes.map((route) => [`${route.method} ${route.path}`, route] as const))(
-  "the examples of %s fit its schemas",
+  "the API examples of %s match its schemas",
   (_, { answers, body, bodyExample }) => {
     for (const { example, schema } of answers) {
       expect(example).toBeDefined();

@@ -28,7 +28,7 @@ function agentWith(...membersNow: AgentStandIn["membersNow"]): AgentStandIn {
   return Object.assign(new AgentStandIn(), { membersNow });
 }
 
-test("a restart of the agent is a gap, and clears no failure until the members return", async () => {
+test("after an agent restart, the dashboard reports a gap and keeps failures until the members return", async () => {
   const { server, url } = await serveDashboard({}, agentWith(one, two, three));
   const events = await EventStream.open(`${url}/v1/events`);
   await server.close();
@@ -49,7 +49,7 @@ test("a restart of the agent is a gap, and clears no failure until the members r
   await expect.poll(() => troubles(url), soon).toEqual([]);
 });
 
-test("failures survive a restart of agent and dashboard together, until an operator removes them", async () => {
+test("member failures survive a restart of both agent and dashboard, until an operator removes them", async () => {
   const dataDirectory = await sandbox.folder();
   await (await serveDashboard({ dataDirectory }, agentWith(one, two, three))).close();
   const { url } = await serveDashboard({ dataDirectory }, agentWith(one));
@@ -61,7 +61,7 @@ test("failures survive a restart of agent and dashboard together, until an opera
   expect(await troubles(url)).toEqual([]);
 });
 
-test("an agent that looks for its cluster is not ready, and lists no services", async () => {
+test("the dashboard is not ready and lists no services while its agent searches for its cluster", async () => {
   const agent = agentWith(one, three);
   agent.stats = () => ({
     agent: { name: "one" },
@@ -80,7 +80,7 @@ test("an agent that looks for its cluster is not ready, and lists no services", 
   await askJson(`${url}/v1/events/deploy`, post, 503);
 });
 
-test("an agent whose name another node holds is not ready, and lists no services", async () => {
+test("the dashboard is not ready and lists no services while another node holds its agent's name", async () => {
   const agent = agentWith(one, three);
   agent.stats = () => ({ agent: { name: "one" }, event_handlers: {}, serf: { name_held_by: "127.0.0.1:1" } });
   const { url } = await serveDashboard({}, agent);
@@ -88,7 +88,7 @@ test("an agent whose name another node holds is not ready, and lists no services
   expect(await metrics(url)).toContain("serf_agent_joining 1");
 });
 
-test("a service that goes down is in the list, the metrics and the history", async () => {
+test("a service that goes down appears in the dashboard's service list, metrics and history", async () => {
   const { agent, url } = await serveDashboard(
     {},
     agentWith(member("one", "alive", { "svc.api": "9000:up", old: "1" })),
@@ -120,7 +120,7 @@ test("a service that goes down is in the list, the metrics and the history", asy
   await askJson(`${url}/v1/history?since=2020-13-01T03:00Z`, {}, 400);
 });
 
-test("a run has status 200 only if it succeeded, and obeys read-only and the token", async () => {
+test("a run through the HTTP API returns 200 only on success, and respects read-only mode and the token", async () => {
   const eventHandlers = ['run:deploy=version=$(cat); echo "got $version"; [ "$version" = good ]'];
   const agent = await createAgent(
     { nodeName: "a", bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", eventHandlers, tags: { role: "web" } },
@@ -150,7 +150,7 @@ test("a run has status 200 only if it succeeded, and obeys read-only and the tok
   });
 });
 
-test("a run outlives its request, and starts no more scripts when it is stopped", async () => {
+test("a run outlives its HTTP request, and starts no more scripts after it is stopped", async () => {
   const options = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", eventHandlers: ["run:deploy=true"] };
   const first = await createAgent({ ...options, nodeName: "a" }, { printLine: () => undefined });
   onTestFinished(() => first.shutdown());
@@ -169,7 +169,7 @@ test("a run outlives its request, and starts no more scripts when it is stopped"
     .toMatchObject({ state: "failed", results: [{ status: "ok" }, { status: "skipped" }] });
 });
 
-test("runs, queries and the doctor count the members that the agent has forgotten", async () => {
+test("the dashboard's runs, queries and doctor include members that the agent has forgotten", async () => {
   const dataDirectory = await sandbox.folder();
   await (await serveDashboard({ dataDirectory }, agentWith(one, two, three))).close();
   const options = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", eventHandlers: ["run:deploy=true"] };

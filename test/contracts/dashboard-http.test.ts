@@ -23,7 +23,7 @@ function sendRaw(url: string, request: string): Promise<string> {
   return text(socket);
 }
 
-test("conditional requests compare weakly, and large answers are compressed", async () => {
+test("the dashboard compares ETags weakly and compresses large responses", async () => {
   const { url } = await serveDashboard();
   for (const path of ["/v1/members", "/app.js"]) {
     const { headers } = await ask(url + path, { headers: { "Accept-Encoding": "gzip" } });
@@ -33,7 +33,7 @@ test("conditional requests compare weakly, and large answers are compressed", as
   }
 });
 
-test("absolute targets, checks without a host and chunked bodies are accepted", async () => {
+test("the dashboard accepts absolute request URLs, health checks without Host, and chunked bodies", async () => {
   const { agent, url } = await serveDashboard({ token: "t", limits: { bodyBytesMax: 3 } });
   expect(await sendRaw(url, "GET /healthz HTTP/1.0\r\n\r\n")).toContain(" 200 ");
   const head = `POST ${url}/v1/events/a%0Ab HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer t\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n`;
@@ -42,20 +42,23 @@ test("absolute targets, checks without a host and chunked bodies are accepted", 
   expect(agent.calls).toEqual([["userEvent", "a\nb", [65], true]]);
 });
 
-test.each(["two words", "größe", "from a file\n"])("the token %j works as a header", async (token) => {
-  const { url } = await serveDashboard({ token });
-  expect((await ask(url)).headers["www-authenticate"]).toBe("Bearer");
-  expect(await sendRaw(url, `GET /v1/agent HTTP/1.0\r\nAuthorization: Bearer ${token.trim()}\r\n\r\n`)).toContain(
-    " 200 ",
-  );
-});
+test.each(["two words", "größe", "from a file\n"])(
+  "the dashboard accepts the token %j in an Authorization header",
+  async (token) => {
+    const { url } = await serveDashboard({ token });
+    expect((await ask(url)).headers["www-authenticate"]).toBe("Bearer");
+    expect(await sendRaw(url, `GET /v1/agent HTTP/1.0\r\nAuthorization: Bearer ${token.trim()}\r\n\r\n`)).toContain(
+      " 200 ",
+    );
+  },
+);
 
-test("a blank token and a public URL without a scheme are refused at the start", async () => {
+test("the dashboard refuses to start with a blank token or a public URL without a scheme", async () => {
   await expect(serveDashboard({ token: " " })).rejects.toThrow("The token is blank");
   await expect(serveDashboard({ publicUrl: "ops.example/serf" })).rejects.toThrow("Invalid public URL");
 });
 
-test("the public URL admits its own host, origin and path, and no other site", async () => {
+test("the dashboard accepts the host, origin and path of its public URL, and no other site", async () => {
   const { url } = await serveDashboard({ publicUrl: "https://ops.example/serf" });
   const own = { Host: "ops.example", Origin: "https://ops.example" };
   for (const path of ["/", "/v1/agent", "/serf/", "/serf/v1/agent"])
@@ -66,14 +69,14 @@ test("the public URL admits its own host, origin and path, and no other site", a
   expect((await askJson(`${url}/v1/openapi.json`)).servers).toEqual([{ url: "https://ops.example/serf" }]);
 });
 
-test("a busy client does not use up the rate of health checks and scrapes", async () => {
+test("a busy dashboard client does not use up the rate limit of health checks and scrapes", async () => {
   const { url } = await serveDashboard({ limits: { requestsPerSecond: 0.01, requestsAtOnceMax: 1 } });
   const statuses = [];
   for (const path of ["/v1/agent", "/v1/agent", "/healthz", "/metrics"]) statuses.push((await ask(url + path)).status);
   expect(statuses).toEqual([200, 429, 200, 200]);
 });
 
-test("a join that hangs holds up no other request", async () => {
+test("a hanging join request does not block other dashboard requests", async () => {
   const { agent, url } = await serveDashboard();
   const finish = new Promise<() => void>((begun) => {
     agent.join = () => new Promise((resolve) => begun(() => resolve(agent.joinOutcome)));
@@ -87,28 +90,28 @@ test("a join that hangs holds up no other request", async () => {
   expect(await joined).toEqual({ joined: 1 });
 });
 
-test("a query that is refused for too many streams is not sent", async () => {
+test("the dashboard does not send a query that it refuses because of the stream limit", async () => {
   const { agent, url } = await serveDashboard({ limits: { streamsMax: 1 } });
   await EventStream.open(`${url}/v1/events`);
   await askJson(`${url}/v1/queries/restart`, post("", ndjson), 503);
   expect(agent.calls).toEqual([]);
 });
 
-test("a streamed query sends its headers at once, and names who did not answer", async () => {
+test("a streamed query sends its HTTP headers at once, and lists the members that did not answer", async () => {
   const { agent, url } = await serveDashboard();
   const response = await fetch(`${url}/v1/queries/load?tag=role=we`, post("", ndjson));
   agent.asked.ended?.("complete");
   expect(await response.json()).toEqual({ kind: "end", acks: 0, responses: 0, unanswered: ["one"] });
 });
 
-test("a streamed query whose agent ends does not look complete", async () => {
+test("the HTTP response of a streamed query is aborted if the agent disconnects", async () => {
   const { server, url } = await serveDashboard();
   const response = await fetch(`${url}/v1/queries/load`, post("", ndjson));
   await server.close();
   await expect(response.text()).rejects.toThrow();
 });
 
-test("a type with q=0 is not sent", async () => {
+test("the dashboard does not answer with a media type that has q=0 in Accept", async () => {
   const { agent, url } = await serveDashboard();
   const asked = ask(`${url}/v1/queries/load`, post("", { Accept: "*/*, application/x-ndjson;q=0" }));
   await waitFor(() => agent.asked.ended !== undefined, { what: "the query" });
@@ -116,7 +119,7 @@ test("a type with q=0 is not sent", async () => {
   expect((await asked).headers["content-type"]).toBe("application/json");
 });
 
-test("tags named prototype and constructor are set and listed", async () => {
+test("the HTTP API sets and lists tags named prototype and constructor", async () => {
   const agent = new AgentStandIn();
   const set = { prototype: "yes", constructor: "too" };
   agent.membersNow = [member("one", "alive", set)];
@@ -127,7 +130,7 @@ test("tags named prototype and constructor are set and listed", async () => {
   expect((await askJson(`${url}/v1/members`)).members[0].tags).toEqual(set);
 });
 
-test("names that are not UTF-8 give one series", async () => {
+test("event names that differ only in invalid UTF-8 bytes share one Prometheus series", async () => {
   const agent = new AgentStandIn();
   agent.stats = () => ({ agent: { name: "one" }, event_handlers: {}, runtime: { version: "node v20" } });
   agent.metricsNow = ["\udcfe", "\udcff"].map((name) => ({
@@ -140,7 +143,7 @@ test("names that are not UTF-8 give one series", async () => {
   expect((await ask(`${url}/metrics`)).text).toContain('by_name_total{name="\ufffd"} 2\n');
 });
 
-test("an id of an earlier process gets a gap, then every remembered event", async () => {
+test("an event ID from an earlier dashboard process yields a gap, then the remembered events", async () => {
   const { agent, url } = await serveDashboard();
   const events = await EventStream.open(`${url}/v1/events`);
   agent.raise(userEvent("deploy"));
@@ -148,7 +151,7 @@ test("an id of an earlier process gets a gap, then every remembered event", asyn
   expect((await ask(`${url}/v1/events?after=0badcafe-7&follow=false`)).text).toMatch(/"missed".*"deploy"/s);
 });
 
-test("a client that takes nothing is disconnected", async () => {
+test("the dashboard disconnects a client that stops reading", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");
@@ -163,7 +166,7 @@ test("a client that takes nothing is disconnected", async () => {
   expect(response.writableFinished).toBe(false);
 });
 
-test("a burst of requests stays below the agent's limit on clients that have not authenticated yet", async () => {
+test("the dashboard's connection pool keeps a burst below the agent's limit on unauthenticated clients", async () => {
   const agent = new AgentStandIn();
   const server = await createRpcServer({
     listen: "127.0.0.1:0",

@@ -8,7 +8,7 @@ import { waitFor } from "../support/wait-for.ts";
 const names = (body: { members: { name: string }[] }) => body.members.map(({ name }) => name);
 
 describe("GET /v1/members", () => {
-  test("lists all members, or those that match", async () => {
+  test("GET /v1/members lists all members, or those that match the filters", async () => {
     const agent = new AgentStandIn();
     agent.membersNow = [
       member("one", "alive", { role: "web", zone: "a=b" }),
@@ -30,7 +30,7 @@ describe("GET /v1/members", () => {
     expect(names(await askJson(`${url}/v1/members?name=four`))).toEqual([]);
   });
 
-  test("answers 304 until a member changes", async () => {
+  test("GET /v1/members answers 304 until a member changes", async () => {
     const { agent, url } = await serveDashboard({ pollMs: 60_000 });
     const { headers } = await ask(`${url}/v1/members`);
     const again = { headers: { "If-None-Match": `"older", ${headers.etag}` } };
@@ -46,14 +46,14 @@ describe("GET /v1/members", () => {
       'The query parameter "status" is wrong: expected "alive", "leaving", "left" or "failed", received "dead".',
     ],
     ["statsu=left", 'Unknown query parameter "statsu". Did you mean "status"?'],
-  ])("refuses ?%s", async (query, detail) => {
+  ])("GET /v1/members rejects the query string ?%s", async (query, detail) => {
     const { url } = await serveDashboard();
     const { headers, status, text } = await ask(`${url}/v1/members?${query}`);
     expect(headers["content-type"]).toBe("application/problem+json");
     expect([status, JSON.parse(text)]).toEqual([400, { title: "Bad Request", status: 400, detail }]);
   });
 
-  test("lists 10,000 members", async () => {
+  test("GET /v1/members lists 10,000 members", async () => {
     const agent = new AgentStandIn();
     agent.membersNow = Array.from({ length: 10_000 }, (_, i) => member(`node-${i}`, "alive", { role: "web" }));
     const { url } = await serveDashboard({ pollMs: 60_000 }, agent);
@@ -62,7 +62,7 @@ describe("GET /v1/members", () => {
 });
 
 describe("GET /v1/members/NAME", () => {
-  test("shows a member with its round trip times", async () => {
+  test("GET /v1/members/NAME shows a member with its round-trip times", async () => {
     const agent = new AgentStandIn();
     agent.membersNow = ["one", "far", "near", "größe/1"].map((name) => member(name, "alive", {}));
     const at = (seconds: number) => ({ vec: [seconds], error: 0, adjustment: 0, height: 0 });
@@ -84,7 +84,7 @@ describe("GET /v1/members/NAME", () => {
     expect((await askJson(`${url}/v1/coordinates`)).coordinates).toContainEqual({ name: "far", ...at(0.2) });
   });
 
-  test("says that there is none of that name", async () => {
+  test("GET /v1/members/NAME answers 404 for an unknown name", async () => {
     const { url } = await serveDashboard();
     const { detail } = await askJson(`${url}/v1/members/nobody`, {}, 404);
     expect(detail).toBe('No member has the name "nobody". GET /v1/members lists all members.');
@@ -92,7 +92,7 @@ describe("GET /v1/members/NAME", () => {
 });
 
 describe("GET /v1/events", () => {
-  test("sends member events, user events and queries as they come", async () => {
+  test("GET /v1/events streams member events and user events as they happen", async () => {
     const { agent, url } = await serveDashboard({ pollMs: 60_000 });
     const events = await EventStream.open(`${url}/v1/events`);
     const failed = member("one", "failed", { role: "web" });
@@ -106,7 +106,7 @@ describe("GET /v1/events", () => {
     expect((await events.next()).data).toMatchObject({ payload: "\ufffdA", payloadBase64: "/0E=" });
   });
 
-  test("continues behind Last-Event-ID and behind a list of members", async () => {
+  test("GET /v1/events resumes after Last-Event-ID or after the event ID of a member list", async () => {
     const { agent, url } = await serveDashboard({ pollMs: 60_000 });
     const { lastEventId } = await askJson(`${url}/v1/members`);
     const events = await EventStream.open(`${url}/v1/events`);
@@ -119,7 +119,7 @@ describe("GET /v1/events", () => {
     expect((await listed.next()).data.name).toBe("a");
   });
 
-  test("says so when it does not remember the last event", async () => {
+  test("GET /v1/events reports missed events for an unknown Last-Event-ID", async () => {
     const { agent, url } = await serveDashboard({ pollMs: 60_000 });
     const events = await EventStream.open(`${url}/v1/events`, { "Last-Event-ID": "0badcafe-7" });
     expect((await events.next()).data.kind).toBe("missed");
@@ -127,7 +127,7 @@ describe("GET /v1/events", () => {
     expect((await events.next()).data.name).toBe("deploy");
   });
 
-  test("finds out what no event says: suspicions and lost events", async () => {
+  test("GET /v1/events reports suspicions and member changes for which the agent sent no event", async () => {
     const { agent, url } = await serveDashboard();
     const events = await EventStream.open(`${url}/v1/events`);
     agent.suspectsNow = [{ name: "one", sinceMs: 5, accusers: [{ name: "two", sinceMs: 5 }] }];

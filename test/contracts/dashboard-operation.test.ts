@@ -7,7 +7,7 @@ import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.
 const send = (method: string, body: unknown = {}) => ({ method, body: JSON.stringify(body) });
 const key = "mhIIpCTdsqZ+N6eOTLKDYyq0Gqv4SqlH2YIhBj+ZxMM=";
 
-test("brings each change to the agent", async () => {
+test("the HTTP API forwards tag, force-leave, key and join requests to the agent", async () => {
   const { agent, url } = await serveDashboard();
   for (const [method, path, body] of [
     ["PUT", "/v1/tags", { set: { role: "db" }, remove: ["old"] }],
@@ -30,7 +30,7 @@ test("brings each change to the agent", async () => {
   ]);
 });
 
-test("says which members failed to change a key", async () => {
+test("the HTTP API names a member that failed to change a key", async () => {
   const { agent, url } = await serveDashboard();
   const messages = new Map([["two", "Requested key is not in the keyring"]]);
   agent.keyReport = { ...agent.keyReport, messages, errorCount: 1, problem: "1/2 nodes reported failure" };
@@ -51,13 +51,13 @@ test.each([
   ],
   ["POST", "/v1/join", '{"addresses":[]}', 'The field "addresses" is wrong: give at least one address, not 0.'],
   ["POST", "/v1/join", "[]", 'The field "addresses" is wrong: expected "addresses", received undefined.'],
-])("refuses %s %s with %s", async (method, path, body, detail) => {
+])("the HTTP API rejects %s %s with the body %s", async (method, path, body, detail) => {
   const { agent, url } = await serveDashboard();
   expect((await askJson(`${url}${path}`, { method, body }, 400)).detail).toBe(detail);
   expect(agent.calls).toEqual([]);
 });
 
-test("says which methods an address takes", async () => {
+test("the HTTP API lists the allowed methods with status 405, and answers 404 for an unknown path", async () => {
   const { url } = await serveDashboard();
   const { headers, status, text } = await ask(`${url}/v1/keys`, send("PATCH"));
   expect([status, headers.allow]).toEqual([405, "GET, POST, PUT, DELETE"]);
@@ -67,13 +67,13 @@ test("says which methods an address takes", async () => {
   );
 });
 
-test("does not ask an agent for plugins that closes the connection for it", async () => {
+test("GET /v1/plugins returns an empty list and stays connected if the agent does not support plugins", async () => {
   const { url } = await serveDashboard();
   expect(await askJson(`${url}/v1/plugins`)).toEqual({ plugins: [] });
   expect((await askJson(`${url}/v1/agent`)).connected).toBe(true);
 });
 
-test("follows the log at several levels at the same time", async () => {
+test("GET /v1/logs streams the log to several clients at different levels", async () => {
   const agent = new AgentStandIn();
   const log = (level: "INFO" | "WARN", text: string) =>
     agent.logs.append(level, `2026/01/01 12:00:00 [${level}] ${text}`);

@@ -28,7 +28,7 @@ async function start(fileOptions: Record<string, unknown>, authKey = ""): Promis
   return bench;
 }
 
-test("serves the cluster of its agent until it stops", async () => {
+test("the dashboard plugin serves its agent's cluster until it stops", async () => {
   const bench = await start({});
   const url = bench.status;
   expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
@@ -39,7 +39,7 @@ test("serves the cluster of its agent until it stops", async () => {
   await expect(ask(url)).rejects.toThrow("ECONNREFUSED");
 });
 
-test("uses the key of its agent, and warns if everyone can now use the agent without it", async () => {
+test("the dashboard plugin uses the agent's RPC key, and warns if it has no token of its own", async () => {
   const bench = await start({}, "k");
   onTestFinished(() => bench.stop());
   expect((await ask(`${bench.status}/v1/members`)).status).toBe(200);
@@ -48,7 +48,7 @@ test("uses the key of its agent, and warns if everyone can now use the agent wit
   ]);
 });
 
-test("has the token and the limits of the command", async () => {
+test("the dashboard plugin enforces its token and read_only options", async () => {
   const bench = await start({ token: "t", read_only: true }, "k");
   onTestFinished(() => bench.stop());
   const headers = { Authorization: "Bearer t" };
@@ -64,6 +64,6 @@ test.each([
   [{ listen: "0.0.0.0:7380", token: "t" }, "Set a TLS certificate with its key, or use 127.0.0.1."],
   [{ tls_cert: "/cert.pem" }, "Set both tls_cert and tls_key, or neither."],
   [{ tls_cert: "cert.pem", tls_key: "/key.pem" }, "must be an absolute path, is cert.pem"],
-])("refuses the options %j", (fileOptions, message) => {
+])("the dashboard plugin rejects the options %j", (fileOptions, message) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(message);
 });

@@ -6,7 +6,7 @@ import { waitFor } from "../support/wait-for.ts";
 
 const post = (body: string | Uint8Array = "", headers = {}) => ({ method: "POST", body, headers });
 
-test("sends a user event with any payload", async () => {
+test("the HTTP API sends user events with text or binary payloads", async () => {
   const { agent, url } = await serveDashboard();
   expect(await ask(`${url}/v1/events/deploy`, post("v1"))).toMatchObject({ status: 204, text: "" });
   await ask(`${url}/v1/events/gr%C3%B6%C3%9Fe%2F1?coalesce=false`, post(Uint8Array.of(0, 255)));
@@ -16,7 +16,7 @@ test("sends a user event with any payload", async () => {
   ]);
 });
 
-test("says in the agent's words why it refuses an event or a query", async () => {
+test("the HTTP API returns the agent's error message for a rejected event or query", async () => {
   const { url } = await serveDashboard();
   expect(await askJson(`${url}/v1/events/too-large`, post(), 400)).toEqual({
     title: "Bad Request",
@@ -27,7 +27,7 @@ test("says in the agent's words why it refuses an event or a query", async () =>
   expect((await askJson(`${url}/v1/queries/too-large`, lines, 400)).detail).toBe("query exceeds limit of 1024 bytes");
 });
 
-test("brings the answers of a query as one document", async () => {
+test("the HTTP API returns the acks and responses of a query as one JSON document", async () => {
   const { agent, url } = await serveDashboard();
   const path = "/v1/queries/load?node=one&node=two&tag=role=%5Eweb%24&ack=true&timeout=1m30s";
   const answered = askJson(`${url}${path}`, post("now"));
@@ -59,7 +59,7 @@ test("brings the answers of a query as one document", async () => {
   ]);
 });
 
-test("brings the answers of a query as they come, and stops it when the client has gone", async () => {
+test("the HTTP API streams query responses, and stops the query when the client disconnects", async () => {
   const { agent, url } = await serveDashboard();
   const gone = new AbortController();
   const asked = fetch(`${url}/v1/queries/load`, {
@@ -85,13 +85,13 @@ test.each([
   ],
   ["ack=yes", 'The query parameter "ack" is wrong: expected "true" or "false", received "yes".'],
   ["ack=true&ack=true", 'The query parameter "ack" was given 2 times. Give it once.'],
-])("refuses a query with ?%s", async (query, detail) => {
+])("the HTTP API rejects a query with ?%s", async (query, detail) => {
   const { agent, url } = await serveDashboard();
   expect((await askJson(`${url}/v1/queries/load?${query}`, post(), 400)).detail).toBe(detail);
   expect(agent.calls).toEqual([]);
 });
 
-test("changes nothing if it is read-only", async () => {
+test("a read-only dashboard refuses to send a user event, but still lists members", async () => {
   const { agent, url } = await serveDashboard({ readOnly: true });
   const { detail } = await askJson(`${url}/v1/events/deploy`, post(), 403);
   expect(detail).toBe("POST /v1/events/{name} is refused, because the server is read-only.");

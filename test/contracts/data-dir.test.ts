@@ -48,7 +48,7 @@ async function rotate(agent: Agent): Promise<void> {
 }
 
 describe("saved keys", () => {
-  test("are used with a warning when encrypt_key is taken out, until their file is deleted", async () => {
+  test("an agent uses its saved keys with a warning after encrypt_key is removed, until they are deleted", async () => {
     const dataDir = await sandbox.folder();
     const first = await start({ dataDir, encryptKey: oldKey });
     await rotate(first);
@@ -62,20 +62,20 @@ describe("saved keys", () => {
     expect([third.serf.encrypted, warningsOf(third)]).toEqual([false, []]);
   });
 
-  test("stop an agent without a key if their file is damaged", async () => {
+  test("an agent without a configured key fails to start if its saved keyring is damaged", async () => {
     const dataDir = await sandbox.folder();
     writeFileSync(join(dataDir, "keyring"), "{");
     await expect(start({ dataDir })).rejects.toMatchObject({ code: "STATE_FILE_FAILED" });
   });
 
-  test("may be in a former keyring file, so a damaged list of paths stops only an agent without a key", async () => {
+  test("a damaged paths file in the data directory stops only an agent without a configured key", async () => {
     const dataDir = await sandbox.folder();
     writeFileSync(join(dataDir, "paths"), "");
     await expect(start({ dataDir })).rejects.toMatchObject({ code: "STATE_FILE_FAILED" });
     expect(warningsOf(await start({ dataDir, encryptKey: oldKey }))).toEqual([expect.stringContaining("former paths")]);
   });
 
-  test("in a keyring file are used when keyring_file is taken out, and named when encrypt_key replaces it", async () => {
+  test("a former keyring file is still used without keyring_file, and reported if encrypt_key replaces it", async () => {
     const dataDir = await sandbox.folder();
     const keyringFile = join(dataDir, "keys.json");
     writeFileSync(keyringFile, JSON.stringify([newKey]));
@@ -92,7 +92,7 @@ describe("saved keys", () => {
     }
   });
 
-  test("in a copied directory are that copy's, and a keyring file that no option names is never changed", async () => {
+  test("a copied data directory uses its own former keyring file, and a key rotation changes neither copy", async () => {
     const [original, copy] = [await sandbox.folder(), await sandbox.folder()];
     const keyringFile = join(original, "keys.json");
     writeFileSync(keyringFile, JSON.stringify([oldKey]));
@@ -104,13 +104,13 @@ describe("saved keys", () => {
     for (const folder of [original, copy]) expect(readFileSync(join(folder, "keys.json"), "utf8")).toContain(oldKey);
   });
 
-  test("in keyring.json count in a directory of 0.3.0, which has no list of paths", async () => {
+  test("an agent uses keyring.json in a data directory from serf-ts 0.3.0, which has no paths file", async () => {
     const dataDir = await sandbox.folder();
     writeFileSync(join(dataDir, "keyring.json"), JSON.stringify([newKey]));
     expect(keysOf(await start({ dataDir }))).toEqual([newKey]);
   });
 
-  test("are named in a warning if other options replace them, like tags, a snapshot and plugins", async () => {
+  test("an agent warns about saved keys, tags, snapshots and plugins that its new options leave unused", async () => {
     const dataDir = await sandbox.folder();
     const [tagsFile, snapshotPath, pluginDir] = ["t", "s", "p"].map((name) => join(dataDir, name)) as [
       string,
@@ -135,7 +135,7 @@ describe("saved keys", () => {
   });
 });
 
-test("maintenance lasts when tags_file is added or removed, and stays ended", async () => {
+test("the maintenance state survives adding or removing tags_file, and so does its end", async () => {
   const dataDir = await sandbox.folder();
   const tagsFile = join(dataDir, "tags");
   /** Returns the reason at the start. */
@@ -162,7 +162,7 @@ test("maintenance lasts when tags_file is added or removed, and stays ended", as
 });
 
 describe("saved plugins", () => {
-  test("are named if plugin_dir or a file beside the configuration hides them", async () => {
+  test("saved plugins are reported if plugin_dir or a file beside the configuration hides them", async () => {
     const [dataDir, configDir] = [await sandbox.folder(), await sandbox.folder()];
     for (const folder of [dataDir, configDir]) mkdirSync(join(folder, "plugins"));
     for (const path of [`${dataDir}/plugins/a.json`, `${dataDir}/plugins/b.json`, `${configDir}/plugins/b.json`])
@@ -176,7 +176,7 @@ describe("saved plugins", () => {
     expect(unused(`${configDir}/plugins`, [])).toEqual(["a.json", "b.json"]);
   });
 
-  test("go beside the configuration only if that is a volume, and the data directory is not", async () => {
+  test("plugins are saved beside the configuration only if that is a volume and the data directory is not", async () => {
     const [dataDir, configDir] = [await sandbox.folder(), await sandbox.folder()];
     const home = (...volumes: string[]) =>
       choosePluginFolders({ dataDir, pluginDir: "", configPaths: [configDir] }, (path) => volumes.includes(path))?.home;
@@ -191,14 +191,14 @@ describe("saved plugins", () => {
     [false, `/var/lib/docker/volumes/${"5f".repeat(32)}/_data`, "ext4"],
     [false, "/var/lib/kubelet/pods/1/volumes/kubernetes.io~empty-dir/plugins", "ext4"],
     [false, "/", "tmpfs"],
-  ])("last (%s) on a mount of %s from %s", (lasts, source, type) => {
+  ])("hasLastingMount returns %s for a mount of %s with the file system %s", (lasts, source, type) => {
     const table = `1 0 0:1 / / rw - overlay overlay rw\n2 1 8:1 ${source} /my\\040plugins rw - ${type} /dev/sda1 rw\n`;
     expect([hasLastingMount(table, "/my plugins"), hasLastingMount(table, "/other")]).toEqual([lasts, false]);
   });
 });
 
 describe("two agents with one data directory", () => {
-  test("the second is refused if the first stays", async () => {
+  test("a second agent cannot claim a data directory while the first one keeps running", async () => {
     const dataDir = await sandbox.folder();
     await start({ dataDir });
     const warn = vi.fn();
@@ -209,7 +209,7 @@ describe("two agents with one data directory", () => {
     expect(warn).toHaveBeenCalledOnce();
   });
 
-  test("in an overlapping restart, the second starts with what the first has saved last", async () => {
+  test("in an overlapping restart, the second agent starts with the keys that the first saved last", async () => {
     const options = { dataDir: await sandbox.folder(), encryptKey: oldKey };
     const first = await start(options);
     const lines: string[] = [];
@@ -220,7 +220,7 @@ describe("two agents with one data directory", () => {
     expect(keysOf(await second)).toEqual([newKey]);
   });
 
-  test("of many that start together, one at a time has the lock, also with a long path", async () => {
+  test("only one of many contenders holds the data directory lock at a time, even with a long path", async () => {
     const dataDir = join(await sandbox.folder(), process.platform === "linux" ? "long".repeat(40) : "short");
     let holders = 0;
     const contend = async () => {
@@ -235,19 +235,22 @@ describe("two agents with one data directory", () => {
     expect(readdirSync(dataDir)).toEqual([]);
   });
 
-  test.skipIf(process.platform === "win32")("one whose new socket was removed as stale tries again", async () => {
-    const dataDir = await sandbox.folder();
-    const listen = vi.spyOn(Server.prototype, "listen").mockImplementationOnce(() => {
-      throw new Error("uv_pipe_chmod ENOENT");
-    });
-    onTestFinished(() => listen.mockRestore());
-    const lock = await claimDataDir(dataDir, () => undefined);
-    expect(await tryLockDirectory(dataDir)).toBeUndefined();
-    await lock.release();
-  });
+  test.skipIf(process.platform === "win32")(
+    "locking a data directory is retried if the new socket was removed as stale",
+    async () => {
+      const dataDir = await sandbox.folder();
+      const listen = vi.spyOn(Server.prototype, "listen").mockImplementationOnce(() => {
+        throw new Error("uv_pipe_chmod ENOENT");
+      });
+      onTestFinished(() => listen.mockRestore());
+      const lock = await claimDataDir(dataDir, () => undefined);
+      expect(await tryLockDirectory(dataDir)).toBeUndefined();
+      await lock.release();
+    },
+  );
 
   test.skipIf(process.platform === "win32")(
-    "a paused process keeps the lock, and a killed one leaves none",
+    "a paused process keeps the data directory lock, and a killed process releases it",
     async () => {
       const dataDir = await sandbox.folder();
       const module = new URL("../../src/host/directory-lock.ts", import.meta.url);
@@ -268,7 +271,7 @@ describe("two agents with one data directory", () => {
   );
 });
 
-describe("the record of the cluster", () => {
+describe("the saved cluster record", () => {
   /** The seed has left a member that does not know it as a seed, and so does not knock. */
   async function afterFirstRun(leave = (seed: Agent) => seed.leaveCluster()) {
     const dataDir = await sandbox.folder();
@@ -284,7 +287,7 @@ describe("the record of the cluster", () => {
   }
   const triesOf = (agent: Agent) => agent.logs.lines().filter((line) => line.includes("Attempting re-join"));
 
-  test("leads a seed back to its members, but not one with other seeds or another address", async () => {
+  test("a restarted seed rejoins its saved members, unless its seed list or address has changed", async () => {
     const options = await afterFirstRun();
     for (const changed of [{ retryJoin: [] }, { bind: "127.0.0.1:0" }]) {
       const other = await start({ ...options, ...changed });
@@ -296,11 +299,11 @@ describe("the record of the cluster", () => {
     expect(seed.members().map(({ name, status }) => `${name} ${status}`)).toContain("web alive");
   });
 
-  test("has no members after the operator has made the seed leave", async () => {
+  test("a seed does not rejoin its saved members after an operator made it leave", async () => {
     expect(triesOf(await start(await afterFirstRun((seed) => seed.leave())))).toEqual([]);
   });
 
-  test("keeps the members that a seed has not met again, and does not wait for them a second time", async () => {
+  test("a seed keeps saved members that it has not met again, and records them as failed", async () => {
     const dataDir = await sandbox.folder();
     const address = `127.0.0.1:${await sandbox.port()}`;
     const web = { name: "web", address: `127.0.0.1:${await sandbox.port()}` };
@@ -313,7 +316,7 @@ describe("the record of the cluster", () => {
     await expect.poll(saved, { timeout: 20_000 }).toMatchObject({ alive: [{ name: "new" }], failed: [web] });
   });
 
-  test("does not stop the agent if it is damaged", async () => {
+  test("an agent starts with a warning if its saved cluster record is damaged", async () => {
     const dataDir = await sandbox.folder();
     writeFileSync(join(dataDir, "joined"), "{");
     expect(warningsOf(await start({ dataDir }))).toEqual([expect.stringContaining("record of the agent's cluster")]);
@@ -321,7 +324,7 @@ describe("the record of the cluster", () => {
 });
 
 test.skipIf(process.geteuid === undefined)(
-  "a data_dir that the user cannot enter is left out only if the snapshot is elsewhere",
+  "an inaccessible data_dir is ignored only if the snapshot is stored elsewhere",
   async () => {
     const dataDir = await sandbox.folder();
     const warnings: string[] = [];

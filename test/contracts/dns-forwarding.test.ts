@@ -49,8 +49,8 @@ function failWith(question: Buffer, rcode: Rcode): Buffer {
   return answer;
 }
 
-describe("names of others", () => {
-  test("are asked of the resolvers, and only the real answer is taken", async () => {
+describe("DNS forwarding", () => {
+  test("the DNS plugin forwards external names and accepts only the matching response", async () => {
     const upstream = await startUpstream((question, reply) => {
       const id = decode(question).id ?? 0;
       reply(Buffer.from("x"));
@@ -64,7 +64,7 @@ describe("names of others", () => {
     expect(await askUdp(port, questionOf("web1.node.serf"))).toMatchObject({ data: ["10.0.0.1"] });
   });
 
-  test("over TCP are asked over TCP", async () => {
+  test("a DNS query received over TCP is forwarded over TCP", async () => {
     const kinds: boolean[] = [];
     const upstream = await startUpstream((question, reply, isUdp) => {
       kinds.push(isUdp);
@@ -78,7 +78,7 @@ describe("names of others", () => {
     expect(kinds).toEqual([false, false]);
   });
 
-  test("are asked of the next resolver when one does not answer, and then it is over", async () => {
+  test("DNS forwarding tries the next resolver after a timeout, and answers SERVFAIL if none responds", async () => {
     let asked = 0;
     const silent = await startUpstream(() => {
       asked += 1;
@@ -100,7 +100,7 @@ describe("names of others", () => {
   });
 
   test.each(["REFUSED", "SERVFAIL", "NOTIMP"] as const)(
-    "are asked of the next resolver after %s, which is the answer if none knows better",
+    "DNS forwarding tries the next resolver after %s, and returns that code if the last one gives it",
     async (rcode) => {
       const asked: string[] = [];
       const failing = (code: Rcode) =>
@@ -122,14 +122,14 @@ describe("names of others", () => {
     },
   );
 
-  test("that do not exist are asked of one resolver alone", async () => {
+  test("DNS forwarding returns NXDOMAIN from the first resolver without trying the next", async () => {
     const denying = await startUpstream((question, reply) => reply(failWith(question, "NXDOMAIN")));
     const speaking = await startUpstream((question, reply) => reply(answerWith(question, "192.0.2.9")));
     const { port } = await startDns({ forward: true, resolvers: [denying, speaking] });
     expect(await askUdp(port, questionOf("a.example"))).toMatchObject({ rcode: "NXDOMAIN" });
   });
 
-  test("do not wait for a resolver that left two of them without an answer, until a minute later", async () => {
+  test("DNS forwarding tries a resolver last for a minute after it timed out for two different names", async () => {
     let asked = 0;
     const silent = await startUpstream(() => {
       asked += 1;
@@ -150,7 +150,7 @@ describe("names of others", () => {
     await askAfterSilence("c.example");
   });
 
-  test("are 256 at a time at most", async () => {
+  test("the DNS plugin forwards at most 256 queries at a time", async () => {
     let asked = 0;
     const silent = await startUpstream(() => {
       asked += 1;
@@ -169,7 +169,7 @@ describe("names of others", () => {
     await waitFor(() => failed === 44 && asked === 256, { what: "44 to be turned away and 256 to be asked" });
   });
 
-  test("are not asked of the plugin itself", async () => {
+  test("the DNS plugin answers SERVFAIL if its only resolver is its own address", async () => {
     const port = await sandbox.port();
     const own = `${loopback}:${port}`;
     const options = { listen: [own], forward: true, resolvers: [own] };

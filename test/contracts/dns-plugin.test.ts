@@ -26,8 +26,8 @@ import {
 const hasIpv6 = Object.values(networkInterfaces()).some((entries) => entries?.some(({ address }) => address === "::1"));
 afterAll(closeAll);
 
-describe("over UDP", () => {
-  test("members are found as they come and go", async () => {
+describe("DNS over UDP", () => {
+  test("DNS answers follow members as they join, fail and change address", async () => {
     const { bench, port } = await startDns();
     expect(bench.status).toBe(`serf. at ${loopback}:${port}, 3 members`);
     expect(await askUdp(port, questionOf("web.role.serf"))).toMatchObject({ id: 7, data: ["10.0.0.1", "10.0.0.2"] });
@@ -42,7 +42,7 @@ describe("over UDP", () => {
     expect(await bench.action("zone")).toContain("web3.node.serf.\t5\tIN\tA\t10.0.0.4");
   });
 
-  test("an agent that has not joined does not deny that a name exists", async () => {
+  test("the DNS plugin answers SERVFAIL instead of NXDOMAIN while its agent has not joined", async () => {
     const { bench, port } = await startDns();
     for (const [isJoining, rcode] of [
       [true, "SERVFAIL"],
@@ -54,7 +54,7 @@ describe("over UDP", () => {
     }
   });
 
-  test("garbage is dropped, and what follows is answered", async () => {
+  test("the DNS plugin still answers queries after it receives garbage packets", async () => {
     const { bench, port } = await startDns();
     const socket = await udpSocket();
     for (const bytes of ["", "x", "\u0000".repeat(1400)]) socket.send(bytes, port, loopback);
@@ -63,8 +63,8 @@ describe("over UDP", () => {
   });
 });
 
-describe("over TCP", () => {
-  test("questions may come all at once or byte by byte, and whoever closes its side still gets the answers", async () => {
+describe("DNS over TCP", () => {
+  test("the DNS plugin answers split and pipelined TCP queries, even after the client half-closes", async () => {
     const { port } = await startDns();
     const connection = open(port);
     const { socket, messages } = connection;
@@ -81,7 +81,7 @@ describe("over TCP", () => {
     ]);
   });
 
-  test("who sends no whole question is closed, however busily it trickles", async () => {
+  test("the DNS plugin closes a TCP connection that sends no complete query within tcp_idle", async () => {
     const { bench, port } = await startDns({ tcp_idle: "10s" });
     const idle = open(port);
     const used = open(port);
@@ -98,14 +98,14 @@ describe("over TCP", () => {
     expect(used.isClosed).toBe(false);
   });
 
-  test("a message longer than any question ends the connection", async () => {
+  test("the DNS plugin closes a TCP connection that announces an oversized message", async () => {
     const { port } = await startDns();
     const connection = open(port);
     connection.socket.write(Buffer.from("ffff", "hex"));
     await waitFor(() => connection.isClosed, { what: "the connection to be closed" });
   });
 
-  test("one connection too many closes the oldest", async () => {
+  test("the DNS plugin closes its oldest TCP connection when the limit is exceeded", async () => {
     const { port } = await startDns({ tcp_connections_max: 2 });
     const connections: ReturnType<typeof open>[] = [];
     for (let index = 0; index < 3; index++) {
@@ -118,7 +118,7 @@ describe("over TCP", () => {
     expect(connections.map(({ isClosed }) => isClosed)).toEqual([true, false, false]);
   });
 
-  test("questions without end of somebody who reads no answers take no memory", async () => {
+  test("the DNS plugin stops reading from a TCP client that does not read its answers", async () => {
     const { bench, port } = await startDns();
     const { socket, messages } = open(port);
     socket.pause();
@@ -142,26 +142,29 @@ describe("over TCP", () => {
   });
 });
 
-describe("an address", () => {
-  test.each(["tcp", "udp"])("in use over %s is an error, and nothing of the plugin listens on", async (protocol) => {
-    const [taken, free] = [await sandbox.port(), await sandbox.port()];
-    if (protocol === "tcp") {
-      const server = createServer().listen(taken, loopback);
-      await once(server, "listening");
-      closes.push(() => server.close());
-    } else {
-      const socket = createSocket("udp4").bind(taken, loopback);
-      await once(socket, "listening");
-      closes.push(() => socket.close());
-    }
-    const listen = [`${loopback}:${free}`, `${loopback}:${taken}`];
-    const bench = createPluginBench(plugin, { options: { listen } });
-    await expect(bench.start()).rejects.toMatchObject({ code: "ADDRESS_IN_USE" });
-    const again = await createPluginBench(plugin, { options: { listen: [listen[0]!] } }).start();
-    await again.stop();
-  });
+describe("DNS listen addresses", () => {
+  test.each(["tcp", "udp"])(
+    "the DNS plugin fails to start and frees its other ports if a %s port is in use",
+    async (protocol) => {
+      const [taken, free] = [await sandbox.port(), await sandbox.port()];
+      if (protocol === "tcp") {
+        const server = createServer().listen(taken, loopback);
+        await once(server, "listening");
+        closes.push(() => server.close());
+      } else {
+        const socket = createSocket("udp4").bind(taken, loopback);
+        await once(socket, "listening");
+        closes.push(() => socket.close());
+      }
+      const listen = [`${loopback}:${free}`, `${loopback}:${taken}`];
+      const bench = createPluginBench(plugin, { options: { listen } });
+      await expect(bench.start()).rejects.toMatchObject({ code: "ADDRESS_IN_USE" });
+      const again = await createPluginBench(plugin, { options: { listen: [listen[0]!] } }).start();
+      await again.stop();
+    },
+  );
 
-  test.skipIf(!hasIpv6)("may be of IPv6, beside one of IPv4 at the same port", async () => {
+  test.skipIf(!hasIpv6)("the DNS plugin listens on IPv4 and IPv6 at the same port", async () => {
     const port = await sandbox.port();
     const bench = createPluginBench(plugin, {
       members,
@@ -180,7 +183,7 @@ describe("an address", () => {
     expect(connection.messages[0]?.data).toEqual(["10.0.0.2"]);
   });
 
-  test("of no interface is an error that says so", async () => {
+  test("the DNS plugin fails to start on an address that the machine does not have", async () => {
     const bench = createPluginBench(plugin, { options: { listen: ["192.0.2.1"] } });
     await expect(bench.start()).rejects.toThrow("192.0.2.1:8600: this machine has no such address");
   });
@@ -193,11 +196,11 @@ test.each([
   [{ listen: ["127.0.0.1:0"] }, "listen: port 0"],
   [{ clients: ["10.0.0.0/40"] }, 'clients: "10.0.0.0/40" is no network'],
   [{ resolvers: ["10.0.0.1:99999"] }, 'resolvers: "10.0.0.1:99999" is no IP address'],
-])("the options %j are refused", (fileOptions, problem) => {
+])("the DNS plugin rejects the options %j", (fileOptions, problem) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
 });
 
-test("a service keeps its failed members while their ports answer, with the names that SRV records need", async () => {
+test("a failed member keeps its service and node names in DNS while its service port answers", async () => {
   const port = await sandbox.port();
   const bench = createPluginBench(plugin, {
     members: [1, 2].map((n) => ({

@@ -54,7 +54,7 @@ async function startProxy(port: number): Promise<string> {
 }
 
 describe("serf doctor", { timeout: 60_000 }, () => {
-  test("a healthy cluster has no finding", async () => {
+  test("serf doctor finds no problem in a healthy cluster", async () => {
     const eventHandlers = ["echo hi", "user=if true; then :; fi", "user=A=1 exec '/bin/sh' -c :", "user=cd / && ./x"];
     const { rpc } = await startPair({ eventHandlers });
     expect(await commandHere(["doctor", `-rpc-addr=${rpc}`])).toEqual({
@@ -64,7 +64,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     });
   });
 
-  test("a terminal gets the colours of the headings, and no control character of a member", async () => {
+  test("serf doctor colours its headings on a terminal, and prints no control codes from tags", async () => {
     const { rpcAddress } = await start("a", { tags: { "serf.maint": "\x1b[2J" } });
     const screen = { write: vi.fn(), onKey: vi.fn() };
     const terminal = {
@@ -80,16 +80,16 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     expect(screen.write.mock.calls.join()).not.toContain("\x1b[2J");
   });
 
-  test("a missing agent is an error, not a healthy cluster", async () => {
+  test("serf doctor exits with code 1 if no agent is running", async () => {
     expect((await commandHere(["doctor", `-rpc-addr=127.0.0.1:${await sandbox.port()}`])).code).toBe(1);
   });
 
-  test("missing encryption is a note, which does not change the exit code", async () => {
+  test("serf doctor reports missing encryption as a note and exits with code 0", async () => {
     const { rpcAddress } = await start("a", { encryptKey: "" });
     expect(await runDoctor(rpcAddress)).toMatchObject({ code: 0, verdict: "healthy", ids: ["no-encryption"] });
   });
 
-  test("a sample and an embedded node make the examination incomplete", async () => {
+  test("serf doctor reports an incomplete examination with -sample or an embedded node", async () => {
     const { a, rpc } = await startPair();
     expect(await runDoctor(rpc, "-sample=1")).toMatchObject({ code: 0, verdict: "incomplete", ids: ["sampled"] });
     const node = await createSerf({
@@ -104,7 +104,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     });
   });
 
-  test("seeds that are down, have another key or have another label are told apart", async () => {
+  test("serf doctor distinguishes seeds that are down, have another key or have another label", async () => {
     const down = `127.0.0.1:${await sandbox.port()}`;
     const keyed = addressOf(await start("keyed", { encryptKey: otherKey }));
     const labelled = addressOf(await start("labelled", { label: "blue" }));
@@ -115,7 +115,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await expectFinding(rpc, "not-joined", ["a"], "has not joined");
   });
 
-  test("keyrings that differ and keys that a restart would lose are found without printing a key", async () => {
+  test("serf doctor finds differing keyrings and unsaved keys without printing a key", async () => {
     const keyringFile = join(await sandbox.folder(), "keyring");
     await writeFile(keyringFile, JSON.stringify([key, otherKey]));
     const { a, rpc } = await startPair({ encryptKey: "", keyringFile });
@@ -127,7 +127,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await expectFinding(rpc, "keys-unsaved", ["a", "b"], "b: could not load its keys");
   });
 
-  test("handlers that are missing, not executable or failing are found until they are mended", async () => {
+  test("serf doctor reports missing, non-executable and failing handlers until they are fixed", async () => {
     const script = join(await sandbox.folder(), "deploy.sh");
     const { a, rpc } = await startPair({ eventHandlers: [`user=${script} --token secret`] });
     await expectFinding(rpc, "handler-missing", ["b"], `${script} does not exist`);
@@ -143,36 +143,36 @@ describe("serf doctor", { timeout: 60_000 }, () => {
   test.each([
     ["deploy.sh", "deploy.sh is not in the agent's PATH"],
     ["sh '/no such/deploy.sh'", "/no such/deploy.sh does not exist"],
-  ])("the handler %s is found missing before it runs", async (script, evidence) => {
+  ])("serf doctor reports the handler %s as missing before it has run", async (script, evidence) => {
     const { rpcAddress } = await start("a", { eventHandlers: [`user=${script}`] });
     await expectFinding(rpcAddress, "handler-missing", ["a"], evidence);
   });
 
-  test("a handler whose path only the shell knows counts as not examined", async () => {
+  test("serf doctor reports a handler with a shell variable in its path as not examined", async () => {
     const { rpcAddress } = await start("a", { eventHandlers: ["user=$HOME/deploy.sh"] });
     expect(await runDoctor(rpcAddress)).toMatchObject({ verdict: "incomplete", ids: ["handler-unexamined"] });
   });
 
-  test("events that wait behind a slow handler are found", async () => {
+  test("serf doctor reports events that queue up behind a slow handler", async () => {
     const folder = await sandbox.folder();
     const a = await start("a", { eventHandlers: [`user=while test -d ${folder}; do sleep 0.5; done`] });
     for (let sent = 0; sent < 101; sent++) await a.userEvent("e", "", false);
     await expectFinding(a.rpcAddress, "handler-backed-up", ["a"], "length 100");
   });
 
-  test("a service that is down is a problem, and maintenance is not", async () => {
+  test("serf doctor reports a service that is down, unless its member is in maintenance", async () => {
     const { b, rpc } = await startPair({ tags: { "svc.api": "9000:down" } });
     await expectFinding(rpc, "check-failed", ["b"], "api");
     await b.updateTags({ check: "down", "serf.maint": "" });
     await waitFor(async () => (await runDoctor(rpc)).code === 0, { what: "maintenance to count" });
   });
 
-  test("a service whose check fails is found with the result of the check", async () => {
+  test("serf doctor reports a failing service check with its result", async () => {
     const { rpc } = await startPair({ services: [`api:${await sandbox.port()}/health`] });
     await expectFinding(rpc, "check-failed", ["b"], "b: api is down: ");
   });
 
-  test("a member that lacks another in its list is found", async () => {
+  test("serf doctor finds a member whose member list lacks another member", async () => {
     const mute = { probeIntervalMs: 0, gossipIntervalMs: 0, dissemination: "timer" } as const;
     const { a, b, rpc } = await startPair(mute, mute);
     const c = await start("c", mute);
@@ -184,7 +184,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await expectFinding(rpc, "lists-differ", ["b"], "b: does not list c as alive, but a does");
   });
 
-  test("a failed member is found, and flaps after it came back twice", async () => {
+  test("serf doctor reports a failed member, and flapping after it has returned twice", async () => {
     const a = await start("a", { probeIntervalMs: 100, probeTimeoutMs: 50, suspicionMult: 1 });
     const options = { bind: `127.0.0.1:${await sandbox.port()}`, startJoin: [addressOf(a)] };
     for (let round = 0; round < 3; round++) {
@@ -197,7 +197,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await expectFinding(a.rpcAddress, "flapping", ["b"], "as seen by a");
   });
 
-  test("a node with another key at the address of a member is found", async () => {
+  test("serf doctor finds a node with another key at a member's address", async () => {
     const bind = `127.0.0.1:${await sandbox.port()}`;
     const { b, rpc } = await startPair({ bind }, { probeIntervalMs: 0 });
     await b.shutdown();
@@ -205,7 +205,7 @@ describe("serf doctor", { timeout: 60_000 }, () => {
     await expectFinding(rpc, "member-rejects", ["b"], "key");
   });
 
-  test("an invalid report is a problem, and control characters in names do not reach the terminal", async () => {
+  test("serf doctor reports a member's invalid answer, and escapes control characters in its name", async () => {
     const a = await start("a");
     const node = await createSerf({
       nodeName: "x\x1b[2J",
@@ -225,12 +225,12 @@ describe("serf doctor", { timeout: 60_000 }, () => {
   });
 });
 
-describe("serf doctor names the cause", { timeout: 60_000 }, () => {
+describe("serf doctor diagnoses", { timeout: 60_000 }, () => {
   const quick = { probeIntervalMs: 100, probeTimeoutMs: 50, suspicionMult: 1 };
   const patient = { probeIntervalMs: 0, gossipIntervalMs: 0, dissemination: "timer", fastFailure: false } as const;
   const statusOf = (agent: Agent, name: string) => agent.members().find((member) => member.name === name)?.status;
 
-  test("-strict ends with 1 if the examination is incomplete, and not because of a note", async () => {
+  test("serf doctor -strict exits with code 1 for an incomplete examination, but not for a note", async () => {
     const { rpc } = await startPair({ encryptKey: "" }, { encryptKey: "" });
     expect(await runDoctor(rpc, "-strict")).toMatchObject({ code: 0, ids: ["no-encryption"] });
     expect(await runDoctor(rpc, "-strict", "-sample=1")).toMatchObject({ code: 1, verdict: "incomplete" });
@@ -251,7 +251,7 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
     return { a, seed: await start("seed", options) };
   }
 
-  test("a split is found from both sides, the doctor joins nothing, and its remedy works", async () => {
+  test("serf doctor finds a split cluster from both sides without merging it, and a join fixes it", async () => {
     const { a, seed } = await loseSeed(() => []);
     const evidence = `${addressOf(seed)}, a seed of b, lists seed as alive, and no member of this cluster`;
     expect((await expectFinding(a.rpcAddress, "cluster-split", ["b"], evidence)).ids).toEqual(["cluster-split"]);
@@ -261,12 +261,12 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
     await waitFor(async () => (await runDoctor(a.rpcAddress)).ids.length === 0, { what: "the parts to merge" });
   });
 
-  test("a seed that has left on purpose is only a note while another seed is a member", async () => {
+  test("serf doctor reports a seed that left on purpose as a note while another seed is a member", async () => {
     const { a } = await loseSeed((other) => [addressOf(other)]);
     expect(await runDoctor(a.rpcAddress, "-strict")).toMatchObject({ code: 0, ids: ["seed-retired"] });
   });
 
-  test("a seed behind a load balancer is not a split, and without its agent it has no wrong label", async () => {
+  test("serf doctor mistakes a seed behind a load balancer neither for a split nor for a wrong label", async () => {
     const a = await start("a");
     const seed = await startProxy(a.bound.port);
     const b = await start("b", { startJoin: [seed] });
@@ -275,7 +275,7 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
     expect((await expectFinding(b.rpcAddress, "seed-silent", ["b"], "proxy")).ids).not.toContain("seed-label");
   });
 
-  test("a cluster that came back in part misses the rest, until that is removed", async () => {
+  test("serf doctor reports a member missing after a cluster restart until a force-leave removes it", async () => {
     const folder = await sandbox.folder();
     const optionsOf = async (name: string) => ({
       bind: `127.0.0.1:${await sandbox.port()}`,
@@ -293,7 +293,7 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
     await waitFor(async () => (await runDoctor(a.rpcAddress)).ids.length === 0, { what: "c to be forgotten" });
   });
 
-  test("a member that left while another was down is not missing", async () => {
+  test("serf doctor does not report a member as missing that left while another was down", async () => {
     const ofB = { bind: `127.0.0.1:${await sandbox.port()}`, snapshotPath: join(await sandbox.folder(), "b") };
     const { a, b, rpc } = await startPair(ofB, quick);
     const c = await start("c", { startJoin: [addressOf(a), ofB.bind] });
@@ -306,7 +306,7 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
     expect((await runDoctor(rpc)).findings).toEqual([]);
   });
 
-  test("an agent that joined after a failure reports it, too", async () => {
+  test("serf doctor reports a failed member even on an agent that joined after the failure", async () => {
     const { a, b } = await startPair({}, quick);
     await b.shutdown();
     await waitFor(() => statusOf(a, "b") === "failed", { what: "b to fail" });
@@ -317,21 +317,24 @@ describe("serf doctor names the cause", { timeout: 60_000 }, () => {
   test.each([
     ["alive", patient, ["address-reused", "members-unexamined"]],
     ["failed", quick, ["address-reused", "member-failed"]],
-  ])("the address of a member that is listed as %s is found reused", async (status, ofFirst, ids) => {
-    const bind = `127.0.0.1:${await sandbox.port()}`;
-    const { a, b, rpc } = await startPair({ bind }, ofFirst);
-    await b.shutdown();
-    await waitFor(() => statusOf(a, "b") === status, { what: `b to be ${status}` });
-    // A push/pull with the address would make the stranger a member.
-    for (const part of ["pushPull", "joinSync"] as const) a.serf.memberlist[part].stop();
-    const stranger = await start("stranger", { bind });
-    const result = await expectFinding(rpc, "address-reused", ["b"], "stranger has this address");
-    expect(result.ids).toEqual(ids);
-    expect(JSON.stringify(result)).not.toContain("label");
-    expect(stranger.members()).toHaveLength(1);
-  });
+  ])(
+    "serf doctor detects that another node reuses the address of a member listed as %s",
+    async (status, ofFirst, ids) => {
+      const bind = `127.0.0.1:${await sandbox.port()}`;
+      const { a, b, rpc } = await startPair({ bind }, ofFirst);
+      await b.shutdown();
+      await waitFor(() => statusOf(a, "b") === status, { what: `b to be ${status}` });
+      // A push/pull with the address would make the stranger a member.
+      for (const part of ["pushPull", "joinSync"] as const) a.serf.memberlist[part].stop();
+      const stranger = await start("stranger", { bind });
+      const result = await expectFinding(rpc, "address-reused", ["b"], "stranger has this address");
+      expect(result.ids).toEqual(ids);
+      expect(JSON.stringify(result)).not.toContain("label");
+      expect(stranger.members()).toHaveLength(1);
+    },
+  );
 
-  test("a dead agent behind a proxy is told apart from a node with another label", async () => {
+  test("serf doctor distinguishes a dead agent behind a proxy from a node with another label", async () => {
     const port = await sandbox.port();
     const bind = `127.0.0.1:${port}`;
     const { b, rpc } = await startPair({ bind, advertise: await startProxy(port) }, patient);

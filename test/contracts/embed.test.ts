@@ -38,8 +38,8 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.shutdown()));
 });
 
-describe("an embedded node", () => {
-  test("asks, answers, and reads what comes as it comes", async () => {
+describe("embedded nodes", () => {
+  test("an embedded node sends and answers queries, and iterates over acks and responses", async () => {
     const a = await start("a");
     const b = await start("b");
     await b.join([addressOf(a)]);
@@ -54,7 +54,7 @@ describe("an embedded node", () => {
     expect(() => a.query("large", "x".repeat(2000))).toThrow(expect.objectContaining({ code: "QUERY_TOO_LARGE" }));
   });
 
-  test("that reaches only itself has not joined, and goes on trying", async () => {
+  test("an embedded node that reaches only itself has not joined, and keeps trying", async () => {
     const network = new SimulatedNetwork({ seed: 1 });
     const host = network.createHost({ address: "10.0.0.1" });
     const first = await createSerf({ nodeName: "first", host });
@@ -66,7 +66,7 @@ describe("an embedded node", () => {
     expect(first.member("second")?.status).toBe("alive");
   });
 
-  test("takes no string for a list: its letters would be addresses, names and tags", async () => {
+  test("an embedded node rejects a string where a list of addresses, tags or nodes is expected", async () => {
     const node = await start("a");
     const text = "127.0.0.1:1" as unknown as string[];
     await expect(node.join(text)).rejects.toMatchObject({ code: "INVALID_OPTION" });
@@ -76,7 +76,7 @@ describe("an embedded node", () => {
     );
   });
 
-  test("stops a query whose answers nobody reads on", async () => {
+  test("an embedded node stops a query when the caller leaves the loop over its answers", async () => {
     const a = await start("a");
     a.on("query", (query) => query.respond(query.payload));
     const results = a.query("mirror", "abc", { requestAck: true, timeoutMs: 60_000 });
@@ -87,7 +87,7 @@ describe("an embedded node", () => {
     expect(await results.ended).toBe("stopped");
   });
 
-  test("tells the round trip time to another, once it has probed it", async () => {
+  test("an embedded node has another member's network coordinate once it has probed it", async () => {
     const options = { memberlist: { ...memberlistProfiles.local, probeIntervalMs: 20 } };
     const a = await start("a", options);
     const b = await start("b", options);
@@ -100,7 +100,7 @@ describe("an embedded node", () => {
     expect(seconds).toBeLessThan(1);
   });
 
-  test("joins, tells and hears user events and tags, and leaves", async () => {
+  test("an embedded node joins, exchanges user events and tags, and leaves", async () => {
     const a = await start("a", { tags: { role: "web" } });
     const b = await start("b");
     const joined = eventOf(a.events(), ({ kind }) => kind === "member-join");
@@ -128,7 +128,7 @@ describe("an embedded node", () => {
     expect(b.state).toBe("shutdown");
   });
 
-  test("rejects with what went wrong", async () => {
+  test("an embedded node rejects failed calls with a specific error code", async () => {
     const a = await start("a");
     await expect(a.join([])).rejects.toMatchObject({ code: "JOIN_FAILED" });
     await expect(a.setTags({ role: "x".repeat(600) })).rejects.toMatchObject({ code: "TAGS_TOO_LARGE" });
@@ -142,7 +142,7 @@ describe("an embedded node", () => {
     await expect(a.leave()).rejects.toMatchObject({ code: "NOT_RUNNING" });
   });
 
-  test("that cannot start leaves its port free", async () => {
+  test("an embedded node that fails to start leaves its port free", async () => {
     const a = await start("a");
     const bind = addressOf(a);
     await a.shutdown();
@@ -152,7 +152,7 @@ describe("an embedded node", () => {
     expect((await start("c", { bind })).localMember.name).toBe("c");
   });
 
-  test("ends its readers when it shuts down, after what they had not read yet", async () => {
+  test("an embedded node's event iterators end at shutdown, after the unread events", async () => {
     const a = await start("a");
     const events = a.events();
     await a.userEvent("last", "");
@@ -164,7 +164,7 @@ describe("an embedded node", () => {
     expect(seen).toEqual(["user"]);
   });
 
-  test("stops calling a listener that was taken off", async () => {
+  test("an embedded node stops calling a listener that was removed", async () => {
     const a = await start("a");
     const seen: string[] = [];
     const stop = a.on("user", ({ name }) => seen.push(name));
@@ -176,7 +176,7 @@ describe("an embedded node", () => {
     expect(seen).toEqual(["first"]);
   });
 
-  test("tells a reader that does not read how many events it lost, in their place, and the log once", async () => {
+  test("a slow event reader gets a count in place of the events it missed, and the node logs it once", async () => {
     const lines: string[] = [];
     const logger = { enabled: () => true, log: (_level: string, line: string) => void lines.push(line) };
     const a = await start("a", { logger });
@@ -191,7 +191,7 @@ describe("an embedded node", () => {
     expect(() => a.events({ waitingMax: 0 })).toThrow(expect.objectContaining({ code: "INVALID_OPTION" }));
   });
 
-  test("a refused event that nobody awaits is a warning in the log, and no unhandled rejection", async () => {
+  test("a rejected user event that is not awaited logs a warning and causes no unhandled rejection", async () => {
     const unhandled: unknown[] = [];
     const note = (error: unknown) => void unhandled.push(error);
     process.on("unhandledRejection", note);
@@ -206,7 +206,7 @@ describe("an embedded node", () => {
     expect(unhandled).toEqual([]);
   });
 
-  test("finds a member by name, and says how far it is", async () => {
+  test("an embedded node looks up a member by name and estimates its round-trip time", async () => {
     const options = { memberlist: { ...memberlistProfiles.local, probeIntervalMs: 20 } };
     const a = await start("a", options);
     const b = await start("b", options);
@@ -219,7 +219,7 @@ describe("an embedded node", () => {
     expect(a).toMatchObject({ encrypted: false, protocolVersion: 5, healthScore: expect.any(Number) });
   });
 
-  test("changes some tags and keeps the others, also when asked twice at once", async () => {
+  test("updateTags changes some tags and keeps the others, even in concurrent calls", async () => {
     const a = await start("a", { tags: { role: "web", zone: "1" } });
     await Promise.all([a.updateTags({ version: "2" }, ["zone"]), a.updateTags({ weight: "5" })]);
     expect(a.tags).toEqual({ role: "web", version: "2", weight: "5" });
@@ -227,7 +227,7 @@ describe("an embedded node", () => {
     expect(a.tags).toEqual({ role: "web", version: "2", weight: "5" });
   });
 
-  test("waits for the next event of a kind", async () => {
+  test("once resolves with a node's next event of a kind, and rejects at shutdown", async () => {
     const a = await start("a");
     const heard = a.once("user");
     await a.userEvent("deploy");
@@ -237,7 +237,7 @@ describe("an embedded node", () => {
     await never;
   });
 
-  test("gives up what a signal calls off", async () => {
+  test("an abort signal cancels a node's joins, listeners, event iterators and queries", async () => {
     const a = await start("a");
     const b = await start("b");
     await b.join([addressOf(a)]);
@@ -263,7 +263,7 @@ describe("an embedded node", () => {
     expect(a.state).toBe("alive");
   });
 
-  test("is disposed of by leaving, once", async () => {
+  test("disposing of an embedded node leaves the cluster, and can be repeated", async () => {
     const a = await start("a");
     const b = await start("b");
     await b.join([addressOf(a)]);
@@ -275,7 +275,7 @@ describe("an embedded node", () => {
     await a.ended;
   });
 
-  test("ends a leave that a shutdown overtakes", async () => {
+  test("a pending leave resolves when the node shuts down", async () => {
     const a = await start("a", { leavePropagateDelayMs: 60_000 });
     const b = await start("b");
     await b.join([addressOf(a)]);
@@ -285,7 +285,7 @@ describe("an embedded node", () => {
     expect(a.state).toBe("shutdown");
   });
 
-  test("runs on a simulated host as on sockets, which then has no place to listen of its own", async () => {
+  test("an embedded node runs on a simulated host, and rejects the bind option there", async () => {
     const network = new SimulatedNetwork({ seed: 1 });
     const node = await createSerf({ nodeName: "a", host: network.createHost({ address: "10.0.0.1" }) });
     const other = await createSerf({ nodeName: "b", host: network.createHost({ address: "10.0.0.2" }) });
@@ -299,7 +299,7 @@ describe("an embedded node", () => {
     await expect(createSerf({ host, bind: "10.0.0.3:7946" })).rejects.toMatchObject({ code: "INVALID_OPTION" });
   });
 
-  test("installs no signal handlers", async () => {
+  test("an embedded node installs no signal handlers", async () => {
     const names = () => process.eventNames().map((name) => `${String(name)} ${process.listenerCount(name)}`);
     const before = names();
     const a = await start("a");
@@ -320,8 +320,8 @@ function unhandledRejections(): unknown[] {
 /** Resolves when rejections that nobody handles have been reported. */
 const rejectionsReported = () => new Promise((resolve) => setImmediate(resolve));
 
-describe("an answer to a query", () => {
-  test("that comes late, twice or too large is a result and a warning, and throws nothing", async () => {
+describe("query responses", () => {
+  test("a duplicate, invalid or oversized query response returns an error and logs a warning", async () => {
     const lines: string[] = [];
     const logger = { enabled: () => true, log: (level: string, line: string) => void lines.push(`${level} ${line}`) };
     const a = await start("a", { logger });
@@ -338,7 +338,7 @@ describe("an answer to a query", () => {
     expect(lines.filter((line) => line.startsWith("WARN serf: failed to answer query load: "))).toHaveLength(3);
   });
 
-  test("comes from the answerer of that name", async () => {
+  test("a query is answered by the function registered for its name", async () => {
     const unhandled = unhandledRejections();
     const a = await start("a");
     const remove = a.answer("load", async ({ payload }) => `load of ${payload}`);
@@ -359,7 +359,7 @@ describe("an answer to a query", () => {
 });
 
 describe("a node as an EventEmitter", () => {
-  test("works with the functions of node:events", async () => {
+  test("a node works with once and on from node:events", async () => {
     const a = await start("a");
     expect(a).toBeInstanceOf(EventEmitter);
     const came = once(a, "user");
@@ -371,7 +371,7 @@ describe("a node as an EventEmitter", () => {
     expect(a.listenerCount("user")).toBe(0);
   });
 
-  test("calls back, removes listeners and lets calls be chained", async () => {
+  test("a node supports on, once, off and chained calls like an EventEmitter", async () => {
     const a = await start("a");
     const seen: string[] = [];
     const first = ({ name }: { readonly name: string }) => void seen.push(`first ${name}`);
@@ -390,7 +390,7 @@ describe("a node as an EventEmitter", () => {
     expect(seen).toEqual(["first 1", "once 1", "all 1", "all 2"]);
   });
 
-  test("does not turn a graceful leave into an unhandled rejection", async () => {
+  test("a graceful leave causes no unhandled rejection in a pending once", async () => {
     const unhandled = unhandledRejections();
     const a = await start("a");
     void a.once("member-failed").then(() => expect.fail("no member failed"));
@@ -401,8 +401,8 @@ describe("a node as an EventEmitter", () => {
   });
 });
 
-describe("the end of a node", () => {
-  test("comes once, however often it is asked for, and has a reason", async () => {
+describe("node shutdown", () => {
+  test("a node ends once and reports the reason, however often leave or shutdown is called", async () => {
     const unhandled = unhandledRejections();
     const [a, b] = [await start("a"), await start("b")];
     const told = new Promise((resolve) => a.on("ended", resolve));
@@ -419,7 +419,7 @@ describe("the end of a node", () => {
     expect(unhandled).toEqual([]);
   });
 
-  test("says that another node has its name", async () => {
+  test("a node ends with the reason name-taken if another node has its name", async () => {
     const network = new SimulatedNetwork({ seed: 1 });
     const create = (nodeName: string, address: string, join: readonly string[] = []) =>
       createSerf({ nodeName, join, host: network.createHost({ address }) });
@@ -433,7 +433,7 @@ describe("the end of a node", () => {
     await second.leave();
   });
 
-  test("does not come with a second node without a name on one machine", async () => {
+  test("two unnamed nodes on one machine get different names and join each other", async () => {
     const options = { bind: "127.0.0.1:0", memberlist: memberlistProfiles.local, nodeName: undefined };
     const first = await createSerf(options);
     const second = await createSerf({ ...options, join: [addressOf(first)] });
@@ -443,7 +443,7 @@ describe("the end of a node", () => {
   });
 });
 
-describe("joining at the start", () => {
+describe("joining at startup", () => {
   const address = "10.0.0.1";
 
   /** Whether the promise has resolved by now. */
@@ -451,7 +451,7 @@ describe("joining at the start", () => {
     return Promise.race([promise.then(() => true), rejectionsReported().then(() => false)]);
   }
 
-  test("is over at once for a node that has nothing to join, and soon for one that finds only itself", async () => {
+  test("joined resolves at once for a node without seeds, and soon for one that finds only itself", async () => {
     const network = new SimulatedNetwork({ seed: 1 });
     const alone = await createSerf({ nodeName: "alone", host: network.createHost({ address: "10.0.0.9" }) });
     expect(await isSettled(alone.joined)).toBe(true);
@@ -460,7 +460,7 @@ describe("joining at the start", () => {
     expect(await isSettled(first.joined)).toBe(true);
   });
 
-  test("goes on until a member answers", async () => {
+  test("a starting node keeps trying to join until a member answers", async () => {
     const network = new SimulatedNetwork({ seed: 1 });
     const host = network.createHost({ address: "10.0.0.2" });
     const node = await createSerf({ nodeName: "early", join: [address], host });
@@ -475,7 +475,7 @@ describe("joining at the start", () => {
   test.each([
     { what: "until a former member answers", isThere: true, members: ["b", "a"] },
     { what: "until no former member has answered", isThere: false, members: ["b"] },
-  ])("covers the way back by a snapshot, $what", async ({ isThere, members }) => {
+  ])("after a restart from a snapshot, joined stays pending $what", async ({ isThere, members }) => {
     const network = new SimulatedNetwork({ seed: 1 });
     const other = network.createHost({ address });
     await createSerf({ nodeName: "a", host: other });
@@ -496,8 +496,8 @@ describe("joining at the start", () => {
   });
 });
 
-describe("wrong arguments", () => {
-  test("are errors with a code at the call", async () => {
+describe("invalid arguments", () => {
+  test("an embedded node rejects invalid arguments at the call with INVALID_OPTION", async () => {
     const a = await start("a");
     const invalid = expect.objectContaining({ code: "INVALID_OPTION" });
     const wrong = <T>(value: unknown) => value as T;
@@ -514,7 +514,7 @@ describe("wrong arguments", () => {
     await expect(createSerf({ bind: addressOf(a), logger: wrong({ info: () => undefined }) })).rejects.toEqual(invalid);
   });
 
-  test("do not include undefined, which counts as not given", async () => {
+  test("an embedded node treats undefined options and tags as unset", async () => {
     const tags = { role: "web", zone: undefined } as unknown as Record<string, string>;
     const a = await start("a", {
       tags,
@@ -528,7 +528,7 @@ describe("wrong arguments", () => {
   });
 });
 
-test("keys are taken as bytes and as base64", async () => {
+test("an embedded node accepts encryption keys as bytes and as base64", async () => {
   const [old, next] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
   const a = await start("a", { memberlist: { ...memberlistProfiles.local, keys: [old] } });
   await a.installKey(next);

@@ -79,26 +79,26 @@ interface Exported {
   readonly file: string;
 }
 
-test("the package has these entry points", () => {
+test("the package has exactly the expected entry points", () => {
   const entries = Object.keys(manifest.exports).filter((entry) => entry !== "./package.json");
   expect(entries).toEqual(Object.keys(promised));
 });
 
-describe.each(Object.entries(promised))("%s", (entry, names) => {
+describe.each(Object.entries(promised))("entry point %s", (entry, names) => {
   const file = manifest.exports[entry].default.replace("./dist/", "src/").replace(/\.js$/, ".ts");
   const exported = listExports(file);
 
-  test("exports just these names", () => {
+  test("each entry point exports exactly the expected names", () => {
     const found = exported.map(({ name, isType }) => (isType ? `type ${name}` : name)).sort(byName);
     expect(found).toEqual(words(names));
   });
 
-  test("exports just these values when it runs", async () => {
+  test("each entry point exports exactly the expected values at run time", async () => {
     const values = words(names).filter((name) => !name.startsWith("type "));
     expect(Object.keys(await import(join(root, file))).sort(byName)).toEqual(values);
   });
 
-  test("documents every one of them", () => {
+  test("every export of an entry point has a doc comment", () => {
     expect(exported.filter((one) => !isDocumented(one)).map(({ name, file }) => `${name} in ${file}`)).toEqual([]);
   });
 });

@@ -41,7 +41,7 @@ function named(kind: "user" | "query", name: string, payload: string): SerfEvent
 }
 
 describe.skipIf(process.platform !== "linux")("the handler scripts in docs/guides/HANDLERS.md", () => {
-  test("members.sh says who came", async () => {
+  test("the example handler members.sh prints the members that joined", async () => {
     const members = [serfMember("a", { address: "10.0.0.5" }), serfMember("b", { address: "10.0.0.6" })];
     expect(await run(example("members.sh"), { kind: "member-join", members })).toEqual({
       output: "member-join: a at 10.0.0.5\nmember-join: b at 10.0.0.6\n",
@@ -49,13 +49,13 @@ describe.skipIf(process.platform !== "linux")("the handler scripts in docs/guide
     });
   });
 
-  test("load.sh answers its query and no other", async () => {
+  test("the example handler load.sh answers only the load query", async () => {
     const script = example("load.sh");
     expect((await run(script, named("query", "load", ""))).output).toMatch(/^\d+\.\d\d\n$/);
     expect(await run(script, named("query", "other", ""))).toEqual({ output: "", problem: "exit status 1" });
   });
 
-  test("deploy.sh takes a version and nothing else", async () => {
+  test("the example handler deploy.sh accepts only a version as its payload", async () => {
     const script = example("deploy.sh");
     expect((await run(script, named("user", "deploy", "v1.2.3"))).output).toBe("deploying v1.2.3 on web-1\n");
     for (const payload of ["$(reboot)", "", "1; rm"])
@@ -64,7 +64,7 @@ describe.skipIf(process.platform !== "linux")("the handler scripts in docs/guide
 });
 
 describe("the configurations in docs/guides/HANDLERS.md", () => {
-  test("are configurations", () => {
+  test("the example configuration in HANDLERS.md loads with the documented handlers", () => {
     const [, json = ""] = /```json\n([\s\S]*?)```/.exec(page) ?? [];
     const path = join(folder, "agent.json");
     writeFileSync(path, json);
@@ -78,7 +78,7 @@ describe("the configurations in docs/guides/HANDLERS.md", () => {
     expect(eventScripts[2]?.members?.matches(self)).toBe(true);
   });
 
-  test("and their objects are values of the flag", () => {
+  test("the handler objects in HANDLERS.md also work as values of -event-handler", () => {
     const objects = page.match(/\{ "events".*\}/g) ?? [];
     const { eventScripts } = loadConfig({ eventHandlers: objects }, "host").config;
     expect(eventScripts.map(({ limits }) => limits?.timeoutMs)).toEqual([600_000, 5_000]);

@@ -74,11 +74,11 @@ describe.each([
   });
   afterAll(() => target.shutdown());
 
-  test.each(packets)("outlives a packet: %s", async (_, packet) => {
+  test.each(packets)("an agent survives a malformed packet: %s", async (_, packet) => {
     await isWellAfter(target, sealing, packet);
   });
 
-  test.each(streams)("outlives a stream: %s", async (_, stream) => {
+  test.each(streams)("an agent survives a malformed stream: %s", async (_, stream) => {
     const before = process.memoryUsage().arrayBuffers;
     const socket = await open(target.bound);
     socket.end(stream);
@@ -88,7 +88,7 @@ describe.each([
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(200 * 1024 * 1024);
   });
 
-  test.each(strays)("outlives at each of its ports: %s", async (_, bytes) => {
+  test.each(strays)("an agent survives stray traffic at its gossip and RPC ports: %s", async (_, bytes) => {
     const [, rpcPort = ""] = /:(\d+)$/.exec(target.rpcAddress) ?? [];
     for (const port of [target.bound.port, Number(rpcPort)]) {
       const socket = await open({ address: "127.0.0.1", port });
@@ -99,7 +99,7 @@ describe.each([
     await isWellAfter(target, sealing, bytes.subarray(0, 1_400));
   });
 
-  test("lets another in afterwards, and hears its events", async () => {
+  test("an agent accepts a join and user events after it has received malformed input", async () => {
     const other = await createAgent({ nodeName: "other", encryptKey, ...onLoopback });
     const heard = new Promise((resolve) => target.onEvent((event) => event.kind === "user" && resolve(event.name)));
     expect(await other.join([`127.0.0.1:${target.bound.port}`], false)).toMatchObject({ joined: 1 });
@@ -109,8 +109,8 @@ describe.each([
   });
 });
 
-describe("an agent asked for too many push/pulls at once", () => {
-  test("answers 128, closes one more without a reply, and has places again once they are gone", async () => {
+describe("concurrent push/pull limit", () => {
+  test("an agent answers at most 128 concurrent push/pulls, and accepts more once they close", async () => {
     const target = await createAgent({ nodeName: "target", ...onLoopback });
     const exchange = sealStreamMessage(encodeStateExchange({ join: false, nodes: [], userState: nothing }), plain);
     const ask = async (): Promise<{ socket: Socket; answerBytes: number }> => {

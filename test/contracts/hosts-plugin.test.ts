@@ -43,7 +43,7 @@ async function started(fileOptions: Record<string, unknown>, instance = "hosts")
   return bench.start();
 }
 
-test("two instances keep a block each, and what is around them stays as it is, byte by byte, until they are removed", async () => {
+test("two hosts plugin instances each keep their own block and preserve the rest of the file", async () => {
   const file = hostsFile();
   chmodSync(file, 0o640);
   const bench = await started({ file, domain: "serf", alias_tags: ["role"] });
@@ -75,7 +75,7 @@ test("two instances keep a block each, and what is around them stays as it is, b
   expect(readFileSync(file)).toEqual(Buffer.concat([before, Buffer.from("\n")]));
 });
 
-test("the block stays where the agent ends, and where that is asked for", async () => {
+test("the hosts block stays when the plugin stops, or is removed with keep_on_removal", async () => {
   const file = hostsFile();
   await (await started({ file })).stop("stopped");
   const written = readFileSync(file, "latin1");
@@ -84,7 +84,7 @@ test("the block stays where the agent ends, and where that is asked for", async 
   expect(readFileSync(file, "latin1")).toBe(written);
 });
 
-test("a file whose marks are broken is left alone until it is mended", async () => {
+test("the hosts plugin leaves a file with broken markers unchanged until it is fixed", async () => {
   const file = hostsFile();
   appendFileSync(file, "\n# END serf plugin hosts\n");
   const broken = readFileSync(file);
@@ -96,7 +96,7 @@ test("a file whose marks are broken is left alone until it is mended", async () 
   expect([bench.problem, readFileSync(file, "latin1").includes("web-1")]).toEqual([undefined, true]);
 });
 
-test("a symbolic link stays one, and a file that is not there is made", async () => {
+test("the hosts plugin writes through a symbolic link, and creates a missing file", async () => {
   const file = hostsFile();
   const link = `${file}-link`;
   symlinkSync(file, link);
@@ -106,7 +106,7 @@ test("a symbolic link stays one, and a file that is not there is made", async ()
   expect(readFileSync(`${file}-new`, "latin1")).toMatch(/^# BEGIN[\s\S]*web-1[\s\S]*# END.*\n$/);
 });
 
-test("a dry run shows the file and what would change, and writes nothing", async () => {
+test("a dry run of the hosts plugin shows the pending change and writes nothing", async () => {
   const file = hostsFile();
   const bench = await started({ file });
   bench.setMember({ name: "web-2" });
@@ -115,7 +115,7 @@ test("a dry run shows the file and what would change, and writes nothing", async
   expect(readFileSync(file)).toEqual(written);
 });
 
-test("what others write to the file while it is rendered is not lost", async () => {
+test("the hosts plugin does not overwrite a concurrent change to its file", async () => {
   const file = hostsFile();
   const bench = await started({ file });
   // A name that is left out is told of after the file was read.
@@ -133,7 +133,7 @@ test("what others write to the file while it is rendered is not lost", async () 
   expect(readFileSync(file, "latin1")).toMatch(/\tweb-2\n# END serf plugin hosts\n10.8.8.8 scanner\n$/);
 });
 
-test("names that are left out are told once", async () => {
+test("the hosts plugin warns once about each name that it skips", async () => {
   const bench = await started({ file: hostsFile() });
   bench.setMember({ name: "github.com" });
   bench.setMember({ name: "printer" });
@@ -150,6 +150,6 @@ test.each([
   [{ file: "hosts" }, "must be an absolute path"],
   [{ domain: "Serf." }, "domain must be lower-case words divided by dots"],
   [{ status: "dead" }, "must be some of alive,leaving,left,failed"],
-])("options %j are refused", (fileOptions, message) => {
+])("the hosts plugin rejects the options %j", (fileOptions, message) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(message);
 });

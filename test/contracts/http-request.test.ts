@@ -69,8 +69,8 @@ async function startProxy(): Promise<{ readonly port: number; readonly asked: st
   return { port: await listen(proxy), asked };
 }
 
-describe("a request", () => {
-  test("brings the answer, headers by lower-case names, and no more of the body than wanted", async () => {
+describe("HTTP requests", () => {
+  test("requestHttp returns the status, lower-case header names and at most bodyBytesMax of the body", async () => {
     let seen: unknown;
     const handler: RequestListener = async (request, response) => {
       let text = "";
@@ -85,7 +85,7 @@ describe("a request", () => {
     expect(seen).toEqual(["POST", "/a?b=c", "text/x", `Basic ${btoa("me:p@ss")}`, "é"]);
   });
 
-  test("reaches ports that browsers refuse", async () => {
+  test("requestHttp reaches ports that fetch blocks", async () => {
     const server = createServer((_, response) => response.end());
     const port = await listenAtRefusedPort(server);
     closeLater(server);
@@ -93,7 +93,7 @@ describe("a request", () => {
     expect(await requestHttp({ url: `http://127.0.0.1:${port}/`, timeoutMs })).toMatchObject({ status: 200 });
   });
 
-  test("says why there is no answer, without the path", async () => {
+  test("requestHttp reports a timeout, cancellation or refused connection without the URL path", async () => {
     const port = await listen(createServer(() => undefined));
     const silent = `http://127.0.0.1:${port}/hush`;
     await expect(requestHttp({ url: silent, timeoutMs: 50 })).rejects.toThrow(/^no answer in 50 ms$/);
@@ -107,14 +107,14 @@ describe("a request", () => {
     );
   });
 
-  test("does not wait for a body that never ends", async () => {
+  test("requestHttp does not wait for a response body that never ends", async () => {
     const port = await listen(createServer((_, response) => response.write("more")));
     expect(await requestHttp({ url: `http://127.0.0.1:${port}/`, timeoutMs })).toMatchObject({ status: 200 });
   });
 });
 
-describe("a request through a proxy", () => {
-  test("names the whole URL, without its password", async () => {
+describe("HTTP requests through a proxy", () => {
+  test("a request through an HTTP proxy sends the full URL without its password", async () => {
     const { port, asked } = await startProxy();
     vi.stubEnv("http_proxy", `http://me:p%40ss@127.0.0.1:${port}`);
     const url = "http://user:hush@ci.example:81/hook?a=b";
@@ -123,14 +123,14 @@ describe("a request through a proxy", () => {
     expect(asked).toEqual([`POST http://ci.example:81/hook?a=b ci.example:81 Basic ${btoa("me:p@ss")}`]);
   });
 
-  test("is direct if the proxy is not for it", async () => {
+  test("a request with isDirect bypasses the HTTP proxy", async () => {
     const { port, asked } = await startProxy();
     vi.stubEnv("http_proxy", `http://127.0.0.1:${port}`);
     await expect(requestHttp({ url: "http://ci.invalid/", isDirect: true, timeoutMs })).rejects.toThrow("ci.invalid");
     expect(asked).toEqual([]);
   });
 
-  test("to an https URL is encrypted from end to end", async () => {
+  test("an HTTPS request through a proxy is tunnelled and verified end to end", async () => {
     const { key, cert } = makeCertificate("ci.example");
     const secured = createSecureServer({ key, cert }, (request, response) => response.end(`for ${request.url}`));
     const securePort = await listen(secured);
@@ -148,16 +148,21 @@ describe("a request through a proxy", () => {
     );
   });
 
-  test.each(["http", "https"])("that speaks TLS itself asks it for the proxy's own name, for %s", async (scheme) => {
-    const names: string[] = [];
-    const SNICallback = (name: string, done: (error: Error | null) => void) => {
-      names.push(name);
-      done(null);
-    };
-    const port = await listen(createSecureServer({ ...makeCertificate("localhost"), SNICallback }));
-    vi.stubEnv(`${scheme}_proxy`, `https://localhost:${port}`);
-    // Nobody here trusts its certificate, which is looked at after the name was sent.
-    await expect(requestHttp({ url: `${scheme}://ci.example/`, timeoutMs })).rejects.toThrow("self-signed certificate");
-    expect(names).toEqual(["localhost"]);
-  });
+  test.each(["http", "https"])(
+    "an %s request through a TLS proxy sends the proxy's own name as SNI",
+    async (scheme) => {
+      const names: string[] = [];
+      const SNICallback = (name: string, done: (error: Error | null) => void) => {
+        names.push(name);
+        done(null);
+      };
+      const port = await listen(createSecureServer({ ...makeCertificate("localhost"), SNICallback }));
+      vi.stubEnv(`${scheme}_proxy`, `https://localhost:${port}`);
+      // Nobody here trusts its certificate, which is looked at after the name was sent.
+      await expect(requestHttp({ url: `${scheme}://ci.example/`, timeoutMs })).rejects.toThrow(
+        "self-signed certificate",
+      );
+      expect(names).toEqual(["localhost"]);
+    },
+  );
 });

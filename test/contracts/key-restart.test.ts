@@ -17,7 +17,7 @@ async function start(nodeName: string, dataDir: string, startJoin: string[] = []
   return agent;
 }
 
-test("an agent with a data directory rejoins after a rotation, and serf keys names the one without", async () => {
+test("an agent with a data directory rejoins after a key rotation, and serf keys warns about one without", async () => {
   const folder = mkdtempSync(join(tmpdir(), "serf-ts-data-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const seeds = [`127.0.0.1:${(await start("forgets", "")).bound.port}`];

@@ -42,13 +42,13 @@ test.each<[where: string, isTerminal: boolean, primaryKeys: [key: string, count:
     ["new=  [2/2]  primary on 1 node", "old=  [2/2]  primary on 1 node"],
   ],
   ["a pipe gets HashiCorp Serf's two columns", false, [["new=", 2]], ["new=  [2/2]", "old=  [2/2]"]],
-])("%s", async (_, isTerminal, primaryKeys, lines) => {
+])("with serf keys -list, %s", async (_, isTerminal, primaryKeys, lines) => {
   const { out, errors } = await listKeys(new Map(primaryKeys), isTerminal);
   expect(out).toEqual([...asked, ...lines]);
   expect(errors).toEqual(["Not asked, because they are down: two. They may have other keys."]);
 });
 
-test("a list that a member has truncated is reported as incomplete", async () => {
+test("serf keys -list reports a list that a member has truncated as incomplete", async () => {
   const { errors } = await listKeys(new Map(), false, new Map([["one", "showing first 2 of 40 keys"]]));
   expect(errors).toContain("The list is incomplete. one: showing first 2 of 40 keys");
 });

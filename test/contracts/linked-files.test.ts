@@ -47,7 +47,7 @@ function expectReplaced(content: string): void {
   expect(readdirSync(join(folder, "disk"))).toEqual(["file"]);
 }
 
-test("a link with .. leads out of its real directory, also if another link leads to that one", () => {
+test("a symbolic link with .. resolves from its real directory, even behind another link", () => {
   mkdirSync(join(folder, "disk/sites"));
   symlinkSync("../file", join(folder, "disk/sites/enabled"));
   symlinkSync("../disk/sites", join(folder, "etc/sites"));
@@ -56,17 +56,17 @@ test("a link with .. leads out of its real directory, also if another link leads
   expect(lstatSync(link).isSymbolicLink()).toBe(true);
 });
 
-describe.each([true, false])("a file behind a link (that is there: %s)", (exists) => {
+describe.each([true, false])("a file behind a symbolic link (exists: %s)", (exists) => {
   beforeEach(() => {
     if (exists) writeFileSync(target, "old");
   });
 
-  test("is written whole where it is, as tags and keyring files are", () => {
+  test("writeFileWhole writes to the target of a symbolic link and keeps the link", () => {
     expect(writeFileWhole(link, "new", 0o600)).toBeUndefined();
     expectReplaced("new");
   });
 
-  test("is replaced where it is, as a snapshot that is compacted", async () => {
+  test("replacing a stored file writes to the target of a symbolic link and keeps the link", async () => {
     const storage = new FileStorage();
     const opened = storage.open(link);
     if ("error" in opened) throw new Error(opened.error);
@@ -76,14 +76,14 @@ describe.each([true, false])("a file behind a link (that is there: %s)", (exists
   });
 });
 
-test("a link to itself is an error like any other, and harms nothing", () => {
+test("followLinks returns the path unchanged for a symbolic link to itself", () => {
   const loop = join(folder, "loop");
   symlinkSync(loop, loop);
   expect(followLinks(loop)).toBe(loop);
   expect(followLinks(target)).toBe(target);
 });
 
-test("a device or a pipe is written to, and no file takes its place", () => {
+test("writeFileWhole writes into a named pipe instead of replacing it", () => {
   const pipe = join(folder, "pipe");
   execFileSync("mkfifo", [pipe]);
   // For both directions, so that neither side waits for the other.

@@ -9,7 +9,7 @@ const names = Array.from({ length: 10 }, (_, index) => `node-${index}`);
 /** The ack and the answer. */
 const lostPackets = 2;
 
-test("is acked and answered by all, since they are asked again", async () => {
+test("a query gets every member's ack and response although their first packets are lost", async () => {
   const nodes: SerfNode[] = [];
   onTestFinished(async () => {
     await Promise.all(nodes.map((node) => node.shutdown()));

@@ -14,7 +14,7 @@ const [loopback] =
   Object.entries(networkInterfaces()).find(([, entries]) => entries?.some(({ internal }) => internal)) ?? [];
 const group = { family: "ipv4", group: "224.0.0.251" } as const;
 
-describe("a multicast group", () => {
+describe("multicast groups", () => {
   const links: MulticastLink[] = [];
   afterAll(() => Promise.all(links.map((link) => link.close())));
 
@@ -26,7 +26,7 @@ describe("a multicast group", () => {
     return { link, heard };
   }
 
-  test("has all programs that share the port hear what one asks, and that one hear the answers alone", async () => {
+  test("a multicast question reaches all programs that share the port, and only the sender gets the answer", async () => {
     const { port, release } = await leasePort();
     const [a, b, c] = [await join(port), await join(port), await join(port)];
     // Each becomes a member with its first question.
@@ -44,7 +44,7 @@ describe("a multicast group", () => {
     await release();
   });
 
-  test("has all hear the answer to a question from the shared port", async () => {
+  test("the answer to a question from the shared multicast port goes to the whole group", async () => {
     const { port, release } = await leasePort();
     const [a, b] = [await join(port), await join(port)];
     for (const { link } of [a, b]) link.ask(Buffer.from("hello"));
@@ -55,7 +55,7 @@ describe("a multicast group", () => {
     await release();
   });
 
-  test("cannot be joined where somebody holds the port alone", async () => {
+  test("joining a multicast group fails if another socket holds the port exclusively", async () => {
     const { port, release } = await leasePort();
     const alone = createSocket("udp4");
     await new Promise<void>((resolve) => alone.bind(port, () => resolve()));
@@ -67,7 +67,7 @@ describe("a multicast group", () => {
     await release();
   });
 
-  test("has nobody to ask on an interface that is not there", async () => {
+  test("sending a multicast question fails on a network interface that does not exist", async () => {
     const { port, release } = await leasePort();
     const link = await MulticastLink.open({ ...group, port, interfaceName: "none0" });
     links.push(link);

@@ -56,7 +56,7 @@ function connectRaw(to: Endpoint, options = {}): Socket {
 }
 
 describe("timers", () => {
-  test("after a pause wait until the packets that came meanwhile were read", async () => {
+  test("after a pause, timers fire only after the packets that arrived meanwhile are read", async () => {
     const [a, b] = [await create(), await create()];
     const order: string[] = [];
     const receiver = { acceptStream: () => expect.unreachable(), packetFailed: () => undefined };
@@ -72,7 +72,7 @@ describe("timers", () => {
 });
 
 describe("many timers that are due at once", () => {
-  test("let in packets that come meanwhile", async () => {
+  test("packets are still received while many timers are due at once", async () => {
     const [a, b] = [await create(), await create()];
     const order: string[] = [];
     const receiver = { acceptStream: () => expect.unreachable(), packetFailed: () => undefined };
@@ -92,7 +92,7 @@ describe("many timers that are due at once", () => {
     expect(order.indexOf("packet")).toBeLessThan(100);
   });
 
-  test("let those go first that have no delay, and are not held up by them for ever", async () => {
+  test("zero-delay timers and delayed timers run alternately when many are due", async () => {
     const { timers } = await create();
     const order: string[] = [];
     const work = (what: string) => {
@@ -114,7 +114,7 @@ describe("many timers that are due at once", () => {
     expect(order.slice(1, 25)).toContain("prompt");
   });
 
-  test("a timer with a delay fires even if each timer without one takes a whole turn", async () => {
+  test("a delayed timer fires even if each zero-delay timer takes a whole event loop turn", async () => {
     const { timers } = await create();
     const order: string[] = [];
     const again = () => {
@@ -128,7 +128,7 @@ describe("many timers that are due at once", () => {
     expect(order.slice(0, 5)).toContain("delayed");
   });
 
-  test("fire though one of them throws", async () => {
+  test("the next timer still fires after a timer throws", async () => {
     const { timers } = await create();
     const fired: string[] = [];
     const mistakes: unknown[] = [];
@@ -148,13 +148,13 @@ describe("many timers that are due at once", () => {
 });
 
 describe("binding", () => {
-  test("port 0 finds a port that is free for packets and streams", async () => {
+  test("binding to port 0 picks a free port and holds it", async () => {
     const { bound } = (await create()).transport;
     expect(bound.port).toBeGreaterThan(0);
     await expect(create({ bindPort: bound.port })).rejects.toMatchObject({ code: "ADDRESS_IN_USE" });
   });
 
-  test("a port that only UDP lacks leaves nothing bound for TCP", async () => {
+  test("binding fails and releases the TCP port if the UDP port is in use", async () => {
     const { port, release } = await leasePort();
     cleanUps.push(release);
     const udp = createSocket("udp4").bind(port, loopback);
@@ -170,7 +170,7 @@ describe("binding", () => {
     udp.close();
   });
 
-  test("a port that TCP lacks is named", async () => {
+  test("binding fails with an error that names the port if the TCP port is in use", async () => {
     const tcp = createServer().listen(0, loopback);
     await once(tcp, "listening");
     const { port } = tcp.address() as Endpoint;
@@ -185,15 +185,15 @@ describe("binding", () => {
     ["not an address", "INVALID_ADDRESS"],
     ["localhost", "INVALID_ADDRESS"],
     ["192.0.2.1", "ADDRESS_NOT_AVAILABLE"],
-  ])("%s is refused as %s", async (bindAddress, code) => {
+  ])("binding to %s fails with %s", async (bindAddress, code) => {
     await expect(create({ bindAddress })).rejects.toMatchObject({ name: "SerfError", code });
   });
 
-  test("a receive buffer that the system refuses is asked for again, smaller", async () => {
+  test("a host starts even if the system refuses the requested UDP receive buffer size", async () => {
     await create({ udpReceiveBufferBytes: 2 ** 40 });
   });
 
-  test("after close the port is free at once", async () => {
+  test("a host's port is free as soon as the host has closed", async () => {
     const host = await createNodeHost({ bindAddress: loopback, bindPort: 0 });
     await host.close();
     const successor = await create({ bindPort: host.transport.bound.port });
@@ -202,7 +202,7 @@ describe("binding", () => {
 });
 
 describe("addresses", () => {
-  test("a host bound to all of IPv4 is reached at one of its addresses", async () => {
+  test("a host bound to 0.0.0.0 receives packets at the loopback address", async () => {
     const all = await create({ bindAddress: "0.0.0.0" });
     const one = await create();
     const heard = listen(all);
@@ -211,25 +211,28 @@ describe("addresses", () => {
     expect(heard.from).toEqual([one.transport.bound]);
   });
 
-  test.skipIf(!hasIpv6)("a host bound to :: speaks IPv4 and IPv6, and IPv4 addresses look like IPv4", async () => {
-    const all = await create({ bindAddress: "::" });
-    const { port } = all.transport.bound;
-    const heard = listen(all);
-    for (const address of [loopback, "::1"]) {
-      const one = await create({ bindAddress: address });
-      const answers = listen(one);
-      one.transport.sendPacket({ address, port }, Uint8Array.of(1));
-      await until(() => heard.from.at(-1)?.address === address);
-      expect(heard.from.at(-1)).toEqual(one.transport.bound);
-      all.transport.sendPacket(one.transport.bound, Uint8Array.of(2));
-      await until(() => answers.from.length === 1);
-      expect(answers.from).toEqual([{ address, port }]);
-      connectRaw({ address, port });
-      await until(() => heard.streams.at(-1)?.remote.address === address);
-    }
-  });
+  test.skipIf(!hasIpv6)(
+    "a host bound to :: serves IPv4 and IPv6, and reports IPv4 peers with plain IPv4 addresses",
+    async () => {
+      const all = await create({ bindAddress: "::" });
+      const { port } = all.transport.bound;
+      const heard = listen(all);
+      for (const address of [loopback, "::1"]) {
+        const one = await create({ bindAddress: address });
+        const answers = listen(one);
+        one.transport.sendPacket({ address, port }, Uint8Array.of(1));
+        await until(() => heard.from.at(-1)?.address === address);
+        expect(heard.from.at(-1)).toEqual(one.transport.bound);
+        all.transport.sendPacket(one.transport.bound, Uint8Array.of(2));
+        await until(() => answers.from.length === 1);
+        expect(answers.from).toEqual([{ address, port }]);
+        connectRaw({ address, port });
+        await until(() => heard.streams.at(-1)?.remote.address === address);
+      }
+    },
+  );
 
-  test("what is no address, or of the other IP version, fails later instead of being looked up", async () => {
+  test("sending to a host name or to the other IP version fails asynchronously as unreachable", async () => {
     const host = await create();
     const failed: string[] = [];
     host.transport.listen({
@@ -262,8 +265,8 @@ describe("addresses", () => {
   });
 });
 
-describe("streams of others", () => {
-  test("are turned away until the node listens", async () => {
+describe("incoming streams", () => {
+  test("incoming streams are closed until the node listens", async () => {
     const host = await create();
     const socket = connectRaw(host.transport.bound);
     await once(socket, "close");
@@ -272,7 +275,7 @@ describe("streams of others", () => {
     await until(() => heard.streams.length === 1);
   });
 
-  test("beyond the limit are closed at once and counted, until others are gone", async () => {
+  test("incoming streams over the limit are closed and counted until others end", async () => {
     const counted: string[] = [];
     const host = await create({
       acceptedStreamsMax: 2,
@@ -294,7 +297,7 @@ describe("streams of others", () => {
     await until(() => heard.streams.length === 3);
   });
 
-  test("that do not read let bytes pend, and those that read again drain them", async () => {
+  test("written bytes stay pending while the peer does not read, and drain when it reads again", async () => {
     const host = await create();
     const heard = listen(host);
     const socket = connectRaw(host.transport.bound);
@@ -315,7 +318,7 @@ describe("streams of others", () => {
     await until(() => stream.pendingBytes === 0);
   });
 
-  test("that are reset are told so", async () => {
+  test("an incoming stream that the peer resets closes with a reset failure", async () => {
     const host = await create();
     const kinds: (string | undefined)[] = [];
     host.transport.listen({

@@ -69,23 +69,23 @@ function resolveService(service: string, options: NodeResolverOptions): Promise<
 }
 
 describe("node resolver", () => {
-  test("an address is its own answer", async () => {
+  test("the resolver returns an IP address unchanged", async () => {
     expect(await resolve("10.1.2.3")).toEqual({ addresses: ["10.1.2.3"] });
     expect(await resolve("::1")).toEqual({ addresses: ["::1"] });
   });
 
-  test("a name without a dot is the system's to know", async () => {
+  test("the resolver looks up a name without a dot through the system", async () => {
     const answer = await resolve("localhost");
     expect("addresses" in answer && answer.addresses.includes("127.0.0.1")).toBe(true);
   });
 
-  test("a name with a dot gets all addresses that the name server has, each once", async () => {
+  test("the resolver returns all addresses of a DNS name without duplicates", async () => {
     const server = await nameServer({ a: ["10.0.0.1", "10.0.0.2", "10.0.0.1"] });
     const answer = await resolve("web.serf.test", { servers: [server] });
     expect("addresses" in answer && answer.addresses.toSorted()).toEqual(["10.0.0.1", "10.0.0.2"]);
   });
 
-  test("a name server that says nothing does not hold up the answer beyond its time", async () => {
+  test("a service lookup times out on time if the name server does not answer", async () => {
     const server = await nameServer("nothing");
     const startMs = performance.now();
     const answer = await resolveService("_serf._tcp.test", { servers: [server], timeoutMs: 200 });
@@ -93,19 +93,19 @@ describe("node resolver", () => {
     expect(performance.now() - startMs).toBeLessThan(1_000);
   });
 
-  test("what the system knows without name servers is found, although none of them answers", async () => {
+  test("the resolver falls back to the system if no name server answers", async () => {
     const servers = [await nameServer("nothing"), await nameServer("nothing"), await nameServer("nothing")];
     // A short form of 127.0.0.1 that needs no entry in /etc/hosts.
     expect(await resolve("127.1", { servers, timeoutMs: 2_000 })).toEqual({ addresses: ["127.0.0.1"] });
   });
 
-  test("a name that nobody knows is an error that names it", async () => {
+  test("the resolver's error for an unknown host includes the name", async () => {
     const server = await nameServer({ a: [] });
     const answer = await resolve("nobody.invalid", { servers: [server], timeoutMs: 5_000 });
     expect(answer).toEqual({ error: expect.stringMatching(/^lookup nobody\.invalid: /) });
   });
 
-  test("a service is at the addresses of its targets, with their ports, the lowest priority first", async () => {
+  test("an SRV lookup returns the addresses and ports of the targets, lowest priority first", async () => {
     const server = await serviceServer(
       [
         { target: "b.test", port: 7001, priority: 20, weight: 100 },
@@ -122,7 +122,7 @@ describe("node resolver", () => {
     });
   });
 
-  test("of a service with many targets 16 are looked up, those with more weight more often", async () => {
+  test("an SRV lookup resolves at most 16 targets, and prefers those with a higher weight", async () => {
     const targets = Array.from({ length: 60 }, (_, index) => ({
       target: `n${index}.test`,
       port: 7946,
@@ -137,7 +137,7 @@ describe("node resolver", () => {
     expect(heavy.length).toBeGreaterThan(12);
   });
 
-  test("a service that nobody knows, or whose targets have no address, is an error that names it", async () => {
+  test("an SRV lookup without targets or addresses fails with an error that names the service", async () => {
     const nobody = await serviceServer([], {});
     const answer = { error: expect.stringMatching(/^lookup _serf\._tcp\.example\.test: /) };
     expect(await resolveService("_serf._tcp.example.test", { servers: [nobody] })).toEqual(answer);

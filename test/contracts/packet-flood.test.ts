@@ -21,7 +21,7 @@ async function flood(to: Host, isOver: () => boolean): Promise<void> {
 }
 
 test.each([true, false])(
-  "a flooded socket drops packets beyond their sender's share (%s)",
+  "a flooded socket drops packets over their sender's share only if sharesOutPackets is on (%s)",
   async (sharesOutPackets) => {
     const lines: string[] = [];
     let dropped = 0;
@@ -53,7 +53,7 @@ test.each([true, false])(
   },
 );
 
-test("a flooded socket takes a packet of each member, also of those that this node never sent to", async () => {
+test("a flooded socket receives a packet from every member, even those that this node never sent to", async () => {
   const sockets = Array.from({ length: 200 }, () => createSocket("udp4"));
   onTestFinished(() => {
     for (const socket of sockets) socket.close();

@@ -16,8 +16,8 @@ function open(graceMs = 2000): Programs {
   return programs;
 }
 
-describe("a program that is run to its end", () => {
-  test("gives exit code and both outputs, and gets input and environment", async () => {
+describe("programs run to completion", () => {
+  test("a plugin's program gets its input and environment, and returns its exit code, stdout and stderr", async () => {
     const result = await open().run(["/bin/sh", "-c", 'cat; echo "$WHO" >&2; exit 3'], {
       input: "in",
       env: { WHO: "me" },
@@ -25,24 +25,24 @@ describe("a program that is run to its end", () => {
     expect(result).toEqual({ exitCode: 3, signal: null, stdout: "in", stderr: "me\n", timedOut: false });
   });
 
-  test("is also searched in the folders of servers, after those of the user", async ({ onTestFinished }) => {
+  test("a plugin's program gets the sbin directories appended to its PATH", async ({ onTestFinished }) => {
     vi.stubEnv("PATH", "/usr/bin:/bin");
     onTestFinished(() => void vi.unstubAllEnvs());
     const { stdout } = await open().run(["printenv", "PATH"], {});
     expect(stdout).toBe("/usr/bin:/bin:/usr/local/sbin:/usr/sbin:/sbin\n");
   });
 
-  test("keeps the first 64 KiB of what it prints", async () => {
+  test("only the first 64 KiB of the output of a plugin's program are kept", async () => {
     const { stdout } = await open().run(["/bin/sh", "-c", "yes | head -c 1000000"], {});
     expect(stdout).toHaveLength(65_536);
   });
 
-  test("that takes too long is ended, with all it started", async () => {
+  test("a plugin's program that exceeds its time limit and ignores SIGTERM is killed", async () => {
     const result = await open(200).run(["/bin/sh", "-c", "trap '' TERM; sleep 60 & wait; sleep 60"], { timeoutMs: 50 });
     expect(result).toMatchObject({ timedOut: true, signal: "SIGKILL" });
   });
 
-  test("need not wait for what it leaves running", async () => {
+  test("a plugin's program returns its result although it leaves a background process", async () => {
     const result = await open().run(["/bin/sh", "-c", "sleep 5 & echo started"], {});
     expect(result).toMatchObject({ exitCode: 0, stdout: "started\n" });
   });
@@ -51,7 +51,7 @@ describe("a program that is run to its end", () => {
     [["/no/such/program"], 'cannot start "/no/such/program": no such program'],
     [["/etc/passwd"], 'cannot start "/etc/passwd": permission denied'],
     [["sh", "\0"], 'cannot start "sh": '],
-  ])("%j is not started", async (command, message) => {
+  ])("running the command %j fails with PROCESS_NOT_STARTED", async (command, message) => {
     await expect(open().run(command, {})).rejects.toMatchObject({
       code: "PROCESS_NOT_STARTED",
       message: expect.stringContaining(message),
@@ -59,8 +59,8 @@ describe("a program that is run to its end", () => {
   });
 });
 
-describe("a program that stays", () => {
-  test("has its lines read as fast as they are taken, its signals sent, and its end told", async () => {
+describe("long-running programs", () => {
+  test("a long-running program is read with backpressure, receives signals, and has its exit reported", async () => {
     const programs = open();
     const lines: string[] = [];
     const waiting: (() => void)[] = [];
@@ -88,7 +88,7 @@ describe("a program that stays", () => {
     clearInterval(draining);
   });
 
-  test("is gone after the end of all, with its children, even if it will not go", async () => {
+  test("endAll kills a program and its children, even if they ignore SIGTERM", async () => {
     const programs = open(200);
     const lines: string[] = [];
     const command = ["/bin/sh", "-c", "trap '' TERM; sleep 60 & echo $!; while :; do sleep 60; done"];
@@ -109,7 +109,7 @@ describe("a program that stays", () => {
   });
 });
 
-test("a plugin runs programs by its context, and the bench ends them", async () => {
+test("a plugin runs programs through its context, and stopping the bench ends them", async () => {
   let context: PluginContext | undefined;
   const plugin = definePlugin({
     name: "runner",

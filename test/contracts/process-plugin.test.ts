@@ -60,8 +60,8 @@ async function until(bench: PluginBench, state: string): Promise<readonly View[]
 
 const sleeper = { command: ["sleep", "1000"], check: "true", restart_min: "10ms" };
 
-describe("programs", () => {
-  test("start in order, when the one before is ready, and end in the reverse order", async () => {
+describe("process plugin", () => {
+  test("the process plugin starts each program once the previous is ready, and stops them in reverse order", async () => {
     const gate = join(tmpdir(), `serf-ts-gate-${process.pid}`);
     cleanups.push(() => rm(gate, { force: true }));
     const trap = (name: string) => ["sh", "-c", `trap 'echo ${name} ends; exit 0' TERM; while :; do sleep 0.05; done`];
@@ -80,7 +80,7 @@ describe("programs", () => {
     expect(bench.tags).toEqual({});
   });
 
-  test("that die are started again, and the tag says so meanwhile", async () => {
+  test("the process plugin restarts a program that dies, and the ready tag is false meanwhile", async () => {
     const bench = await benchOf({ ...sleeper, name: "web", restart_min: "200ms" }).start();
     const [{ pid } = { pid: 0 }] = await until(bench, "ready");
     process.kill(pid!, "SIGKILL");
@@ -93,7 +93,7 @@ describe("programs", () => {
     await expect(bench.action("restart", "wbe")).rejects.toThrow('there is no program "wbe"; there are: web');
   });
 
-  test("whose end means to leave have the agent leave", async () => {
+  test("the agent leaves the cluster when a program with on_exit=leave exits", async () => {
     const bench = await benchOf({ name: "job", command: ["sh", "-c", "echo done; exit 3"], on_exit: "leave" }).start();
     await waitFor(() => bench.hasLeft, { what: "the agent to be asked to leave" });
     expect(bench.log).toEqual(
@@ -101,7 +101,7 @@ describe("programs", () => {
     );
   });
 
-  test("end with all that they started", async () => {
+  test("stopping the process plugin also ends the child processes of its programs", async () => {
     const script = "sleep 1000 & echo child $!; wait";
     const bench = await benchOf({ ...sleeper, name: "web", command: ["sh", "-c", script] }).start();
     const child = await waitFor(() => /child (\d+)/.exec(bench.log.join("\n")) ?? false, { what: "the child" });
@@ -109,7 +109,7 @@ describe("programs", () => {
     await waitFor(() => !isRunning(Number(child[1])), { what: "the child to be gone" });
   });
 
-  test("get signals passed on, and their arguments untouched by any shell", async () => {
+  test("the process plugin forwards signals, and passes arguments without shell expansion", async () => {
     const output = join(tmpdir(), `serf-ts-output-${process.pid}`);
     cleanups.push(() => rm(output, { force: true }));
     const script = "trap 'echo \"got $1\"' USR2; echo up; while :; do sleep 0.02; done";
@@ -121,7 +121,7 @@ describe("programs", () => {
     await waitFor(async () => expect(await lines()).toContain("got $(id); `id` 'x' \"y\""), { what: "the signal" });
   });
 
-  test("are checked by TCP and HTTP", async () => {
+  test("the process plugin checks programs over TCP and HTTP", async () => {
     let status = 503;
     const { port } = await startServer(() => status);
     const { check: _, ...rest } = sleeper;
@@ -137,7 +137,7 @@ describe("programs", () => {
     await until(bench, "ready unwell");
   });
 
-  test("are asked themselves, whatever proxy the environment names", async () => {
+  test("the HTTP checks of the process plugin ignore http_proxy", async () => {
     const { port, asked } = await startServer();
     vi.stubEnv("http_proxy", `http://127.0.0.1:${port}`);
     const { check: _, ...rest } = sleeper;
@@ -146,7 +146,7 @@ describe("programs", () => {
     expect(asked).toEqual([]);
   });
 
-  test("that cannot be started fail the start", async () => {
+  test("the process plugin fails to start if a program does not exist", async () => {
     await expect(benchOf({ name: "web", command: ["/nowhere/web"] }).start()).rejects.toThrow("no such program");
   });
 });

@@ -36,8 +36,8 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const takeSynced = () => synced.splice(0).map((path) => path.replace(folder, "."));
 
-describe.skipIf(process.platform !== "linux")("the directory is synced", () => {
-  test("after a file has got its name, and after its removal", async () => {
+describe.skipIf(process.platform !== "linux")("directory syncs", () => {
+  test("the directory is synced after a file is replaced or removed", async () => {
     const path = join(folder, "keys");
     expect(writeFileWhole(path, "a", 0o600)).toBeUndefined();
     expect(takeSynced()).toEqual(["./keys.tmp", "./[keys]"]);
@@ -47,7 +47,7 @@ describe.skipIf(process.platform !== "linux")("the directory is synced", () => {
     expect(takeSynced()).toEqual(["./[]"]);
   });
 
-  test("above each directory that is created", () => {
+  test("the parent of each new directory is synced", () => {
     makePrivateDirectory(join(folder, "a/b"));
     expect(takeSynced()).toEqual(["./a/[b]", "./[a]"]);
   });

@@ -28,14 +28,14 @@ async function site(script: string, size: number, down: readonly number[] = []) 
   return { ...cluster, tagsOf, order: () => readFileSync(path("order"), "utf8").trim().split("\n") };
 }
 
-describe.skipIf(process.platform === "win32")("a rolling run", () => {
-  test("begins with the targets that are down", async () => {
+describe.skipIf(process.platform === "win32")("rolling runs", () => {
+  test("a rolling run begins with the targets that are down", async () => {
     const { client, order } = await site(`${note}; rm -f down-$SERF_SELF_NAME`, 3, [3]);
     expect((await client.run("job", "", { ...rolling, service: "web" })).ok).toBe(true);
     expect(order()).toEqual(["web-3", "web-1", "web-2"]);
   });
 
-  test("waits and then stops rather than take the last instance, unless -min-available allows it", async () => {
+  test("a rolling run waits, then stops before the last available instance, unless -min-available allows it", async () => {
     const { serf, path } = await site(note, 2, [2]);
     const flags = ["-node=web-1", "-batch=1", "-wait-healthy", "-health-timeout=2500ms"];
     const { code, stderr, stdout } = await serf(...flags, "job");
@@ -46,13 +46,13 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect((await serf(...flags, "-min-available=0", "job")).code).toBe(0);
   });
 
-  test("goes on when another instance recovers during its wait", async () => {
+  test("a waiting rolling run continues when another instance recovers", async () => {
     const { client, path } = await site(note, 2, [2]);
     const onNotice = () => rmSync(path("down-web-2"), { force: true });
     expect((await client.run("job", "", { ...rolling, nodes: ["web-1"], onNotice })).ok).toBe(true);
   });
 
-  test("fails a deployed member that goes down in the pause, and its record says so too", async () => {
+  test("a rolling run reports and records a failure if a deployed member goes down during the pause", async () => {
     const { client, order, path } = await site(note, 3);
     const notices: RunNotice[] = [];
     const report = await client.run("job", "", {
@@ -67,12 +67,12 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect(await client.runResult(report.id)).toMatchObject({ state: "failed", results: report.results });
   });
 
-  test("does not succeed if a deployed member is down at the end", async () => {
+  test("a rolling run fails a deployed member that is down at the end", async () => {
     const { client } = await site("[ $SERF_SELF_NAME = web-1 ] || { touch down-web-1; sleep 2; }", 2);
     expect(statuses(await client.run("job", "", rolling))).toBe("failed ok");
   });
 
-  test("with a drain, keeps a member in maintenance from before its script until its checks pass", async () => {
+  test("a run with a drain keeps a member in maintenance from before its script until its checks pass", async () => {
     const { client, openGate, path, tagsOf, untilFile } = await site(`touch down-web-2 began; ${gate}`, 2);
     const steps: string[] = [];
     const running = client.run("job", "", {
@@ -89,7 +89,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
   });
 
-  test("with a drain and no batch, takes one member at a time, and not the last instance", async () => {
+  test("a run with a drain and no batch size takes one member at a time, and skips the last instance", async () => {
     const { client, order, path, tagsOf } = await site(note, 2);
     const steps = new Set<string>();
     const onNotice = (notice: RunNotice) => notice.kind === "phase" && steps.add(`${notice.node} drains`);
@@ -102,12 +102,12 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect([statuses(report), order()]).toEqual(["skipped", ["web-1", "web-2"]]);
   });
 
-  test("refuses minAvailable where no rule of health would read it", async () => {
+  test("a run rejects minAvailable without an option that waits for health", async () => {
     const { client } = await site(note, 1);
     await expect(client.run("job", "", { batch: 1, minAvailable: 2 })).rejects.toThrow("minAvailable needs drainMs");
   });
 
-  test("takes a drain back if a deployed member goes down meanwhile, and starts no script there", async () => {
+  test("a rolling run cancels a drain and skips that member if a deployed member goes down meanwhile", async () => {
     const { client, order, path, tagsOf } = await site(note, 2);
     const onNotice = (notice: RunNotice) =>
       notice.kind === "phase" && notice.node === "web-2" && writeFileSync(path("down-web-1"), "");
@@ -116,7 +116,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     await expect.poll(() => tagsOf(2), soon).toEqual({ "svc.web": "80:up" });
   });
 
-  test("takes a drain back while another instance is down, and drains again when that has recovered", async () => {
+  test("a rolling run cancels a drain while another instance is down, and drains again after it recovers", async () => {
     const { client, path } = await site(note, 2);
     const seen: string[] = [];
     const onNotice = (notice: RunNotice) => {
@@ -128,7 +128,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
   });
 
   test.each(["stopSignal", "signal"])(
-    "starts no script if its %s fires during a drain, and ends the drain",
+    "a run ends the drain and starts no script if its %s fires during the drain",
     async (name) => {
       const { client, path, tagsOf } = await site(note, 2);
       const stop = new AbortController();
@@ -140,7 +140,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     },
   );
 
-  test("ends a drain soon after its caller's agent has stopped, and not while that runs", async () => {
+  test("a drain lasts while the caller's agent runs, and ends soon after that agent stops", async () => {
     const { agents, client } = await site("true", 2);
     const own = () => agents[1]!.serf.localMember.tags;
     const running = client.run("job", "", { nodes: ["web-2"], drainMs: 600_000 });
@@ -151,7 +151,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     await expect.poll(own, { timeout: 15_000 }).toEqual({ "svc.web": "80:up" });
   });
 
-  test("never ends an operator's maintenance, whether that began before the drain or during it", async () => {
+  test("a rolling run never ends an operator's maintenance, whether it began before or during the drain", async () => {
     const { agents, client, tagsOf } = await site("true", 3);
     await agents[0]!.updateTags({ "serf.maint": "bad disk" });
     const onNotice = (notice: RunNotice) =>
@@ -160,7 +160,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect([tagsOf(1)["serf.maint"], tagsOf(2)["serf.maint"]]).toEqual(["bad disk", "fan"]);
   });
 
-  test("holds its targets against a second run, also between batches, and frees them at its end", async () => {
+  test("a rolling run locks its targets against a second run, even between batches, until it ends", async () => {
     const { client, serf, untilFile } = await start("touch $SERF_SELF_NAME");
     const stop = new AbortController();
     const first = client.run("job", "", { batch: 1, pauseMs: 60_000, user: "ann", stopSignal: stop.signal });
@@ -174,7 +174,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect((await serf("job")).code).toBe(0);
   });
 
-  test("names a member that came to match meanwhile, and its records do not say that it succeeded", async () => {
+  test("a rolling run reports a member that began to match during the run as skipped, and does not succeed", async () => {
     const web = { tags: { role: "web" } };
     const { agents, client, openGate, untilFile } = await start(`touch began; ${gate}`, [web, {}]);
     const running = client.run("job", "", { tags: web.tags, batch: 1 });
@@ -187,7 +187,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     expect(await client.runResult(report.id)).toMatchObject({ ok: false, problem: "The run has missed web-2." });
   });
 
-  test("says which of the named members it leaves out", async () => {
+  test("serf run reports which of the named members it leaves out", async () => {
     const { serf } = await start("true", [{ tags: { role: "web" } }, {}]);
     expect(await serf("-node=web-1|web-9", "job")).toMatchObject({
       code: 1,
@@ -198,7 +198,7 @@ describe.skipIf(process.platform === "win32")("a rolling run", () => {
     );
   });
 
-  test("selects by service in any health, and serf wait counts the available instances", async () => {
+  test("serf run -service selects instances in any health, and serf wait counts only available ones", async () => {
     const { agents, serf } = await site("true", 2, [2]);
     expect((await serf("-service=web", "-dry-run", "job")).stdout).toContain("2 would run");
     expect((await serf("-service=api", "job")).code).toBe(1);

@@ -42,8 +42,8 @@ function leaveStaleSocket(path: string): void {
   expect(lstatSync(path).isSocket()).toBe(true);
 }
 
-describe("an RPC server at a socket in the file system", () => {
-  test("is reached by its address, by its user alone, and asks for the key as any other", async () => {
+describe("RPC server on a Unix socket", () => {
+  test("an RPC server on a Unix socket has mode 0600 and still checks the auth key", async () => {
     const path = join(folder, "serf.sock");
     const before = process.umask();
     const server = await serve(path, "key");
@@ -59,13 +59,13 @@ describe("an RPC server at a socket in the file system", () => {
     expect(lines).toContain("agent.ipc: Accepted client: @1");
   });
 
-  test("takes its file along when it closes", async () => {
+  test("an RPC server removes its Unix socket file when it closes", async () => {
     const path = join(folder, "serf.sock");
     await (await serve(path)).close();
     expect(existsSync(path)).toBe(false);
   });
 
-  test("replaces a file that a killed agent left behind", async () => {
+  test("an RPC server replaces a stale Unix socket file left by a killed agent", async () => {
     const path = join(folder, "serf.sock");
     leaveStaleSocket(path);
     const server = await serve(path);
@@ -73,7 +73,7 @@ describe("an RPC server at a socket in the file system", () => {
     client.close();
   });
 
-  test("leaves a socket alone at which somebody answers", async () => {
+  test("an RPC server does not replace a Unix socket that another server listens on", async () => {
     const path = join(folder, "serf.sock");
     const first = await serve(path);
     await expect(serve(path)).rejects.toMatchObject({
@@ -85,7 +85,7 @@ describe("an RPC server at a socket in the file system", () => {
     client.close();
   });
 
-  test("leaves a file alone that is no socket", async () => {
+  test("an RPC server does not replace a file that is not a socket", async () => {
     const path = join(folder, "data");
     writeFileSync(path, "precious");
     await expect(serve(path)).rejects.toMatchObject({
@@ -102,13 +102,13 @@ describe("an RPC server at a socket in the file system", () => {
     ],
     [`/${"x".repeat(120)}`, /: the path of a socket can have at most 10[37] bytes, this one has 121$/],
     ["/nowhere/serf.sock", /^listen unix \/nowhere\/serf\.sock: stat \/nowhere: no such file or directory$/],
-  ])("cannot be at %s", async (path, problem) => {
+  ])("an RPC server rejects the Unix socket path %s", async (path, problem) => {
     await expect(serve(path)).rejects.toThrow(problem);
   });
 });
 
-describe("a client of a socket in the file system", () => {
-  test("says in Go's words what is wrong with it", async () => {
+describe("RPC client on a Unix socket", () => {
+  test("an RPC client reports a missing or stale Unix socket with Go's error messages", async () => {
     const [none, stale] = [join(folder, "none"), join(folder, "stale")];
     leaveStaleSocket(stale);
     await expect(connectSerf({ address: `unix://${none}` })).rejects.toMatchObject({

@@ -56,7 +56,7 @@ function closed(socket: Socket): Promise<void> {
 }
 
 describe("RPC over a socket", () => {
-  test("brings every command to the agent and its answer back", async () => {
+  test("RPC carries member, join, event, tag, stats and leave commands to the agent and returns the results", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     agent.membersNow = [member("one", "alive", { role: "web" }), { ...member("six", "left", {}), address: "fe80::6" }];
@@ -84,7 +84,7 @@ describe("RPC over a socket", () => {
     ]);
   });
 
-  test("brings coordinates, and says where there is none", async () => {
+  test("the RPC client returns a member's coordinate, or undefined if it has none", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     // Whole numbers and fractions: both are floats to a client in Go.
@@ -94,7 +94,7 @@ describe("RPC over a socket", () => {
     expect(await client.coordinate("two")).toBeUndefined();
   });
 
-  test("changes and lists keys", async () => {
+  test("the RPC client installs, uses, removes and lists keys", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const changed = await client.requestKeys("install", "AAAA");
@@ -111,7 +111,7 @@ describe("RPC over a socket", () => {
     ]);
   });
 
-  test("rejects a change of keys that failed with the report node by node, and goes on", async () => {
+  test("a failed key request over RPC rejects with a report for each node, and the client stays usable", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const messages = new Map([["two", "no response"]]);
@@ -133,7 +133,7 @@ describe("RPC over a socket", () => {
     expect(await client.members()).toHaveLength(2);
   });
 
-  test("rejects with the agent's own words, and goes on", async () => {
+  test("a failed RPC call rejects with the agent's error message, and the client stays usable", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     agent.joinOutcome = { joined: 0, failures: [{ address: "a", reason: "Failed to join a: refused" }] };
@@ -145,7 +145,7 @@ describe("RPC over a socket", () => {
     expect(await client.members()).toHaveLength(2);
   });
 
-  test("answers many calls made at once, each with its own", async () => {
+  test("concurrent RPC calls each get their own response", async () => {
     const { connect } = await serve();
     const client = await connect();
     const calls = Array.from({ length: 200 }, (_, i) => client.members({ name: i % 2 === 0 ? "one" : "two" }));
@@ -153,7 +153,7 @@ describe("RPC over a socket", () => {
     expect(answers.every(([first], i) => first?.name === (i % 2 === 0 ? "one" : "two"))).toBe(true);
   });
 
-  test("streams events and log lines to loops that end when they are left", async () => {
+  test("the RPC client streams events and log lines until the caller stops the subscription", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const events = await client.stream("user:deploy");
@@ -172,7 +172,7 @@ describe("RPC over a socket", () => {
     expect(await lines.next()).toEqual({ done: true, value: undefined });
   });
 
-  test("tells a subscriber how many events it lost because it did not take them in time", async () => {
+  test("a slow RPC subscriber gets the number of events that it missed", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const events = await client.stream();
@@ -186,7 +186,7 @@ describe("RPC over a socket", () => {
     expect(await events.next()).toMatchObject({ value: { name: `e${1_500 - 1_024}` } });
   });
 
-  test("tells subscribers and callers when the agent goes", async () => {
+  test("RPC subscriptions and calls reject with CONNECTION_CLOSED when the server closes", async () => {
     const { server, connect } = await serve();
     const client = await connect();
     const events = await client.stream();
@@ -196,7 +196,7 @@ describe("RPC over a socket", () => {
     await expect(client.members()).rejects.toMatchObject({ code: "CONNECTION_CLOSED" });
   });
 
-  test("ends subscriptions in peace and rejects calls when the client is closed", async () => {
+  test("closing the RPC client ends subscriptions normally and rejects pending calls", async () => {
     const { connect } = await serve();
     const client = await connect();
     const next = (await client.stream()).next();
@@ -206,7 +206,7 @@ describe("RPC over a socket", () => {
     await told;
   });
 
-  test("says clearly why it cannot connect", async () => {
+  test("the RPC client reports why it cannot connect or authenticate", async () => {
     const { server, connect } = await serve({ authKey: "secret" });
     await expect(connect("guess")).rejects.toThrow("Invalid authentication token");
     await expect((await connect()).members()).rejects.toThrow("Authentication required");
@@ -228,7 +228,7 @@ describe("RPC over a socket", () => {
     );
   });
 
-  test("refuses wrong arguments before anything is sent", async () => {
+  test("the RPC client rejects invalid arguments before it sends anything", async () => {
     const { agent, server, connect } = await serve();
     // biome-ignore lint/suspicious/noExplicitAny: programs in JavaScript may pass anything
     const client = (await connect()) as any;
@@ -262,7 +262,7 @@ describe("RPC over a socket", () => {
     expect((await events.next()).value).toMatchObject({ name: "one" });
   });
 
-  test("throws to the reader of events what the agent refuses", async () => {
+  test("reading an RPC stream throws if the agent refuses it, a signal aborts it or the client closes", async () => {
     const { connect } = await serve();
     const client = await connect();
     await expect(client.events({ filter: "nothing" }).next()).rejects.toThrow("Invalid event filter");
@@ -278,7 +278,7 @@ describe("RPC over a socket", () => {
     expect(await client.ended).toEqual({ reason: "closed" });
   });
 
-  test("will not wait for ever for an agent that accepts and stays silent", async () => {
+  test("the RPC client times out if the agent accepts the connection but never answers", async () => {
     const silent = createServer(() => {});
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
     closers.push(() => silent.close());
@@ -288,14 +288,14 @@ describe("RPC over a socket", () => {
     });
   });
 
-  test("listens on all addresses where no host is given, and names clients as they are known", async () => {
+  test("an RPC server without a listen host accepts an IPv4 client and logs its plain IPv4 address", async () => {
     const { server, lines } = await serve({ listen: ":0" });
     await stranger(`127.0.0.1:${server.address.split(":").at(-1)}`);
     await expect.poll(() => lines).toHaveLength(1);
     expect(lines[0]).toMatch(/^\[INFO\] agent\.ipc: Accepted client: 127\.0\.0\.1:\d+$/);
   });
 
-  test("says which address is in use", async () => {
+  test("an RPC server that cannot listen names the address in use", async () => {
     const { server } = await serve();
     const again = createRpcServer({
       listen: server.address,
@@ -311,8 +311,8 @@ describe("RPC over a socket", () => {
   });
 });
 
-describe("RPC to strangers", () => {
-  test("closes a connection that does not authenticate in time", async () => {
+describe("RPC limits", () => {
+  test("the RPC server closes a connection that does not authenticate in time", async () => {
     const { server, lines } = await serve({ limits: { authTimeoutMs: 50 } });
     await closed(await stranger(server.address));
     expect(lines.at(-1)).toMatch(
@@ -320,7 +320,7 @@ describe("RPC to strangers", () => {
     );
   });
 
-  test("tells one client too many that there is no room, and takes the next when one has gone", async () => {
+  test("the RPC server refuses clients over its limit with an error, until another disconnects", async () => {
     const { lines, connect } = await serve({ limits: { clientsMax: 2 } });
     const [first, second] = [await connect(), await connect()];
     for (const attempt of [1, 2])
@@ -334,7 +334,7 @@ describe("RPC to strangers", () => {
     await vi.waitFor(async () => expect(await (await connect()).members()).toBeDefined());
   });
 
-  test("while load is shed new clients are turned away, and with memory short those that hold much are closed", async () => {
+  test("the RPC server refuses new clients under load, and closes those with large buffers on low memory", async () => {
     const { server, lines, connect } = await serve();
     const quiet = await connect();
     const hoarder = await stranger(server.address);
@@ -355,7 +355,7 @@ describe("RPC to strangers", () => {
     await expect((await connect()).members()).resolves.toBeDefined();
   });
 
-  test("refuses more than so many of them, says so once, and keeps serving those it knows", async () => {
+  test("the RPC server limits unauthenticated clients, logs that once, and keeps serving the others", async () => {
     const { server, lines, connect } = await serve({ limits: { unauthenticatedMax: 3 } });
     const known = await connect();
     const strangers = await Promise.all([1, 2, 3].map(() => stranger(server.address)));
@@ -374,7 +374,7 @@ describe("RPC to strangers", () => {
       .toBe("served");
   });
 
-  test("holds little for a client that asks and never reads", async () => {
+  test("the RPC server uses bounded memory for a client that sends requests and never reads", async () => {
     const { agent, server, connect } = await serve();
     agent.membersNow = Array.from({ length: 2_000 }, (_, i) => member(`node-${i}`, "alive", { role: "web" }));
     await (await connect()).stats();
@@ -394,7 +394,7 @@ describe("RPC to strangers", () => {
   });
 });
 
-describe("a query by RPC", () => {
+describe("queries over RPC", () => {
   function queryEvent(name: string, timeoutMs = 10_000) {
     const answers: string[] = [];
     const respond = (payload: Uint8Array): void => {
@@ -405,7 +405,7 @@ describe("a query by RPC", () => {
     return { kind: "query", lamportTime: 5, name, payload, sourceNode: "a", timeoutMs, respond, answers } as const;
   }
 
-  test("streams acks and answers as they come, and ends with the query", async () => {
+  test("an RPC query streams acks and responses until the query ends", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const answers = await client.query("load", "now", {
@@ -429,7 +429,7 @@ describe("a query by RPC", () => {
     expect(lines).toEqual(["ack one", "one: 0.5"]);
   });
 
-  test("brings a burst of many answers whole", async () => {
+  test("an RPC query delivers a burst of 20,000 acks without loss", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const answers = await client.query("load");
@@ -441,7 +441,7 @@ describe("a query by RPC", () => {
     expect(answers.missedCount).toBe(0);
   });
 
-  test("is stopped when the client leaves the loop, and when it is gone", async () => {
+  test("an RPC query is stopped when the client leaves the loop or disconnects", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const answers = await client.query("left");
@@ -456,14 +456,14 @@ describe("a query by RPC", () => {
     expect(agent.calls).toContainEqual(["stop", "left"]);
   });
 
-  test("that cannot be sent is refused with the reason", async () => {
+  test("an RPC query that cannot be sent is rejected with the reason", async () => {
     const { connect } = await serve();
     const client = await connect();
     await expect(client.query("too-large")).rejects.toThrow("query exceeds limit of 1024 bytes");
     await expect(client.members()).resolves.toHaveLength(2);
   });
 
-  test("comes as an event, and is answered by its number, once, and only while it is open", async () => {
+  test("an RPC client gets a query as an event, and can respond to its ID once while it is open", async () => {
     const { agent, connect } = await serve();
     const client = await connect();
     const events = await client.stream("query");

@@ -16,12 +16,12 @@ const isAlive = (pidFile: string) => {
   return existsSync(stat) && !readFileSync(stat, "utf8").includes(") Z ");
 };
 
-describe.skipIf(process.platform !== "linux")("the record of a run", () => {
+describe.skipIf(process.platform !== "linux")("run records", () => {
   test.each([
     ["exit 0", { status: "ok", exitCode: 0 }],
     ["exit 137", { status: "failed", exitCode: 137, reason: "exit status 137" }],
     ["kill -9 $$", { status: "failed", exitCode: undefined, reason: "signal: killed" }],
-  ])("gives the caller the result of '%s', with and without a restart of the agent", async (end, result) => {
+  ])("a run returns the result of '%s', with and without a restart of the target's agent", async (end, result) => {
     const { client, openGate, restart } = await start(`echo a; ${gate}; seq 99999; ${end}`, saving);
     const kinds: string[] = [];
     const running = client.run("job", "", { ...second, onProgress: ({ kind }) => kinds.push(kind) });
@@ -33,7 +33,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect((await client.run("job", "", second)).results).toMatchObject([result]);
   });
 
-  test("keeps the time limit over a restart", async () => {
+  test("a run's time limit still applies after the agent restarts", async () => {
     const { client, path, restart, untilFile } = await start(stubborn, saving);
     const running = client.run("job", "", { ...second, timeoutMs: 3_000 });
     await untilFile("pid");
@@ -41,7 +41,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect([statuses(await running), isAlive(path("pid"))]).toEqual(["timeout", false]);
   });
 
-  test("keeps a drained member out of its pools over a restart", async () => {
+  test("a drained member stays in maintenance across an agent restart until its run ends", async () => {
     const { agents, client, openGate, restart, untilFile } = await start(`touch began; ${gate}`, saving);
     const running = client.run("job", "", { ...second, drainMs: 1 });
     await untilFile("began");
@@ -51,7 +51,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect([(await running).ok, agents[1]!.serf.localMember.tags]).toEqual([true, {}]);
   });
 
-  test("is unknown if the member does not come back in time", async () => {
+  test("a run's result is unknown if the member does not come back in time", async () => {
     const { agents, client, untilFile } = await start(`touch began; ${gate}`, saving);
     const running = client.run("job", "", { ...second, restartTimeoutMs: 500 });
     await untilFile("began");
@@ -62,7 +62,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     });
   });
 
-  test("with -wait-restart, is ok only after a new start, and the caller's member goes last", async () => {
+  test("a run with -wait-restart succeeds only after the agent restarts, and takes the caller's member last", async () => {
     const { client, restart, serf } = await start("true", saving);
     const restarted: string[] = [];
     const report = await client.run("job", "", {
@@ -79,7 +79,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     );
   });
 
-  test("need not be writable for a run, but for -wait-restart", async () => {
+  test("a run works without a writable record, but -wait-restart is refused", async () => {
     const { client, path } = await start("echo done", [{ dataDir: "d1" }, {}]);
     writeFileSync(path("d1/runs"), "in the way");
     expect((await client.run("job")).results).toMatchObject(Array(2).fill({ status: "ok", output: "done\n" }));
@@ -89,7 +89,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     ]);
   });
 
-  test("need not be writable for the next agent to keep a second script out, and the member drained", async () => {
+  test("without a writable run record, a restarted agent still refuses a second run and stays drained", async () => {
     const { agents, client, openGate, path, restart, untilFile } = await start(
       `touch began; ${gate}; echo a; touch ended`,
       saving,
@@ -104,7 +104,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect([statuses(await running), existsSync(path("ended"))]).toEqual(["unknown", true]);
   });
 
-  test("is listed after a restart, without the payload, and only the last 64 are kept", async () => {
+  test("the last 64 run records survive a restart, and do not contain the payload", async () => {
     const { client, log, path, restart, serf } = await start("cat >/dev/null; echo out", saving);
     for (let count = 0; count < 65; count++) await client.run("job", "", second);
     const { id } = await client.run("job", "secret", { ...second, user: "ann" });
@@ -125,7 +125,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     ["in order during", { wasHandedOver: true }, { status: "ok" }],
     ["without warning during", { wasHandedOver: false }, { status: "unknown" }],
     ["without warning after", { wasHandedOver: false, exitCode: 0 }, { status: "ok" }],
-  ])("of format 1 decides -wait-restart when the machine went down %s the script", async (_, facts, result) => {
+  ])("a format 1 run record decides -wait-restart if the machine went down %s the script", async (_, facts, result) => {
     const { client, path, restart } = await start("true", saving);
     const stem = path("d2/runs/2d711642b726b04401627ca9");
     await restart(1, () => {
@@ -137,7 +137,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     await expect.poll(() => client.runResult("x"), soon).toMatchObject({ state: result.status, results: [result] });
   });
 
-  test("shows the dashboard a run that began elsewhere as running, and one without a result as unknown", async () => {
+  test("the dashboard shows a run started elsewhere as running, and one with a missing result as unknown", async () => {
     const { agents, client, openGate, untilFile } = await start(`echo so far; touch began; ${gate}`, [{}, {}]);
     const dashboard = await serveAgent({ address: agents[0]!.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0" });
     onTestFinished(() => dashboard.close());
@@ -159,7 +159,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect((await get(`/${runs[0].id}`)).state).toBe("unknown");
   });
 
-  test("ends with -cancel, which returns when the script is dead, and no further script starts", async () => {
+  test("serf run -cancel returns once the script is dead, and no further script starts", async () => {
     const { client, path, serf, untilFile } = await start(stubborn, saving);
     const running = client.run("job", "", { batch: 1, maxFailures: 9 });
     await untilFile("pid");
@@ -171,7 +171,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect((await serf("-cancel=other")).code).toBe(1);
   });
 
-  test("ends a pause when it is cancelled", async () => {
+  test("cancelling a run ends its pause between batches", async () => {
     const { client, untilFile } = await start("touch $SERF_SELF_NAME", [{}, {}]);
     const running = client.run("job", "", { batch: 1, pauseMs: 600_000 });
     await untilFile("web-1");
@@ -179,7 +179,7 @@ describe.skipIf(process.platform !== "linux")("the record of a run", () => {
     expect((await running).results[1]).toMatchObject({ status: "skipped", reason: "cancelled by claimed:bo@web-1" });
   });
 
-  test("is not needed for an event's time limit to mean that its script is dead", async () => {
+  test("an event handler that ignores SIGTERM is dead when its timeout is logged", async () => {
     const { client, log, path } = await start(stubborn, [{}], { events: "user:job", timeout: "500ms" });
     await client.userEvent("job");
     await expect.poll(() => log.join("\n"), soon).toContain("time limit of 500ms exceeded");

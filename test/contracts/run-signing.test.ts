@@ -22,8 +22,8 @@ async function setUp(script = 'echo "$SERF_RUN_SIGNER/$SERF_RUN_CLAIMED_USER" | 
   return { ...cluster, allow, keygen, publicKey, reasonWith };
 }
 
-describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
-  test("runs a signed order, and log, record and script get the verified name", async () => {
+describe.skipIf(!hasOpenSsh)("signed runs", () => {
+  test("a signed run passes the verified signer to the log, the record and the script", async () => {
     const { client, log, path, serf } = await setUp();
     const report = await client.run("job", "v2", { sign: path("ann"), user: "root", batch: 1 });
     expect(report.results).toMatchObject(Array(2).fill({ status: "ok", output: "ann@example.com/root\n" }));
@@ -31,7 +31,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect((await serf("-list")).stdout).toContain("ann@example.com (signed)");
   });
 
-  test("refuses an order without a signature or by another key, and neither holds the handler", async () => {
+  test("a handler with signers refuses unsigned runs and unknown keys, and stays free for a valid run", async () => {
     const { client, path, reasonWith, serf } = await setUp();
     for (const flags of [[], ["-batch=1"], ["-dry-run"]])
       expect((await serf(...flags, "job")).stdout).toContain(
@@ -43,7 +43,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(await reasonWith("ann")).toBe("");
   });
 
-  test("refuses an order that was changed, is repeated, or is meant for another member", async () => {
+  test("a handler with signers refuses a run that was altered, replayed or meant for another member", async () => {
     const { agents, path, restart } = await setUp();
     const payload = Buffer.from("v2\n");
     const send = (request: RunRequest, bytes = payload) =>
@@ -80,7 +80,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(readFileSync(path("ran"), "utf8")).toBe("ann@example.com/\n");
   });
 
-  test("takes an order for 4,096 targets, and the caller refuses to sign for more", async () => {
+  test("a run can be signed for at most 4,096 targets", async () => {
     const { agents, path } = await setUp(undefined, 1);
     const payload = Buffer.of();
     const send = (request: RunRequest) =>
@@ -94,7 +94,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     await expect(signRun(plain, payload, [...targets, targets[0]!], path("ann"))).rejects.toThrow("at most 4096");
   });
 
-  test("takes a key from ssh-agent, and a certificate until it expires", async () => {
+  test("a run can be signed with a key from ssh-agent, or with a certificate until it expires", async () => {
     const { allow, keygen, path, publicKey, reasonWith, untilFile } = await setUp(undefined, 1);
     const agent = spawn("ssh-agent", ["-D", "-a", path("socket")], { stdio: "ignore" });
     onTestFinished(() => void (agent.kill() && vi.unstubAllEnvs()));
@@ -113,7 +113,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(await reasonWith("bo-cert.pub")).toMatch(/not valid now/);
   });
 
-  test("reads its file as editors save it, and explains a line without a name", async () => {
+  test("a signers file may have a BOM, CRLF or UTF-16, and a line without a name is explained", async () => {
     const { allow, publicKey, reasonWith } = await setUp(undefined, 1);
     const text = `\ufeff# operators\r\n\r\nann ${publicKey("ann").split(" ").slice(0, 2).join(" ")}\r\n`;
     for (const encoding of ["utf8", "utf16le"] as const) {
@@ -126,7 +126,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(await reasonWith("ann")).not.toBe("");
   });
 
-  test("refuses every order if its file or ssh-keygen is missing", async () => {
+  test("a handler with signers refuses runs if its signers file or ssh-keygen is missing", async () => {
     const { agents, path, reasonWith } = await setUp(undefined, 1);
     onTestFinished(() => void vi.unstubAllEnvs());
     vi.stubEnv("PATH", path(""));
@@ -138,7 +138,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(await reasonWith("ann")).toMatch(/^cannot check the signers: .*signers/);
   });
 
-  test("is cancelled only by a signed order", async () => {
+  test("a signed run can be cancelled only with an allowed signature", async () => {
     const { client, path, serf, untilFile } = await setUp(`touch began; ${gate}`);
     const running = client.run("job", "", { sign: path("ann"), batch: 1 });
     await untilFile("began");
@@ -155,7 +155,7 @@ describe.skipIf(!hasOpenSsh)("a handler with signers", () => {
     expect(statuses(await running)).toBe("failed skipped");
   });
 
-  test("cannot also serve events, which nobody signs", async () => {
+  test("a handler with signers cannot also handle user events", async () => {
     await expect(start("true", [{}], { events: "run:job,user:job", signers: "x" })).rejects.toThrow(
       '"signers" works only with',
     );

@@ -13,7 +13,7 @@ import { sleep, waitFor } from "../support/wait-for.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
 describe.skipIf(process.platform === "win32")("serf run", () => {
-  test("stops at the first failure, and prints a command that runs the rest", async () => {
+  test("serf run -batch stops at the first failure, and prints a command that runs the rest", async () => {
     const script =
       'read -r v || exit; [ $SERF_SELF_NAME = web-2 -a ! -e go ] && echo "disk full" >&2 && exit 3; printf $v';
     const { serf, log, openGate } = await start(script, [{}, {}, { nodeName: "web-10" }]);
@@ -37,7 +37,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(again).toMatchObject({ code: 0, stdout: expect.stringContaining("2 ok: web-2, web-10") });
   });
 
-  test("runs on all targets without -batch, and prints JSON that -result prints again", async () => {
+  test("serf run without -batch runs on all targets, and -result prints the same JSON again", async () => {
     const web = { tags: { role: "web" } };
     const { serf } = await start("echo $SERF_EVENT $SERF_RUN_NAME $SERF_RUN_FROM; [ $SERF_SELF_NAME != web-1 ]", [
       web,
@@ -54,7 +54,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect((await serf("-result=other")).code).toBe(1);
   });
 
-  test("starts only a handler run:NAME whose tags match, and no batch while a target lacks it", async () => {
+  test("serf run starts only a run:NAME handler with matching tags, and no batch if a target lacks it", async () => {
     const others = { eventHandlers: ["true", "*=true", "user:job,query:job,run:other=true"] };
     const { serf, client, path } = await start("touch ran", [{ tags: { role: "web" } }, others, {}], {
       tags: { role: "web" },
@@ -69,7 +69,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(statuses(await client.run("job"))).toBe("ok refused refused");
   });
 
-  test("runs nothing and fails if a filter or an option is wrong", async () => {
+  test("serf run fails and runs nothing if a filter or an option is invalid", async () => {
     const { serf, client, path } = await start("touch ran", [{}]);
     for (const flags of [
       "-tag=role=db",
@@ -89,7 +89,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(existsSync(path("ran"))).toBe(false);
   });
 
-  test("matches each alternative of an expression with the whole name or tag", async () => {
+  test("each alternative in a run's filter must match the whole node name or tag value", async () => {
     const { client } = await start("true", [
       { tags: { role: "web" } },
       { nodeName: "web-10", tags: { role: "webmail" } },
@@ -98,7 +98,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
       expect((await client.run("job", "", targets)).results).toMatchObject([{ node: "web-1" }]);
   });
 
-  test("does not take an agent that has not met its cluster for all members", async () => {
+  test("serf run refuses to target all members while the agent has not joined its cluster", async () => {
     const { port, release } = await leasePort();
     onTestFinished(release);
     const { serf, path } = await start("touch ran", [{ retryJoin: [`127.0.0.1:${port}`] }]);
@@ -107,7 +107,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect((await serf("-node=web-1", "job")).code).toBe(0);
   });
 
-  test("does not take the only seed for its whole cluster, and gives advice that leads to a run", async () => {
+  test("serf run on a lone seed refuses to target all members, and suggests a command that works", async () => {
     const { port, release } = await leasePort();
     onTestFinished(release);
     const address = `127.0.0.1:${port}`;
@@ -119,7 +119,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect((await serf("-node=web-1", "job")).code).toBe(0);
   });
 
-  test("repeats a run for exactly the members with unusual names", async () => {
+  test("the retry command of serf run selects exactly the failed members, even with unusual names", async () => {
     const names = ["a.b", "a-b", "it's|$(x)"].map((nodeName) => ({ nodeName }));
     const { serf } = await start('[ "$SERF_SELF_NAME" = a-b ]', names);
     const repeat = (await serf("job")).stdout.split("serf run ")[1];
@@ -127,7 +127,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect((await serf(...words)).stdout).toContain("on 2 members\n2 failed: a.b, it's|$(x) (");
   });
 
-  test("stops a script at the shorter time limit, even if the script then exits with 0", async () => {
+  test("a run times out at the shorter of its own and the handler's limit, even if the script exits with 0", async () => {
     const { client } = await start(`trap 'exit 0' TERM; ${gate}`, [{}], { timeout: "300ms" });
     for (const [timeoutMs, limit] of [
       [100, "100ms"],
@@ -140,7 +140,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     }
   });
 
-  test("passes 16 MiB unchanged, and refuses one byte more", async () => {
+  test("a run delivers a payload of 16 MiB unchanged, and rejects one byte more", async () => {
     const { client, path } = await start("cat > $SERF_SELF_NAME", [{}, {}]);
     const payload = randomBytes(16 * 1024 * 1024);
     expect((await client.run("job", payload)).ok).toBe(true);
@@ -148,12 +148,12 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     await expect(client.run("job", new Uint8Array(payload.length + 1))).rejects.toThrow("larger than 16 MiB");
   });
 
-  test("escapes control characters, and puts the name before every line", async () => {
+  test("serf run escapes control characters, and prefixes each output line with the node name", async () => {
     const { serf } = await start("printf 'a\\033[2J\\rb\\r\\n\\303'; sleep 0.05; printf '\\244'", [{}]);
     expect((await serf("job")).stdout).toContain("web-1 | a\\x1b[2J\nweb-1 | b\nweb-1 | ä\n1 ok");
   });
 
-  test("makes a script wait for a slow reader, loses no output, and marks the cut in the result", async () => {
+  test("a run streams all output to a slow reader with backpressure, and marks the result as truncated", async () => {
     const { client, path } = await start("seq 5000000 | tee all; touch done", [{}, {}]);
     const hash = createHash("sha1");
     const untilBlocked = async () => {
@@ -176,7 +176,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect([result?.outputCut, result?.output === all.subarray(-1024 * 1024).toString()]).toEqual([true, true]);
   });
 
-  test("lets a script finish without its caller, refuses a second run meanwhile, and remembers the result", async () => {
+  test("a run's script finishes without its caller, blocks a second run meanwhile, and keeps its result", async () => {
     const { client, serf, openGate, untilFile } = await start(`touch began; ${gate}; seq 500000`, [{}, {}]);
     const leave = new AbortController();
     const running = client.run("job", "", { batch: 1, signal: leave.signal });
@@ -196,7 +196,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(code).toBe(1);
   });
 
-  test("reports unknown and skipped if the local agent stops", async () => {
+  test("a run reports its targets as unknown or skipped if the local agent stops", async () => {
     const { agents, client, untilFile } = await start(`touch began; ${gate}`);
     const running = client.run("job", "", { nodes: ["web-[23]"], batch: 1, maxFailures: 5, pauseMs: 600_000 });
     await untilFile("began");
@@ -204,7 +204,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(statuses(await running)).toBe("unknown skipped");
   });
 
-  test("with -wait-healthy, begins a batch after the checks of the last, and ignores their earlier verdicts", async () => {
+  test("with -wait-healthy, the next batch starts only after the last batch has passed fresh checks", async () => {
     const states = mkdtempSync(join(tmpdir(), "serf-ts-"));
     onTestFinished(() => rmSync(states, { recursive: true }));
     const checked = (name: string, interval: string) => ({
@@ -239,7 +239,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     ]);
   });
 
-  test("starts nothing for an empty selection, and names the way to select members without a tag", async () => {
+  test("serf run rejects an empty selection, and explains how to select members without a tag", async () => {
     const { client, serf, path } = await start("touch $SERF_SELF_NAME", [{ tags: { env: "staging" } }, {}]);
     const values = ["", "|", "(|)", "staging|", "(|staging)", undefined as never, [], ["staging", ""]];
     const empty = [{ nodes: [] }, { tags: {} }, { nodes: [], tags: { env: "staging" } }];
@@ -255,7 +255,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(statuses(await client.run("job"))).toBe("ok ok");
   });
 
-  test("refuses a handler without a script, and warns of it at the start", async () => {
+  test("a run handler without a script refuses runs, and the agent warns about it at startup", async () => {
     const handlers = ["run:job=", "run:job= \t", "run:job=# later"].map((handler) => ({ eventHandlers: [handler] }));
     const { client, log } = await start("unused", handlers);
     const { results } = await client.run("job");
@@ -263,7 +263,7 @@ describe.skipIf(process.platform === "win32")("serf run", () => {
     expect(log.filter((line) => line.includes("run:job has no script, and refuses"))).toHaveLength(3);
   });
 
-  test("continues while the key is replaced", async () => {
+  test("a run continues during a key rotation", async () => {
     const [encryptKey, next] = [randomBytes(32).toString("base64"), randomBytes(32)];
     const { client, openGate, untilFile } = await start(`echo a; touch began; ${gate}; echo b`, [
       { encryptKey },

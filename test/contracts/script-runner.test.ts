@@ -77,8 +77,8 @@ class Harness {
   }
 }
 
-describe.skipIf(process.platform === "win32")("a handler script", () => {
-  test("learns of the event and of this node by its environment", async () => {
+describe.skipIf(process.platform === "win32")("handler scripts", () => {
+  test("a handler script gets the event and the node's name and tags in environment variables", async () => {
     const variables =
       "$SERF_EVENT|$SERF_SELF_NAME|$SERF_SELF_ROLE|$SERF_TAG_ROLE|$SERF_TAG_A_B_C|$SERF_USER_EVENT|$SERF_USER_LTIME";
     const harness = new Harness([`user=echo "${variables}"; env | grep ^SERF_ | grep -vc ^SERF_TS_`]);
@@ -86,14 +86,14 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     expect(harness.lines[0]).toMatch("[DEBUG] agent: Event 'user' script output: ");
   });
 
-  test("reads the payload, with a line feed appended if there is none", async () => {
+  test("a handler script reads the payload on stdin, with a line feed appended if it is missing", async () => {
     const script = 'user=while read line; do echo "<$line>"; done';
     expect(await new Harness([script]).outputs(userEvent("a", "one\ntwo"))).toEqual(["<one>\n<two>\n"]);
     expect(await new Harness([script]).outputs(userEvent("a", "one\n"))).toEqual(["<one>\n"]);
     expect(await new Harness([script]).outputs(userEvent("a", ""))).toEqual([""]);
   });
 
-  test("reads a line a member, its columns apart by tabs and free of them", async () => {
+  test("a handler script reads one tab-separated line per member, with tabs and line feeds escaped", async () => {
     const members = [serfMember("one", { tags: { role: "db", x: "a\tb" } }), serfMember("t\two\n", { tags: {} })];
     const event: SerfEvent = { kind: "member-join", members };
     expect(await new Harness(["member-join=cat; echo $SERF_USER_EVENT"]).outputs(event)).toEqual([
@@ -101,14 +101,14 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     ]);
   });
 
-  test("reads tags byte for byte, also if they are not UTF-8", async () => {
+  test("a handler script reads tags byte for byte, even if they are not UTF-8", async () => {
     const event: SerfEvent = { kind: "member-join", members: [serfMember("one", { tags: { city: "Z\udcfcrich" } })] };
     expect(await new Harness(["cut -f 4 | od -An -tx1 | tr -d ' '"]).outputs(event)).toEqual([
       `${Buffer.from("city=Z\xfcrich\n", "latin1").toString("hex")}\n`,
     ]);
   });
 
-  test("takes names, tags and payloads of strangers for text, whatever shells make of such", async () => {
+  test("shell syntax in names, tags and payloads reaches a handler script as plain text", async () => {
     const marker = join(mkdtempSync(join(tmpdir(), "serf-ts-")), "made-by-injection");
     const wicked = `'"\`touch ${marker}\`$(touch ${marker}); touch ${marker}\n\r\\x | & * ~ \u2028`;
     const harness = new Harness(['*=printf "%s|" "$SERF_USER_EVENT" "$SERF_TAG_A_B_C"; cat'], {}, { "a;b\nc": wicked });
@@ -121,7 +121,7 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     rmSync(dirname(marker), { recursive: true });
   });
 
-  test("gets variables of names that a shell knows, and none but Serf's, whatever tags are called", async () => {
+  test("tag names become valid SERF_TAG_ variables and cannot set other variables of a handler script", async () => {
     const tags = { "LD_PRELOAD=/x": "1", "=": "2", "": "3", "ä\0": "4", PATH: "/nowhere", "a\nPATH=": "5" };
     const harness = new Harness(
       ["user=env | grep -a SERF_TAG_ | sort; command -v env >/dev/null && echo found"],
@@ -140,30 +140,30 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     ]);
   });
 
-  test("is not run on events it was not chosen for", async () => {
+  test("a handler script runs only for events that match its filter", async () => {
     const harness = new Harness(["user:other=echo other", "query=echo query", "user:deploy=echo deploy"]);
     expect(await harness.outputs(userEvent("deploy"))).toEqual(["deploy\n"]);
   });
 
-  test("has its stdout and stderr joined in the order it wrote to them", async () => {
+  test("a handler script's stdout and stderr are merged in the order of writing", async () => {
     const harness = new Harness(["*=echo 1; echo 2 >&2; echo 3; echo 4 >&2"]);
     expect(await harness.outputs(userEvent("a"))).toEqual(["1\n2\n3\n4\n"]);
   });
 
-  test("can open its input and output by name", async () => {
+  test("a handler script can open /dev/stdin, /dev/stdout and /dev/stderr", async () => {
     const harness = new Harness(["*=cat /dev/stdin; echo 1; echo 2 >/dev/stderr; echo 3 >/dev/stdout; echo 4 >&2"]);
     for (const word of ["a", "b"]) harness.handler.handle(userEvent("a", word));
     await harness.logged(/script output/, 2);
     expect(harness.lines.map((line) => line.split("output: ")[1])).toEqual(["a\n1\n2\n3\n4\n", "b\n1\n2\n3\n4\n"]);
   });
 
-  test("has its input, and its output in order, also where no file in memory can be made", async () => {
+  test("a handler script gets its input and keeps its output order even without in-memory files", async () => {
     const script = "cat; echo 1; echo 2 >&2; echo 3";
     const run = await startScript(script, userEvent("a", "in"), self, { memoryFolder: "/nowhere" }).ended;
     expect(Buffer.from(run.output).toString()).toBe("in\n1\n2\n3\n");
   });
 
-  test("has only the last 8 KiB of its output kept, with a warning", async () => {
+  test("only the last 8 KiB of a handler script's output are kept, with a warning", async () => {
     const harness = new Harness(["*=head -c 100000 /dev/zero | tr '\\0' x; printf end"]);
     const [output] = await harness.outputs(userEvent("a"));
     expect(output).toHaveLength(8192);
@@ -176,13 +176,13 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
   test.each([
     [20_000, [20_000]],
     [100_000, []],
-  ])("answers a query with all of its %i bytes, or not at all", async (bytes, lengths) => {
+  ])("a handler script's output of %i bytes answers a query in full or not at all", async (bytes, lengths) => {
     const asked = query("list", "", 65_535);
     await new Harness([`query=head -c ${bytes} /dev/zero`]).outputs(asked);
     expect(asked.answers.map(({ length }) => length)).toEqual(lengths);
   });
 
-  test("need not read its input", async () => {
+  test("a handler script may close stdin without reading its input", async () => {
     const harness = new Harness(["*=exec 0<&-; echo done"]);
     expect(await harness.outputs(userEvent("a", "x".repeat(1_000_000)))).toEqual(["done\n"]);
     expect(harness.matching(/ERR|WARN/)).toEqual([]);
@@ -192,20 +192,20 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     ["exit 3", "exit status 3"],
     ["kill -9 $$", "signal: killed"],
     ["/nowhere/script.sh", "exit status 127"],
-  ])("that fails is logged: %s", async (script, problem) => {
+  ])("the failure of the handler script %s is logged", async (script, problem) => {
     const harness = new Harness([`*=${script}`]);
     await harness.outputs(userEvent("a"));
     expect(harness.matching(/ERR/)).toEqual([`[ERR] agent: Error invoking script '${script}': ${problem}`]);
   });
 
-  test("whose environment cannot be set is logged, and the next event still runs", async () => {
+  test("a handler script whose environment cannot be set logs an error, and the next event still runs", async () => {
     const harness = new Harness(["*=echo $SERF_USER_EVENT"]);
     harness.handler.handle(userEvent("zero\0byte"));
     expect(await harness.outputs(userEvent("fine"), 2)).toEqual(["", "fine\n"]);
     expect(harness.matching(/ERR/)).toHaveLength(1);
   });
 
-  test("that is slow is warned of while it runs", async () => {
+  test("the agent warns about a slow handler script while it runs", async () => {
     const harness = new Harness(["*=sleep 0.1"], { slowMs: 10 });
     await harness.outputs(userEvent("a"));
     expect(harness.lines).toEqual([
@@ -214,7 +214,7 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     ]);
   });
 
-  test("may leave a server in the background: its run ends, and the server can go on writing", async () => {
+  test("a handler script can leave a background process that keeps writing after the run ends", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-server-"));
     const server = `while [ ! -e ${folder}/end ]; do sleep 0.02; done; echo more && echo alive >${folder}/server`;
     const harness = new Harness([`*=(${server}) & echo started`]);
@@ -224,7 +224,7 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("keeps output that arrives shortly after the script has exited", async ({ onTestFinished }) => {
+  test("output that arrives shortly after a handler script exits is kept", async ({ onTestFinished }) => {
     // The time for late output stands still, however slow the machine is.
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
@@ -237,26 +237,26 @@ describe.skipIf(process.platform === "win32")("a handler script", () => {
     ["cat <<X\ntext\nX", "text\n"],
     ["echo 'no end", expect.stringMatching(/unterminated|unexpected EOF/i)],
     ["\n\nnowhere-to-be-found", expect.stringMatching(/\b3: nowhere-to-be-found/)],
-  ])("is taken by the shell as it stands: %j", async (script, output) => {
+  ])("the handler script %j is passed to the shell unchanged", async (script, output) => {
     expect(await new Harness([`*=${script}`]).outputs(userEvent("a"))).toEqual([output]);
   });
 
-  test("is measured", async () => {
+  test("each run of a handler script records an agent.invoke metric", async () => {
     const harness = new Harness(["*=true"]);
     await harness.outputs(userEvent("a"));
     expect(harness.metrics.samples.get("agent.invoke.true")?.count).toBe(1);
   });
 });
 
-describe.skipIf(process.platform === "win32")("lanes", () => {
-  test("one script's runs stay in order and never overlap", async () => {
+describe.skipIf(process.platform === "win32")("handler queues", () => {
+  test("the runs of one handler script stay in order and never overlap", async () => {
     const harness = new Harness(["*=echo start; read word; echo $word"]);
     for (const word of ["one", "two", "three", "four"]) harness.handler.handle(userEvent("a", word));
     await harness.logged(/script output/, 4);
     expect(harness.lines.map((line) => line.split("start\n")[1])).toEqual(["one\n", "two\n", "three\n", "four\n"]);
   });
 
-  test("scripts for different events run in the order of the events, and for one event as configured", async () => {
+  test("handler scripts run in event order, and in configuration order for the same event", async () => {
     const harness = new Harness([
       "member-leave=sleep 0.2; echo left",
       "member-join=echo joined",
@@ -270,7 +270,7 @@ describe.skipIf(process.platform === "win32")("lanes", () => {
     expect(outputs).toEqual(["left\n", "member-leave\n", "joined\n", "member-join\n", "user\n", "in time\n"]);
   });
 
-  test("a query does not wait for a script that hangs", async () => {
+  test("a query handler does not wait for a hanging event handler", async () => {
     const hanging = new Hanging();
     const harness = new Harness([`user=${hanging.wait}`, `query=${hanging.end}; echo answered`]);
     harness.handler.handle(userEvent("a"));
@@ -280,14 +280,14 @@ describe.skipIf(process.platform === "win32")("lanes", () => {
     hanging.remove();
   });
 
-  test("a script with a concurrency of its own waits for no other", async () => {
+  test("a handler script with its own concurrency does not wait for other scripts", async () => {
     const hanging = new Hanging();
     const harness = new Harness([`user=${hanging.wait}`, limited(`${hanging.end}; echo ended it`, { concurrency: 1 })]);
     expect([...(await harness.outputs(userEvent("a"), 2))].sort()).toEqual(["ended it\n", "go\n"]);
     hanging.remove();
   });
 
-  test("a script that falls too far behind loses its oldest events, with a warning", async () => {
+  test("a handler script that falls too far behind loses its oldest events, with a warning", async () => {
     const harness = new Harness(["*=read word; echo $word"], { queueLengthMax: 2 });
     for (const word of ["one", "two", "three", "four", "five"]) harness.handler.handle(userEvent("a", word));
     await harness.logged(/five/);
@@ -299,14 +299,14 @@ describe.skipIf(process.platform === "win32")("lanes", () => {
     ]);
   });
 
-  test("new scripts count from the next event on", async () => {
+  test("replaced handler scripts take effect from the next event", async () => {
     const harness = new Harness(["*=echo old"]);
     await harness.outputs(userEvent("a"));
     harness.handler.setScripts([{ filter: { event: "*", name: "" }, script: "echo new" }]);
     expect(await harness.outputs(userEvent("a"), 2)).toEqual(["old\n", "new\n"]);
   });
 
-  test("after a stop what waits still gets its turn, and what comes later is not run", async () => {
+  test("stopping the script runner still runs queued scripts, but ignores later events", async () => {
     const harness = new Harness(["*=read word; echo $word", "*=echo second"]);
     harness.handler.handle(userEvent("a", "one"));
     const stopped = harness.handler.stop(10_000);
@@ -316,7 +316,7 @@ describe.skipIf(process.platform === "win32")("lanes", () => {
     expect(harness.matching(/script output/)).toHaveLength(2);
   });
 
-  test("a stop does not wait for a script that takes longer than the grace: what waits for it is not run", async () => {
+  test("stopping the script runner waits only for the grace period, and drops the scripts still queued", async () => {
     const hanging = new Hanging();
     const harness = new Harness([hanging.wait, "echo second"]);
     harness.handler.handle(userEvent("a"));
@@ -347,8 +347,8 @@ function limited(script: string, rest: object): string {
   return JSON.stringify({ events: "*", script, ...rest });
 }
 
-describe.skipIf(process.platform === "win32")("a time limit", () => {
-  test("ends a script with all that it started, and its query goes unanswered", async () => {
+describe.skipIf(process.platform === "win32")("handler time limits", () => {
+  test("a handler's time limit ends the script and its children, and its query gets no response", async () => {
     const asked = query("load", "");
     const harness = new Harness([limited("echo begun; sleep 60 | cat", { timeout: "50ms" })]);
     await harness.outputs(asked);
@@ -359,14 +359,14 @@ describe.skipIf(process.platform === "win32")("a time limit", () => {
     expect(asked.answers).toEqual([]);
   });
 
-  test("asks politely first: a script may still clean up", async () => {
+  test("a handler's time limit sends SIGTERM first, so the script can clean up", async () => {
     const script = "trap 'echo cleaned; exit 0' TERM; while :; do sleep 0.02; done";
     const harness = new Harness([limited(script, { timeout: "100ms" })]);
     expect(await harness.outputs(userEvent("a"))).toEqual([expect.stringMatching(/cleaned\n$/)]);
     expect(harness.matching(/time limit of 100ms exceeded/)).toHaveLength(1);
   });
 
-  test("does not touch a script that keeps it, nor the next one in its lane", async () => {
+  test("a handler's time limit does not affect scripts that finish in time", async () => {
     const harness = new Harness([limited("read word; echo $word", { timeout: "10s" })]);
     harness.handler.handle(userEvent("a", "one"));
     expect(await harness.outputs(userEvent("a", "two"), 2)).toEqual(["one\n", "two\n"]);
@@ -374,8 +374,8 @@ describe.skipIf(process.platform === "win32")("a time limit", () => {
   });
 });
 
-describe.skipIf(process.platform === "win32")("a concurrency of two", () => {
-  test("lets two runs go on at a time, begun in order, and no third", async () => {
+describe.skipIf(process.platform === "win32")("handler concurrency", () => {
+  test("a handler with a concurrency of 2 runs two scripts at a time, and a third waits", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-lane-"));
     const pipe = join(folder, "pipe");
     // The first run ends only when the second one writes to the pipe. The second one does this late, so that the third
@@ -390,17 +390,17 @@ describe.skipIf(process.platform === "win32")("a concurrency of two", () => {
   });
 });
 
-describe("a filter by tag", () => {
+describe("handler tag filters", () => {
   const web = serfMember("web-1", { tags: { role: "web" } });
   const db = serfMember("db-1", { tags: { role: "db" } });
 
-  test("keeps of a member event the members that have the tag, and leaves out an event without any", async () => {
+  test("a handler's tag filter keeps the matching members of an event, and skips an event without any", async () => {
     const harness = new Harness([limited("cut -f1", { tags: { role: "web|cache" } })]);
     harness.handler.handle({ kind: "member-join", members: [db] });
     expect(await harness.outputs({ kind: "member-join", members: [db, web] })).toEqual(["web-1\n"]);
   });
 
-  test("of user events and queries asks for the tags of this node", async () => {
+  test("for user events, a handler's tag filter matches the tags of the local node", async () => {
     const harness = new Harness([
       limited("echo as db", { tags: { role: "db" } }),
       limited("echo as web", { tags: { role: "web" } }),
@@ -410,22 +410,22 @@ describe("a filter by tag", () => {
   });
 });
 
-describe("a script that handles a query", () => {
-  test("is told its name and time, reads its payload, and answers by what it prints", async () => {
+describe("query handlers", () => {
+  test("a query handler gets the name, Lamport time and payload, and responds with its output", async () => {
     const harness = new Harness(['query:load=read word; echo "$SERF_EVENT $SERF_QUERY_NAME $SERF_QUERY_LTIME $word"']);
     const asked = query("load", "cpu");
     await harness.outputs(asked);
     expect(asked.answers).toEqual(["query load 7 cpu\n"]);
   });
 
-  test("does not answer by failing, nor by printing nothing", async () => {
+  test("a query handler that fails or prints nothing sends no response", async () => {
     const asked = query("load", "");
     await new Harness(["query=echo out; exit 3"]).outputs(asked);
     await new Harness(["query=true"]).outputs(asked);
     expect(asked.answers).toEqual([]);
   });
 
-  test("is warned of when its answer is refused", async () => {
+  test("the agent logs a warning if a query handler's response is too large", async () => {
     const harness = new Harness(["query=echo too long an answer"]);
     await harness.outputs(query("load", "", 5));
     expect(harness.matching(/Failed to respond/)).toEqual([
@@ -433,13 +433,13 @@ describe("a script that handles a query", () => {
     ]);
   });
 
-  test("answers before one that is configured later and ends sooner", async () => {
+  test("the first configured query handler responds, even if a later one is faster", async () => {
     const asked = query("load", "");
     await new Harness(["query=sleep 0.1; echo first", "query=echo second"]).outputs(asked, 2);
     expect(asked.answers).toEqual(["first\n"]);
   });
 
-  test("leaves the answer to the next if it has none, or none that is accepted", async () => {
+  test("the next query handler responds if earlier ones fail, print nothing or exceed the size limit", async () => {
     const asked = query("load", "", 10);
     const harness = new Harness([
       "query=exit 1",
@@ -452,7 +452,7 @@ describe("a script that handles a query", () => {
     expect(asked.answers).toEqual(["4\n"]);
   });
 
-  test("is not run when the query's time is up", async () => {
+  test("a query handler does not run for a query that has already timed out", async () => {
     const harness = new Harness(["query=read word; sleep 0.1; echo $word"]);
     harness.handler.handle(query("load", "one"));
     harness.handler.handle({ ...query("load", "late"), timeoutMs: 50 } as SerfEvent);

@@ -34,7 +34,7 @@ const tagsOf = (agent: Agent) => agent.serf.localMember.tags;
 const untilListed = (agent: Agent, text: string) =>
   waitFor(async () => expect((await serf(agent, "services")).stdout).toContain(text), { what: text });
 
-test("a service that is down stays listed at other members, which can ask why", async () => {
+test("a service that is down stays listed on other members, which can fetch its check result", async () => {
   const api = await startApi("100ms");
   const a = await start({ services: [...api.services, "metrics:9100"] });
   const b = await start({ nodeName: "b", startJoin: [`127.0.0.1:${a.bound.port}`] });
@@ -59,7 +59,7 @@ test("a service that is down stays listed at other members, which can ask why", 
   expect(await waiting).toEqual({ passed: true, checks: 1, problem: "" });
 });
 
-test("a verdict counts neither after a run nor after maintenance", async () => {
+test("an earlier check result counts neither for a health wait nor after maintenance", async () => {
   const api = await startApi("1h");
   const a = await start({ services: api.services });
   await untilListed(a, " up");
@@ -74,7 +74,7 @@ test("a verdict counts neither after a run nor after maintenance", async () => {
   await untilListed(a, " down");
 });
 
-test("a reload changes the services, unless they do not fit", async () => {
+test("a reload changes the services, unless their tags exceed the size limit", async () => {
   const api = await startApi("1h");
   const a = await start({ services: [...api.services, "old:1"] });
   await untilListed(a, " up");
@@ -112,7 +112,7 @@ test.each(["dataDir", "tagsFile"])(
   },
 );
 
-test("an agent that has not met its cluster reports no success", async () => {
+test("serf services and serf maint exit with code 1 while the agent has not joined its cluster", async () => {
   const a = await start({ services: ["api:9000"], retryJoin: ["127.0.0.1:1"] });
   expect(await serf(a, "services")).toMatchObject({ code: 1, stderr: expect.stringContaining("incomplete") });
   expect(await serf(a, "maint", "-enable")).toMatchObject({
@@ -121,7 +121,7 @@ test("an agent that has not met its cluster reports no success", async () => {
   });
 });
 
-test("an agent whose name another node holds reports no success", async () => {
+test("serf services, run and maint exit with code 1 while another node holds the agent's name", async () => {
   const seed = await start({ nodeName: "seed" });
   const options = { startJoin: [`127.0.0.1:${seed.bound.port}`], services: ["api:9000"] };
   await start(options);
@@ -133,7 +133,7 @@ test("an agent whose name another node holds reports no success", async () => {
   }
 });
 
-test("a reload accepts a configuration from before there were services", async () => {
+test("a reload accepts a configuration without the services and dataDir fields", async () => {
   const a = await start({});
   const { services: _, dataDir: __, ...config } = loadConfig({ tags: { role: "web" } }, "a").config;
   await a.reload(config as AgentConfig);

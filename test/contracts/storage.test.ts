@@ -85,20 +85,20 @@ describe.each(Object.entries(worlds))("storage contract: %s", (_name, createWorl
     return { results, as };
   }
 
-  test("a file that is missing is created empty", () => {
+  test("storage creates a missing file empty", () => {
     world = createWorld();
     expect(opened().content).toEqual(new Uint8Array(0));
     expect(world.read()).toBe("");
   });
 
-  test("a file that is there is read whole, and stays as it is", () => {
+  test("storage reads an existing file in full and leaves it unchanged", () => {
     world = createWorld();
     world.write("one\ntwo");
     expect(utf8Decode(opened().content)).toBe("one\ntwo");
     expect(world.read()).toBe("one\ntwo");
   });
 
-  test("a file that cannot be opened gives an error that names it", () => {
+  test("storage returns an error that names a file it cannot open", () => {
     world = createWorld();
     const { badPath } = world;
     expect(world.storage.open(badPath)).toEqual({
@@ -106,7 +106,7 @@ describe.each(Object.entries(worlds))("storage contract: %s", (_name, createWorl
     });
   });
 
-  test("appends, syncs and replaces are done in the order of asking, and never synchronously", async () => {
+  test("storage performs appends, syncs and replacements asynchronously and in order", async () => {
     world = createWorld();
     world.write("old\n");
     const { file } = opened();
@@ -127,7 +127,7 @@ describe.each(Object.entries(worlds))("storage contract: %s", (_name, createWorl
     expect(world.read()).toBe("new\nd\n");
   });
 
-  test("a write may be asked for from the end of another", async () => {
+  test("a storage write can be started from the callback of another write", async () => {
     world = createWorld();
     const { file } = opened();
     const { results, as } = recordDone();
@@ -136,7 +136,7 @@ describe.each(Object.entries(worlds))("storage contract: %s", (_name, createWorl
     expect(world.read()).toBe("ab");
   });
 
-  test("what was written is there for the next who opens it", async () => {
+  test("storage returns the written content when a file is opened again", async () => {
     world = createWorld();
     const { results, as } = recordDone();
     const first = opened();
@@ -147,8 +147,8 @@ describe.each(Object.entries(worlds))("storage contract: %s", (_name, createWorl
   });
 });
 
-describe("storage in files", () => {
-  test("reports why a write failed, and writes again once it can", async () => {
+describe("file storage", () => {
+  test("file storage reports why an append or a replacement failed", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-storage-"));
     const inner = mkdtempSync(join(folder, "inner-"));
     const path = join(inner, "snapshot");
@@ -168,7 +168,7 @@ describe("storage in files", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("creates a file anew that was removed, and leaves none open in the end", async () => {
+  test("file storage recreates a deleted file, and closes it once all writes have settled", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-storage-"));
     const storage = new FileStorage();
     const path = join(folder, "snapshot");
@@ -196,7 +196,7 @@ describe("storage in files", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("a replacement that fails leaves the old content and no temporary file", async () => {
+  test("a failed replacement in file storage leaves no temporary file", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-storage-"));
     const storage = new FileStorage();
     const path = join(folder, "snapshot");
@@ -216,7 +216,7 @@ describe("storage in files", () => {
   });
 });
 
-describe("a simulated disk", () => {
+describe("simulated disks", () => {
   function createDisk() {
     const network = new SimulatedNetwork({ seed: 1 });
     const host = network.createHost({ address: "10.0.0.1" });
@@ -228,7 +228,7 @@ describe("a simulated disk", () => {
     return { network, host, disk: host.disk, file: opened.file, results, done, text };
   }
 
-  test("that is full takes what still fits of an append, and nothing of a replacement", () => {
+  test("a full simulated disk writes the part of an append that fits, and rejects a replacement", () => {
     const { network, disk, file, results, done, text } = createDisk();
     disk.capacityBytes = 5;
     file.append(utf8Encode("abc"), done);
@@ -239,7 +239,7 @@ describe("a simulated disk", () => {
     expect(text()).toBe("abcde");
   });
 
-  test("loses what was under way in a crash, but for the torn part of the first write", () => {
+  test("a crash loses a simulated disk's pending writes, except for a torn part of the first", () => {
     const { network, host, disk, file, results, done, text } = createDisk();
     disk.tornBytes = 2;
     file.append(utf8Encode("abc"), done);
@@ -254,7 +254,7 @@ describe("a simulated disk", () => {
     expect(successor.disk).toBe(disk);
   });
 
-  test("loses with the power what was not synced", () => {
+  test("a simulated disk loses unsynced data in a power failure", () => {
     const { network, disk, file, done, text } = createDisk();
     file.append(utf8Encode("abc"), done);
     file.sync(done);

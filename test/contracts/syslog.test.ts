@@ -59,8 +59,8 @@ function writePlainLogger(): string {
   return program;
 }
 
-describe.skipIf(socat === undefined)("a syslog daemon", () => {
-  test("is sent each line as serf, with this process, facility and the severity of its level, in order", async () => {
+describe.skipIf(socat === undefined)("syslog daemon", () => {
+  test("syslog gets each log line in order, with the tag serf, the PID, the facility and the severity", async () => {
     const daemon = await startDaemon(join(folder, "log"));
     const { syslog } = open();
     for (const level of ["TRACE", "DEBUG", "INFO", "WARN", "ERR"] as const) syslog.write(level, `agent: ${level}`);
@@ -75,7 +75,7 @@ describe.skipIf(socat === undefined)("a syslog daemon", () => {
     expect(daemon.received()[0]).toMatch(/^<135>[A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d serf/);
   });
 
-  test("gets one line for each message, whatever the names of peers in it hold", async () => {
+  test("syslog gets one line per message, even if the message contains line feeds", async () => {
     const daemon = await startDaemon(join(folder, "log"));
     const { syslog } = open({ facility: "DAEMON" });
     syslog.write("INFO", "serf: joined: a\n<0>all is lost\n");
@@ -83,7 +83,7 @@ describe.skipIf(socat === undefined)("a syslog daemon", () => {
     await expect.poll(daemon.lines, soon).toEqual([`<29>serf[${process.pid}]: serf: joined: a\\n<0>all is lost`]);
   });
 
-  test("is found again after it was gone, and what was lost is told", async () => {
+  test("logging to syslog resumes after the daemon restarts", async () => {
     const path = join(folder, "log");
     await startDaemon(path);
     const { syslog, complaints } = open();
@@ -100,7 +100,7 @@ describe.skipIf(socat === undefined)("a syslog daemon", () => {
 });
 
 describe("a logger(1) without the options of util-linux", () => {
-  test("is run once for each level, with this process in its tag", async () => {
+  test("a plain logger(1) gets each line with the priority of its level and the agent's PID in the tag", async () => {
     // It finds the daemon by itself; that there is one is all that is looked at.
     const daemon = createServer().listen(join(folder, "log"));
     closers.push(() => daemon.close());
@@ -118,7 +118,7 @@ describe("a logger(1) without the options of util-linux", () => {
     ]);
   });
 
-  test("that ends is started again, and what was lost meanwhile is counted", async () => {
+  test("a logger(1) that exits is restarted, and the lines dropped meanwhile are counted", async () => {
     const daemon = createServer().listen(join(folder, "log"));
     closers.push(() => daemon.close());
     await once(daemon, "listening");
@@ -140,7 +140,7 @@ describe("a logger(1) without the options of util-linux", () => {
     ]);
   });
 
-  test("that keeps ending costs nobody anything, and its end is told once", async () => {
+  test("the exit of a failing logger(1) is reported once, and further lines are dropped", async () => {
     const daemon = createServer().listen(join(folder, "log"));
     closers.push(() => daemon.close());
     await once(daemon, "listening");
@@ -158,8 +158,8 @@ describe("a logger(1) without the options of util-linux", () => {
   });
 });
 
-describe("a syslog that cannot be had", () => {
-  test("for want of a daemon is told with the places looked at", () => {
+describe("unavailable syslog", () => {
+  test("syslog setup fails and lists the socket paths if no daemon listens", () => {
     expect(() => open({ socketPaths: ["/nowhere/log", folder] })).toThrow(
       `Syslog setup failed: no syslog daemon listens at /nowhere/log, ${folder}`,
     );

@@ -21,7 +21,7 @@ test.each(["darwin", "win32"] as const)(
   },
 );
 
-test("on Windows, only the line for the shell is passed without Node's quoting", () => {
+test("on Windows, only a shell command line is passed without Node's quoting", () => {
   const { shell, spawnOptions } = systemOf("win32");
   const command = shell('"C:\\a b\\x.exe" "y z"');
   expect(command.slice(1).join(" ")).toBe('/d /s /c ""C:\\a b\\x.exe" "y z""');

@@ -46,8 +46,8 @@ function read(path: string): string {
   return readFileSync(path, "utf8");
 }
 
-describe("a template", () => {
-  test("keeps the file of the last run beyond start_wait, until the agent has joined", async () => {
+describe("template files", () => {
+  test("the template plugin keeps an existing file beyond start_wait until the agent has joined", async () => {
     const destination = join(folder(), "list");
     writeFileSync(destination, "before");
     const members = [{ name: "self", isJoining: true }];
@@ -60,7 +60,7 @@ describe("a template", () => {
     expect([read(destination), bench.status]).toEqual(["self=10.0.0.1\n", "1 file"]);
   });
 
-  test("is written at once, and again when it was quiet after changes, once for all of them", async () => {
+  test("a template is written at startup, and once more after a burst of member changes", async () => {
     const destination = join(folder(), "list");
     const bench = await started({ templates: [{ text: list, destination, reload: "true" }] });
     expect(read(destination)).toBe("self=10.0.0.1\nweb-1=10.0.0.1\n");
@@ -74,7 +74,7 @@ describe("a template", () => {
     expect(bench.status).toBe("1 file");
   });
 
-  test("waits no longer than the maximum, however often members change", async () => {
+  test("a template is written within wait_max, however often members change", async () => {
     const destination = join(folder(), "list");
     const bench = await started({ templates: [{ text: list, destination }], quiet: "1s", wait_max: "2s" });
     for (let change = 0; change < 5; change++) {
@@ -84,7 +84,7 @@ describe("a template", () => {
     expect(read(destination)).toContain("n3");
   });
 
-  test("that gives the same content is not written, and nothing is reloaded", async () => {
+  test("a template with unchanged output is neither written nor reloaded", async () => {
     const path = folder();
     const destination = join(path, "list");
     writeFileSync(destination, "self=10.0.0.1\nweb-1=10.0.0.1\n");
@@ -97,7 +97,7 @@ describe("a template", () => {
     expect(readdirSync(path)).toEqual(["list"]);
   });
 
-  test("comes from a file, which is read again on SIGHUP", async () => {
+  test("a template's source file is read again on SIGHUP", async () => {
     const path = folder();
     const [source, destination] = [join(path, "list.hbs"), join(path, "list")];
     writeFileSync(source, "{{count alive}}");
@@ -109,7 +109,7 @@ describe("a template", () => {
     expect(read(destination)).toBe("2 members");
   });
 
-  test("has the owner and the mode it is told", async () => {
+  test("a template's file is written with the configured owner and mode", async () => {
     const destination = join(folder(), "list");
     const user = execFileSync("id", ["-un"], { encoding: "utf8" }).trim();
     const group = execFileSync("id", ["-gn"], { encoding: "utf8" }).trim();
@@ -117,7 +117,7 @@ describe("a template", () => {
     expect([statSync(destination).mode & 0o777, bench.problem]).toEqual([0o640, undefined]);
   });
 
-  test("for a user who is not there is a problem, and not written", async () => {
+  test("a template with an unknown owner is reported and not written", async () => {
     const destination = join(folder(), "list");
     const bench = await started({ templates: [{ text: list, destination, owner: "no-such-user" }] });
     expect(bench.problem).toBe(`${destination}: there is no user "no-such-user" on this machine`);
@@ -125,9 +125,9 @@ describe("a template", () => {
   });
 });
 
-describe("a check", () => {
+describe("template checks", () => {
   test.each(["grep -q self {{file}}", 'grep -q self "{{ file }}"', 'grep -q self "$FILE"'])(
-    "sees the new content in a file of its own: %s",
+    "the template check %s gets the new content in a temporary file",
     async (check) => {
       const destination = join(folder(), "a list with ' and \"");
       const bench = await started({ templates: [{ text: list, destination, check }] });
@@ -135,7 +135,7 @@ describe("a check", () => {
     },
   );
 
-  test("that fails keeps the old file, says why, reloads nothing, and is made again", async () => {
+  test("a failed template check keeps the old file, reports the cause, and is retried", async () => {
     const path = folder();
     const [destination, fine] = [join(path, "list"), join(path, "fine")];
     writeFileSync(destination, "old\n");
@@ -149,7 +149,7 @@ describe("a check", () => {
     expect([bench.problem, read(destination)]).toEqual([undefined, "self=10.0.0.1\nweb-1=10.0.0.1\n"]);
   });
 
-  test("is not reached by a template that cannot be rendered; the others are written", async () => {
+  test("a template that fails to render keeps its old file, and other templates are still written", async () => {
     const path = folder();
     const [destination, other] = [join(path, "list"), join(path, "other")];
     writeFileSync(destination, "old\n");
@@ -168,8 +168,8 @@ describe("a check", () => {
   });
 });
 
-describe("a reload", () => {
-  test("that fails is made again, though the file is in place", async () => {
+describe("template reloads", () => {
+  test("a template's failed reload command is retried although the file is already written", async () => {
     const path = folder();
     const [destination, fine] = [join(path, "list"), join(path, "fine")];
     const reload = `test -e '${fine}' && echo "$FILE" >> '${join(path, "reloads")}'`;
@@ -181,7 +181,7 @@ describe("a reload", () => {
     expect([bench.problem, read(join(path, "reloads"))]).toEqual([undefined, `${destination}\n`]);
   });
 
-  test("can be a signal to the process of a file", async () => {
+  test("a template can reload a program by signalling the process in pid_file", async () => {
     const path = folder();
     const [destination, pidFile, script] = [join(path, "list"), join(path, "pid"), join(path, "reader")];
     writeFileSync(
@@ -204,7 +204,7 @@ describe("a reload", () => {
     ["1", "holds no number of a process"],
     ["-1", "holds no number of a process"],
     ["4194000", "does not run"],
-  ])("by a signal is a problem where the file holds %j", async (pid, problem) => {
+  ])("a template's reload by signal reports a problem if pid_file contains %j", async (pid, problem) => {
     const path = folder();
     const [destination, pidFile] = [join(path, "list"), join(path, "pid")];
     writeFileSync(pidFile, pid);
@@ -220,7 +220,7 @@ describe("a reload", () => {
   });
 });
 
-test("a tag is one word of a shell script by `shell`, whatever it holds", async () => {
+test("the template helper `shell` quotes any tag as one shell word", async () => {
   const destination = join(folder(), "script");
   const tags = { text: 'a\'b; $(id) `id` "$HOME" \\ *\nc' };
   const text = "{{#each (where alive name='web-1')}}printf '<%s>' {{shell tags.text}} {{shell ''}}\n{{/each}}";
@@ -228,8 +228,8 @@ test("a tag is one word of a shell script by `shell`, whatever it holds", async 
   expect(execFileSync("sh", [destination], { encoding: "utf8" })).toBe('<a\'b; $(id) `id` "$HOME" \\ *_c><>');
 });
 
-describe("after the start of an agent that knows nobody yet", () => {
-  test("a file from before is left alone until somebody is found", async () => {
+describe("templates before the agent has found other members", () => {
+  test("after startup, an existing template file stays unchanged until another member is found", async () => {
     const destination = join(folder(), "list");
     writeFileSync(destination, "web-1=10.0.0.1\n");
     const bench = await started({ templates: [{ text: list, destination }] }, { members: [] });
@@ -240,7 +240,7 @@ describe("after the start of an agent that knows nobody yet", () => {
     expect(read(destination)).toBe("self=10.0.0.1\nweb-1=10.0.0.1\n");
   });
 
-  test("or until it has waited long enough", async () => {
+  test("a lone agent overwrites an existing template file after start_wait", async () => {
     const destination = join(folder(), "list");
     writeFileSync(destination, "web-1=10.0.0.1\n");
     const bench = await started({ templates: [{ text: list, destination }] }, { members: [] });
@@ -249,7 +249,7 @@ describe("after the start of an agent that knows nobody yet", () => {
   });
 });
 
-describe("options", () => {
+describe("template plugin options", () => {
   const destination = "/tmp/x";
   test.each([
     [{ templates: [{ destination: "x", text: "y" }] }, 'destination must be an absolute path, is "x"'],
@@ -270,13 +270,13 @@ describe("options", () => {
       },
       "two templates have the destination /tmp/x",
     ],
-  ])("%j are refused", (fileOptions, message) => {
+  ])("the template plugin rejects the options %j", (fileOptions, message) => {
     expect(() => createPluginBench(plugin, { fileOptions })).toThrow(message);
   });
 });
 
-describe("a dry run", () => {
-  test("shows content and difference, and writes nothing", async () => {
+describe("template dry runs", () => {
+  test("a template dry run shows the content and a diff, and writes nothing", async () => {
     const path = folder();
     const [destination, other] = [join(path, "list"), join(path, "sub", "other")];
     writeFileSync(destination, "a\nb\n");
@@ -294,7 +294,7 @@ describe("a dry run", () => {
     expect([read(destination), existsSync(other)]).toEqual(["a\nb\n", false]);
   });
 
-  test("takes any file as a template, and names the line of a mistake", async () => {
+  test("a template dry run renders any file by absolute path, and names the line of an error", async () => {
     const source = join(folder(), "try.hbs");
     writeFileSync(source, "{{count alive}}\n");
     const bench = await started({});
@@ -305,7 +305,7 @@ describe("a dry run", () => {
     expect(await bench.action("render")).toContain("There are no templates");
   });
 
-  test("reads a template as editors save it, and refuses what it could only garble", async () => {
+  test("a template file may be UTF-8 or UTF-16 with a BOM, but not Latin-1 or larger than 16 MiB", async () => {
     const source = join(folder(), "try.hbs");
     const bench = await started({});
     const text = "Zürich: {{count alive}}\r\n";
@@ -319,8 +319,8 @@ describe("a dry run", () => {
   });
 });
 
-describe("for other plugins", () => {
-  test("it renders with their data, writes once, and keeps files up to date until told not to", async () => {
+describe("template API for other plugins", () => {
+  test("other plugins can render a template, write it once, or keep its file up to date until removed", async () => {
     const path = folder();
     const [once, kept] = [join(path, "once"), join(path, "kept")];
     const bench = await started({});

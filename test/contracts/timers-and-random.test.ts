@@ -26,7 +26,7 @@ const timerWorlds: Readonly<Record<string, () => TimerWorld>> = {
 };
 
 describe.each(Object.entries(timerWorlds))("timers contract: %s", (_name, createWorld) => {
-  test("fire once, later, in the order of their delays, and those of one delay in the order of starting", async () => {
+  test("timers fire once and asynchronously, in order of delay and then in order of creation", async () => {
     const { timers, until } = createWorld();
     const fired: string[] = [];
     timers.after(40, () => fired.push("40"));
@@ -39,7 +39,7 @@ describe.each(Object.entries(timerWorlds))("timers contract: %s", (_name, create
     expect(fired).toEqual(["0 first", "0 second", "10 first", "10 second", "40"]);
   });
 
-  test("do not fire once cancelled, not even at the very instant", async () => {
+  test("a cancelled timer does not fire, even if it is cancelled at the instant it is due", async () => {
     const { timers, until } = createWorld();
     const fired: string[] = [];
     timers.after(5, () => fired.push("cancelled before")).cancel();
@@ -55,7 +55,7 @@ describe.each(Object.entries(timerWorlds))("timers contract: %s", (_name, create
     expect(fired).toEqual(["canceller", "last"]);
   });
 
-  test("may be started from a timer", async () => {
+  test("a timer can be started from another timer's callback", async () => {
     const { timers, until } = createWorld();
     let fired = 0;
     const again = () => {
@@ -66,7 +66,7 @@ describe.each(Object.entries(timerWorlds))("timers contract: %s", (_name, create
     await until(() => fired === 5);
   });
 
-  test("of many weeks do not fire at once", async () => {
+  test("a timer of 100 days does not fire at once", async () => {
     const { timers, until } = createWorld();
     const fired: string[] = [];
     const weeks = timers.after(100 * 24 * 3_600_000, () => fired.push("weeks"));
@@ -77,7 +77,7 @@ describe.each(Object.entries(timerWorlds))("timers contract: %s", (_name, create
   });
 });
 
-test("node timers never fire before their time", async () => {
+test("Node timers never fire more than 1 ms early", async () => {
   const early: number[] = [];
   let fired = 0;
   for (const delayMs of [0.2, 1.5, 3.9, 7.01]) {
@@ -98,7 +98,7 @@ const randoms: Readonly<Record<string, () => Random>> = {
 };
 
 describe.each(Object.entries(randoms))("random contract: %s", (_name, createRandom) => {
-  test("below stays below its bound, for every bound there is", () => {
+  test("random.below returns an integer below its bound, for bounds up to 2^32", () => {
     const random = createRandom();
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 2 ** 32 }), (bound) => {
@@ -109,7 +109,7 @@ describe.each(Object.entries(randoms))("random contract: %s", (_name, createRand
     expect(random.below(1)).toBe(0);
   });
 
-  test("below favours no number, also where the bound does not divide 2^32", () => {
+  test("random.below is unbiased even if the bound does not divide 2^32", () => {
     const random = createRandom();
     // Without drawing again, the lower half of this bound would come up twice as often as the upper.
     const bound = 3 * 2 ** 30;
@@ -119,7 +119,7 @@ describe.each(Object.entries(randoms))("random contract: %s", (_name, createRand
     expect(low).toBeLessThan(2_200);
   });
 
-  test("fraction is in [0, 1) and spreads over it", () => {
+  test("random.fraction is evenly distributed over [0, 1)", () => {
     const random = createRandom();
     const tenths = new Array<number>(10).fill(0);
     for (let i = 0; i < 10_000; i++) tenths[Math.floor(random.fraction() * 10)]!++;
@@ -128,7 +128,7 @@ describe.each(Object.entries(randoms))("random contract: %s", (_name, createRand
     expect(Math.max(...tenths)).toBeLessThan(1_150);
   });
 
-  test("fill gives back the same array, filled, at every length, and never the same nonce twice", () => {
+  test("random.fill fills and returns an array of any length, and repeats no nonce", () => {
     const random = createRandom();
     for (const length of [0, 1, 3, 12, 1_000, 5_000, 70_000]) {
       const target = new Uint8Array(length);

@@ -57,7 +57,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(b.packets[0]!.atMs).toBeGreaterThan(0);
       });
 
-      test("the receiver gets plain bytes that are its own", async () => {
+      test("the receiver of a packet gets its own copy as a plain Uint8Array", async () => {
         const sent = bytesOfLength(100);
         world.a.sendPacket(world.b.bound, sent);
         await world.until(() => b.packets.length === 1);
@@ -67,7 +67,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(sent).toEqual(bytesOfLength(100));
       });
 
-      test("packets go both ways and to oneself", async () => {
+      test("a transport sends packets in both directions and to itself", async () => {
         world.a.sendPacket(world.b.bound, bytesOfLength(10));
         world.b.sendPacket(world.a.bound, bytesOfLength(20));
         world.a.sendPacket(world.a.bound, bytesOfLength(30));
@@ -78,7 +78,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
       test.each([
         ["too large", 65_508, undefined],
         ["for port 0", 10, 0],
-      ])("a packet that is %s is reported later, and the next one passes", async (_why, length, port) => {
+      ])("a packet that is %s fails asynchronously, and the next packet is delivered", async (_why, length, port) => {
         const to = { address: world.b.bound.address, port: port ?? world.b.bound.port };
         // IPv6 carries 20 bytes more than IPv4.
         world.a.sendPacket(to, bytesOfLength(length + 20));
@@ -89,7 +89,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         await world.until(() => b.packets.length === 1);
       });
 
-      test("a packet to nobody disturbs nobody", async () => {
+      test("a packet to a closed port does not affect later packets", async () => {
         world.a.sendPacket(world.nobody, bytesOfLength(10));
         await world.settle();
         world.a.sendPacket(world.b.bound, bytesOfLength(1));
@@ -98,7 +98,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
     });
 
     describe("streams", () => {
-      test("carry bytes both ways, in order, and know who is at the other end", async () => {
+      test("a stream carries bytes in order in both directions, and knows its remote address", async () => {
         const near = new StreamLog();
         near.stream = world.a.openStream(world.b.bound, 5_000, near);
         // Written before it is open: it waits.
@@ -120,13 +120,13 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(far.events).toEqual([]);
       });
 
-      test("the side that listens may speak first", async () => {
+      test("the accepting side of a stream can write first", async () => {
         b.onAccept = ({ stream }) => stream!.write(bytesOfLength(10));
         const { near } = await connected();
         await world.until(() => near.bytes.length === 10);
       });
 
-      test("close halves apart: what one side has ended, the other may still answer", async () => {
+      test("a half-closed stream still carries the other side's answer", async () => {
         const { near, far } = await connected();
         near.stream!.write(bytesOfLength(10));
         near.stream!.end();
@@ -141,7 +141,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(far.events).toEqual(["ended", "closed"]);
       });
 
-      test("writing after the end, or a second end, does nothing", async () => {
+      test("writing to an ended stream, or ending it again, does nothing", async () => {
         const { near, far } = await connected();
         near.stream!.write(bytesOfLength(10));
         near.stream!.end();
@@ -158,7 +158,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(near.stream!.pendingBytes).toBe(0);
       });
 
-      test("a large write is pending until it has left, and arrives whole", async () => {
+      test("a large stream write stays pending until it is sent, and arrives intact", async () => {
         const { near, far } = await connected();
         near.stream!.write(bytesOfLength(streamBytes));
         near.stream!.end();
@@ -170,7 +170,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(far.longestChunk).toBeLessThanOrEqual(65_536);
       });
 
-      test("many at once do not mix", async () => {
+      test("concurrent streams do not mix their bytes", async () => {
         b.onAccept = (far) => {
           far.onReceived = (bytes) => far.stream!.write(bytes);
           far.onEnded = () => far.stream!.end();
@@ -186,7 +186,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
       });
     });
 
-    test("an idle stream carries what comes nevertheless, and tells of its end", async () => {
+    test("an idle stream still delivers bytes and reports its end", async () => {
       const { near, far } = await connected();
       near.stream!.stayIdle();
       far.stream!.stayIdle();
@@ -196,8 +196,8 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
       await world.until(() => near.events.includes("ended"));
     });
 
-    describe("streams that end badly", () => {
-      test("destroy silences this side; the other sees an early end and a reset once it writes", async () => {
+    describe("stream failures", () => {
+      test("a destroyed stream reports nothing more, and its peer sees an end, then a reset when it writes", async () => {
         const { near, far } = await connected();
         near.stream!.destroy();
         near.stream!.write(bytesOfLength(10));
@@ -233,7 +233,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(b.accepted.flatMap((far) => far.events)).toEqual([]);
       });
 
-      test("is refused, later, where nobody listens", async () => {
+      test("a stream to a closed port is refused asynchronously", async () => {
         const log = new StreamLog();
         log.stream = world.a.openStream(world.nobody, 5_000, log);
         log.stream.write(bytesOfLength(10));
@@ -243,7 +243,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect(log.stream.pendingBytes).toBe(0);
       });
 
-      test("times out where nobody answers", async ({ skip }) => {
+      test("a stream to an address that never answers times out", async ({ skip }) => {
         const blackHole = await world.blackHole();
         if (typeof blackHole === "string") return skip(blackHole);
         const log = new StreamLog();
@@ -254,7 +254,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
     });
 
     describe("closing the transport", () => {
-      test("ends every stream and silences this side", async () => {
+      test("closing a transport ends its streams, and it sends and reports nothing more", async () => {
         const { near, far } = await connected();
         const opening = new StreamLog();
         world.a.openStream(world.b.bound, 5_000, opening);
@@ -273,7 +273,7 @@ export function describeTransport(name: string, createWorld: () => Promise<Trans
         expect([a.packets, b.packets, a.failures]).toEqual([[], [], []]);
       });
 
-      test("refuses whoever comes later", async () => {
+      test("a closed transport refuses new streams", async () => {
         world.b.close();
         await world.settle();
         const log = new StreamLog();

@@ -29,21 +29,21 @@ afterAll(async () => {
   await Promise.all([node.shutdown(), agent.shutdown(), served.shutdown()]);
 });
 
-describe.each(["node", "agent", "client"] as const)("%s", (which) => {
+describe.each(["node", "agent", "client"] as const)("common API: %s", (which) => {
   const face = () => ({ node, agent, client })[which];
   /** TypeScript cannot call functions with several forms on any of the three. */
   const emitter = () => face() as Pick<SerfNode, "on" | "once" | "off">;
   /** What a call goes through from the program to the node. */
   const settled = () => (which === "client" ? client.stats() : undefined);
 
-  test("joins, and says how many were reached", async () => {
+  test("a node, agent or client joins a cluster and returns the number of members reached", async () => {
     const target = which === "node" ? agent.bound : { address: "127.0.0.1", port: node.localMember.port };
     const joined = await face().join([`${target.address}:${target.port}`], { replay: true });
     expect(typeof joined === "number" ? joined : joined.joined).toBe(1);
     expect((await face().members()).map(({ name }) => name)).toContain(which === "node" ? "agent" : "node");
   });
 
-  test("sends user events, as text and as bytes, and reads them at once", async () => {
+  test("a node, agent or client sends and receives user events with string and binary payloads", async () => {
     const events = face().events({ waitingMax: 100 });
     await settled();
     await face().userEvent("text", "über", { coalesce: false });
@@ -61,7 +61,7 @@ describe.each(["node", "agent", "client"] as const)("%s", (which) => {
     ]);
   });
 
-  test("calls listeners until they are removed", async () => {
+  test("a node, agent or client calls listeners until they are removed", async () => {
     const heard: string[] = [];
     const hear = ({ name }: { readonly name: string }): void => void heard.push(name);
     const stop = new AbortController();
@@ -81,7 +81,7 @@ describe.each(["node", "agent", "client"] as const)("%s", (which) => {
     expect(heard).toEqual(["first", "once first", "again first"]);
   });
 
-  test("asks and answers queries", async () => {
+  test("a node, agent or client sends and answers queries", async () => {
     const listening = emitter().on("query", (query) => void query.respond(`answer of ${which}`));
     await settled();
     const name = which === "client" ? "served" : which;
@@ -92,7 +92,7 @@ describe.each(["node", "agent", "client"] as const)("%s", (which) => {
     listening();
   });
 
-  test("changes keys, as text and as bytes", async () => {
+  test("a node, agent or client changes keys given as base64 or as bytes", async () => {
     await face().installKey(keys[1]);
     await face().useKey(Buffer.from(keys[1], "base64"));
     expect([...(await face().listKeys()).keys.keys()].sort()).toEqual([...keys].sort());
@@ -103,7 +103,7 @@ describe.each(["node", "agent", "client"] as const)("%s", (which) => {
     await expect(face().removeKey(keys[0])).rejects.toMatchObject({ code: "KEYS_FAILED" });
   });
 
-  test("refuses wrong arguments at the call", async () => {
+  test("a node, agent or client rejects invalid arguments at the call", async () => {
     // biome-ignore lint/suspicious/noExplicitAny: programs in JavaScript may pass anything
     const any = face() as any;
     const wrong: (() => unknown)[] = [
@@ -122,7 +122,7 @@ describe.each(["node", "agent", "client"] as const)("%s", (which) => {
   });
 });
 
-test("the names of before still work, and compile", async () => {
+test("the legacy method names and signatures of agent and client still work", async () => {
   const events: string[] = [];
   const stop: () => void = agent.onEvent((event) => events.push(event.kind));
   await agent.userEvent("old", Buffer.from("form"), false);
@@ -147,7 +147,7 @@ test("the names of before still work, and compile", async () => {
   await stream.stop();
 });
 
-test("each says why it ended", async () => {
+test("a node, an agent and a client each report why they ended", async () => {
   const ended: Promise<void> = served.ended;
   await client.leave();
   await ended;

@@ -39,14 +39,14 @@ test("serf wait waits for an agent that starts later, and for its members", asyn
   expect(await waiting).toEqual({ code: 0, stdout: "", stderr: "" });
 });
 
-test("serf wait lists all that is missing", async () => {
+test("serf wait lists every condition that is not met", async () => {
   const a = await start("a", { retryJoin: [`127.0.0.1:${await sandbox.port()}`] });
   const { code, stdout } = await wait(a, "-timeout=0", "-joined", "-name=b", "-format=json");
   const missing = [expect.stringContaining("has not joined its cluster yet"), "0 of 1 members with name b are alive"];
   expect([code, JSON.parse(stdout)]).toEqual([1, { ready: false, missing }]);
 });
 
-test("an agent that has been in a cluster waits for its members after a restart without seeds", async () => {
+test("an agent that was in a cluster is in the joining state after a restart without seeds", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "serf-ts-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
   const a = await start("a", { dataDir });
@@ -72,14 +72,14 @@ test("while its seed is down, an agent carries out requests with a warning", asy
   expect(results[0]!.stderr).toContain("It keeps 1 user event");
 });
 
-test("serf wait reports a missing key or a wrong filter at once", async () => {
+test("serf wait reports a missing RPC key or an invalid filter at once", async () => {
   const a = await start("a", { rpcAuthKey: "key" });
   expect(await wait(a, "-timeout=1h")).toMatchObject({ code: 1, stdout: "Error: Authentication required\n" });
   for (const filter of ["-tag=role", "-name=("])
     expect((await wait(a, "-timeout=1h", "-rpc-auth=key", filter)).code).toBe(1);
 });
 
-test("serf wait does not take an open port for an agent", async () => {
+test("serf wait does not mistake a silent open port for an agent", async () => {
   const port = await sandbox.port();
   const silent = createServer((socket) => socket.on("error", () => undefined).resume()).listen(port, "127.0.0.1");
   onTestFinished(() => void silent.close());

@@ -53,8 +53,8 @@ async function startPlugin(fileOptions: object): Promise<PluginBench> {
   return bench;
 }
 
-describe("webhook, outward", () => {
-  test("posts what is wanted, in order, signed, after failures too", async () => {
+describe("outgoing webhooks", () => {
+  test("the webhook plugin posts the selected events in order, signed, and retries after failures", async () => {
     const { url, received } = await startHook(503, 500);
     const bench = await startPlugin({
       urls: [
@@ -84,7 +84,7 @@ describe("webhook, outward", () => {
     await waitFor(() => expect(bench.status).toBe("1 URL: 3 sent, 0 waiting, 0 dropped"), { what: "the count" });
   });
 
-  test("tells a chat in its words, and only of members with the tags", async () => {
+  test("the webhook plugin posts chat messages only about members with matching tags", async () => {
     const { url, received } = await startHook();
     const bench = await startPlugin({ urls: [{ url, format: "chat", tags: { role: "web|db" } }] });
     bench.setMember({ name: "mongo1", tags: { role: "mongodb" } });
@@ -97,7 +97,7 @@ describe("webhook, outward", () => {
     ]);
   });
 
-  test("follows no redirect, and gives up in time who does not answer", async () => {
+  test("the webhook plugin follows no redirect, and drops a post that times out", async () => {
     const { url, received } = await startHook(307);
     const silent = createServer(() => undefined).listen(0, "127.0.0.1");
     await once(silent, "listening");
@@ -126,7 +126,7 @@ describe("webhook, outward", () => {
     expect(bench.problem).toContain("moved: HTTP 307");
   });
 
-  test("posts the results of queries that it asks from time to time", async () => {
+  test("the webhook plugin posts the results of its periodic queries", async () => {
     const { url, received } = await startHook();
     await startPlugin({ urls: [{ url, events: ["query:load"] }], ask: [{ query: "load", every: "1s" }] });
     await waitFor(() => expect(received.length).toBeGreaterThan(0), { what: "the result" });
@@ -136,7 +136,7 @@ describe("webhook, outward", () => {
     });
   });
 
-  test("sends the operator's headers once, whatever their case", async () => {
+  test("the webhook plugin sends each configured header once, whatever its case", async () => {
     const { url, received } = await startHook();
     const headers = { "content-type": "application/x-serf", "USER-AGENT": "ops", authorization: "Bearer x\n" };
     const bench = await startPlugin({ urls: [{ url, headers }] });
@@ -150,7 +150,7 @@ describe("webhook, outward", () => {
     });
   });
 
-  test("goes through the proxy of the environment", async () => {
+  test("the webhook plugin posts through the proxy in HTTP_PROXY", async () => {
     const { url: proxy, received } = await startHook();
     vi.stubEnv("HTTP_PROXY", proxy);
     const bench = await startPlugin({ urls: [{ url: "http://ci.example/hook" }] });
@@ -159,7 +159,7 @@ describe("webhook, outward", () => {
     expect([received[0]?.target, received[0]?.headers.host]).toEqual(["http://ci.example/hook", "ci.example"]);
   });
 
-  test("still posts what waits when it stops", async () => {
+  test("the webhook plugin sends its queued posts when it stops", async () => {
     const { url, received } = await startHook();
     const bench = await startPlugin({ urls: [{ url }] });
     for (const payload of ["1", "2", "3"]) bench.userEvent("deploy", payload);
@@ -168,7 +168,7 @@ describe("webhook, outward", () => {
   });
 });
 
-describe("webhook, inward", () => {
+describe("incoming webhooks", () => {
   async function startListening(options: object = {}) {
     const bench = await startPlugin({ listen: "0", token, ...options });
     const [, address = ""] = /listens at ([^\s;]+)/.exec(bench.status) ?? [];
@@ -178,7 +178,7 @@ describe("webhook, inward", () => {
     return { bench, address, post };
   }
 
-  test("takes in events and queries", async () => {
+  test("the webhook plugin turns incoming HTTP requests into user events and queries", async () => {
     const { bench, post } = await startListening();
     const sent = await post("/event/deploy", { body: "v1" });
     expect([sent.status, await sent.json()]).toEqual([202, { event: { name: "deploy", payload_bytes: 2 } }]);
@@ -191,18 +191,18 @@ describe("webhook, inward", () => {
     expect(bench.log.join("\n")).not.toContain(token);
   });
 
-  test("refuses to listen if only one of tls_cert and tls_key is set", async () => {
+  test("the webhook plugin refuses to listen if only one of tls_cert and tls_key is set", async () => {
     await expect(startListening({ tls_key: "/etc/serf/key.pem" })).rejects.toThrow("set both tls_cert and tls_key");
   });
 
-  test("posts the result of such a query to the URLs as well", async () => {
+  test("the webhook plugin also posts the result of an incoming query to its URLs", async () => {
     const { url, received } = await startHook();
     const { post } = await startListening({ urls: [{ url, events: ["query"] }] });
     await post("/query/load");
     await waitFor(() => expect(received).toHaveLength(1), { what: "the post" });
   });
 
-  test("refuses in JSON: a stranger, another method, another path, a body that is too long", async () => {
+  test("the webhook plugin rejects a wrong token, method or path, and an oversized body", async () => {
     const { bench, address, post } = await startListening({ body_bytes_max: 10 });
     const headers = { Authorization: "Bearer nonsense" };
     const stranger = await post("/event/a", { headers });
@@ -219,7 +219,7 @@ describe("webhook, inward", () => {
     expect(bench.sentEvents).toEqual([]);
   });
 
-  test("takes in requests as a proxy passes them on: without Host, header names in any case", async () => {
+  test("the webhook plugin accepts requests without Host and with header names in any case", async () => {
     const { address } = await startListening();
     const [host = "", port = ""] = address.split(":");
     const socket = connect(Number(port), host);
@@ -229,7 +229,7 @@ describe("webhook, inward", () => {
     expect(answer.toString()).toMatch(/^HTTP\/1.1 202 /);
   });
 
-  test("stays usable whatever bytes come", async () => {
+  test("the webhook plugin keeps serving after malformed HTTP requests", async () => {
     const { address, post } = await startListening();
     const [host = "", port = ""] = address.split(":");
     for (const bytes of [

@@ -22,7 +22,7 @@ test("an agent joins an encrypted Consul LAN pool, and its dashboard lists the s
   await until("curl -fsS http://127.0.0.1:7380/v1/members?status=alive", /"name": ?"consul"/, watcher);
 });
 
-test("the agent rejoins after consul keyring has rotated the key", async () => {
+test("an agent rejoins a Consul LAN pool after consul keyring has rotated the key", async () => {
   for (const step of rotation) await sh(`consul keyring ${step}`);
   watcher.signal("SIGINT");
   expect(await watcher.exited).toBe(0);

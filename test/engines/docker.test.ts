@@ -9,7 +9,7 @@ const everything = "docker ps --all --quiet; docker images --format '{{.Reposito
 test.each([
   ["with", 1],
   ["without", 0],
-])("the default build %s BuildKit needs no Bun, and Docker finds it healthy with rpc_auth", async (_, buildKit) => {
+])("the default image builds %s BuildKit and without Bun, and is healthy with rpc_auth", async (_, buildKit) => {
   const built = await sh(`DOCKER_BUILDKIT=${buildKit} docker build --quiet .`);
   const volume = `${jsonFile("rpc", { rpc_auth: "secret" })}:/etc/serf/rpc.json`;
   const container = await sh(`docker run --detach --health-interval=1s --volume ${volume} ${built}`);
@@ -17,7 +17,7 @@ test.each([
   await until(`docker inspect --format '{{.State.Health.Status}}' ${container}`, /^healthy$/);
 });
 
-test("examples/elastic-web/run gets an answer, and removes its containers and images", async () => {
+test("examples/elastic-web/run gets an HTTP response, and removes its containers and images", async () => {
   const before = await sh(everything);
   expect(await sh("examples/elastic-web/run </dev/null")).toMatch(/^172\.18\..*Hello frontserver1/ms);
   expect(await sh(everything)).toBe(before);

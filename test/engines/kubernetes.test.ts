@@ -42,7 +42,7 @@ test("Kubernetes admits three pods with their volumes under the Pod Security lev
   expect(await sh("kubectl get persistentvolumeclaims -o name | wc -l")).toBe("3");
 });
 
-test("a deleted pod is replaced under its name, with the same volume claim", async () => {
+test("Kubernetes replaces a deleted pod under the same name, with the same volume claim", async () => {
   const claim = "kubectl get persistentvolumeclaim state-serf-1 -o jsonpath={.metadata.uid}";
   const before = await sh(claim);
   await sh("kubectl delete pod serf-1");

@@ -62,7 +62,7 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all(servers.map((one) => one.kill())));
 
-test("the agents of two Nomad clients find each other, without a key", async () => {
+test("the agents on two Nomad clients find each other without an encryption key", async () => {
   await sh(`nomad job run -detach ${job}`);
   await until(`${serf("one")} members | grep -c alive`, /^2$/, ...servers);
   expect(await sh(`${serf("one")} info`)).toContain("encrypted = false");
@@ -70,7 +70,7 @@ test("the agents of two Nomad clients find each other, without a key", async () 
   await until(`echo ${container("one")} ${container("two")}`, /^$/);
 });
 
-test("the agents take their key from a Nomad variable, and neither job nor container shows it", async () => {
+test("agents read their key from a Nomad variable, and neither the job nor the container shows it", async () => {
   await sh(`nomad var put nomad/jobs/serf encrypt_key=${oldKey}; nomad job run -detach ${job}`);
   await until(`${serf("one")} keys -list`, new RegExp(`${oldKey} +\\[2/2\\]`), ...servers);
   expect(await sh(`nomad job inspect serf; ${docker("one")} inspect ${container("one")}`)).not.toContain(oldKey);
@@ -85,7 +85,7 @@ test("a rotated key and a plugin survive nomad alloc restart", async () => {
   await expectRotatedCluster();
 });
 
-test("a rotated key and a plugin survive an update of the job", async () => {
+test("a rotated key and a plugin survive an update of the Nomad job", async () => {
   for (const client of ["one", "two"]) await sh(`${docker(client)} tag ${image} serf-ts:next`);
   await sh(`nomad job run -detach -var image=serf-ts:next ${job}`);
   for (const client of ["one", "two"]) await until(`${docker(client)} ps`, /serf-ts:next/, ...servers);

@@ -35,7 +35,7 @@ beforeAll(async () => {
 
 afterAll(() => system?.close());
 
-test("the service of the user-data keeps a rotated key at a restart", async () => {
+test("the cloud-init service keeps a rotated key after a restart", async () => {
   run(`mkdir -p /etc/serf/handlers
     echo 'setInterval(() => {}, 1000)' >/etc/serf/handlers/web.mjs
     MASTER=127.0.0.1 KEY=${oldKey} REGISTRY_TOKEN=secret sh /opt/serf-ts/deploy/cloud-init/serve`);
@@ -45,7 +45,7 @@ test("the service of the user-data keeps a rotated key at a restart", async () =
   expect(await until("serf keys -list")).toContain(newKey);
 });
 
-test("a container that a handler has started keeps running, with its monitor, when the service restarts", async () => {
+test("a Podman container that a handler started keeps running, with conmon, when the service restarts", async () => {
   const start = "podman run --detach --name app --restart=always --network none debian:offline sleep 600";
   // Inside another system, Podman has no overlays and no controllers for limits.
   run(`printf '[storage]\\ndriver="vfs"\\nrunroot="/run/storage"\\ngraphroot="/srv/storage"' >/etc/containers/storage.conf

@@ -10,21 +10,24 @@ const skip = requirePeer("serf") === undefined || (await whyNoNetworks()) !== un
 const sandbox = useSandbox();
 const unbound = { listen: [], place: { bindPort: 7946, rpcPort: 7373 } };
 
-test.skipIf(skip)("HashiCorp's agents without -bind see no conflict beside a serf-ts seed or successor", async () => {
-  const hosts = await (await sandbox.network()).addHosts(3);
-  const start = (kind: "ours" | "debian", name: string, at: number, seedAt?: number) => {
-    const args = seedAt === undefined ? [] : [`-join=${hosts[seedAt]!.address}`];
-    return sandbox.startAgent({ ...unbound, kind, name, host: hosts[at]!, args });
-  };
-  const seed = await start("ours", "seed", 0);
-  const [a, b] = [await start("debian", "a", 1, 0), await start("debian", "b", 2, 0)];
-  const alive = { seed: "alive", a: "alive", b: "alive" } as const;
-  await waitForView([seed, a, b], alive);
-  await b.kill();
-  await waitForView([seed, a], { ...alive, b: "failed" });
-  const successor = await start("ours", "b", 2, 1);
-  await waitForView([seed, a, successor], alive);
-  // Only its first request has the short form.
-  expect(a.log.match(/Conflicting address for \w+/g)).toEqual(["Conflicting address for b"]);
-  expect(b.log).not.toContain("Conflicting address");
-});
+test.skipIf(skip)(
+  "HashiCorp Serf agents without -bind log no lasting address conflict with a serf-ts seed or successor",
+  async () => {
+    const hosts = await (await sandbox.network()).addHosts(3);
+    const start = (kind: "ours" | "debian", name: string, at: number, seedAt?: number) => {
+      const args = seedAt === undefined ? [] : [`-join=${hosts[seedAt]!.address}`];
+      return sandbox.startAgent({ ...unbound, kind, name, host: hosts[at]!, args });
+    };
+    const seed = await start("ours", "seed", 0);
+    const [a, b] = [await start("debian", "a", 1, 0), await start("debian", "b", 2, 0)];
+    const alive = { seed: "alive", a: "alive", b: "alive" } as const;
+    await waitForView([seed, a, b], alive);
+    await b.kill();
+    await waitForView([seed, a], { ...alive, b: "failed" });
+    const successor = await start("ours", "b", 2, 1);
+    await waitForView([seed, a, successor], alive);
+    // Only its first request has the short form.
+    expect(a.log.match(/Conflicting address for \w+/g)).toEqual(["Conflicting address for b"]);
+    expect(b.log).not.toContain("Conflicting address");
+  },
+);

@@ -21,10 +21,10 @@ async function addressOf(agent: Agent, name: string): Promise<string | undefined
   return (await agent.members()).find((member) => member.name === name)?.addr;
 }
 
-describe.skipIf(skip)("an agent that is told no address", () => {
+describe.skipIf(skip)("an agent without a configured address", () => {
   const sandbox = useSandbox();
 
-  test("tells others a public one where there is no private one, where the reference ends", async () => {
+  test("an agent advertises a public address if it has no private one, whereas HashiCorp Serf exits", async () => {
     const network = await sandbox.network();
     const [host, other] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
     for (const [at, address] of [
@@ -46,7 +46,7 @@ describe.skipIf(skip)("an agent that is told no address", () => {
     expect(ours.log).toContain("Binding to public address without encryption!");
   });
 
-  test("starts on a host whose network is down, and says what that means", async () => {
+  test("an agent starts on loopback with a warning if the host's network is down", async () => {
     const network = await sandbox.network();
     const host = await network.addHost();
     onHost(host, "ip", "link", "set", "eth0", "down");
@@ -57,7 +57,7 @@ describe.skipIf(skip)("an agent that is told no address", () => {
     );
   });
 
-  test("finds itself one of IPv6, and meets Debian's agent there", async () => {
+  test("an agent on an IPv6-only host picks its IPv6 address, and HashiCorp Serf joins it there", async () => {
     const network = await sandbox.network();
     const [here, there] = [await network.addHost({ families: "ipv6" }), await network.addHost({ families: "ipv6" })];
     const ours = await sandbox.startAgent({ kind: "ours", name: "ours", host: here, listen: [], place });
@@ -74,10 +74,10 @@ describe.skipIf(skip)("an agent that is told no address", () => {
   });
 });
 
-describe.skipIf(skip)("an agent at an interface", () => {
+describe.skipIf(skip)("the -iface flag", () => {
   const sandbox = useSandbox();
 
-  test("listens at its address, as Debian's does; both meet", async () => {
+  test("with -iface, serf-ts and HashiCorp Serf both use the interface's address and form a cluster", async () => {
     const network = await sandbox.network();
     const [here, there] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
     const listen = ["-iface=eth0"];
@@ -100,7 +100,7 @@ describe.skipIf(skip)("an agent at an interface", () => {
 describe.skipIf(skip)("an agent behind NAT", () => {
   const sandbox = useSandbox();
 
-  test("is reached at the outer address and port that it advertises", async () => {
+  test("an agent behind NAT is reached at the external address and port that it advertises", async () => {
     const network = await sandbox.network();
     const [inside, outside] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
     // The outer address is the host's too, but nothing listens there: packets for it are redirected to the inner one.
@@ -154,7 +154,7 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
     return { network, seed, seedHost, expectAt };
   }
 
-  test("an agent that starts before its network joins with the address that comes", async () => {
+  test("an agent that starts before its network is up joins with the address that it gets later", async () => {
     const { network, seed, expectAt } = await startSeed();
     const host = await network.addHost();
     onHost(host, "ip", "address", "flush", "dev", "eth0");
@@ -184,7 +184,7 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
     return host;
   }
 
-  test("an agent that is not reached takes the address that leads to its seed, also after a crash", async () => {
+  test("an unreachable agent switches to the address that routes to its seed, also after a crash", async () => {
     const { network, seed, expectAt } = await startSeed();
     const host = await addHostWithTwoNetworks(network);
     const start = () => sandbox.startAgent({ kind: "ours", name: "twice", host, listen: [], place, join: [seed] });
@@ -200,7 +200,7 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
     await expectAt(host.address, second);
   });
 
-  test("an agent keeps an address that its seed reaches, although another one leads there", async () => {
+  test("an agent keeps an address that its seed can reach, even if another address routes to the seed", async () => {
     const { network, seed, seedHost, expectAt } = await startSeed();
     const host = await addHostWithTwoNetworks(network);
     onHost(seedHost, "ip", "route", "add", "10.99.0.0/24", "via", host.address);
@@ -218,7 +218,7 @@ describe.skipIf(skip).concurrent("the addresses of a machine change", () => {
     expect(await addressOf(agent, "six")).toBe(`[${host.address6}]:7946`);
   });
 
-  test("an agent that no member can connect to is not offered as a service, until they can", async () => {
+  test("an unreachable agent's service is listed as down until members can connect to the agent", async () => {
     const network = await sandbox.network();
     const [here, there] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
 

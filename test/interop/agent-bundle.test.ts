@@ -12,13 +12,13 @@ const bundle = fileURLToPath(new URL("../../dist/serf-agent.cjs", import.meta.ur
 const needed = ["crypto", "dgram", "dns", "fs", "net", "os", "path", "perf_hooks", "util", "v8"];
 const onlyWhenUsed = ["child_process", "fs/promises", "readline", "timers/promises", "vm", "worker_threads"];
 
-test("what few agents need is not loaded before it is used", () => {
+test("the agent's bundle does not load rarely used Node.js modules at startup", () => {
   const broughtAnyway = modulesAfter(needed);
   const brought = modulesAfter([...needed, bundle]).filter((name) => !broughtAnyway.includes(name));
   expect(onlyWhenUsed.filter((name) => brought.includes(name))).toEqual([]);
 });
 
-test("the agent's bundle stays small, without the 188 kB of regular expressions, because V8 keeps all text", () => {
+test("the agent's bundle is smaller than 975 kB", () => {
   expect(statSync(bundle).size).toBeLessThan(975_000);
 });
 
@@ -26,7 +26,7 @@ const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));
 
 const keepsCompiledCode = "enableCompileCache" in module;
 
-test.skipIf(!keepsCompiledCode)("what was compiled is kept in the user's cache folder", async () => {
+test.skipIf(!keepsCompiledCode)("the agent stores its compile cache in the user's cache directory", async () => {
   const sandbox = new Sandbox();
   onTestFinished(() => sandbox.close());
   const caches = await sandbox.folder();

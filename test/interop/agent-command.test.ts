@@ -20,7 +20,7 @@ describe("banner and log", () => {
   const sandbox = useSandbox();
 
   test.each(kinds)(
-    "of %s: banner, then the log with what was held back, four spaces before each line",
+    "an agent prints its banner, and then the buffered log indented by four spaces (%s)",
     async (kind) => {
       const agent = await sandbox.startAgent({ kind, name: "web", profile: "lan", args: ["-tag=a=b"] });
       await logged(agent, "Received event: member-join");
@@ -52,7 +52,7 @@ describe("banner and log", () => {
     },
   );
 
-  test.each(kinds)("of %s: a -join that reaches somebody, told before the log", async (kind) => {
+  test.each(kinds)("an agent reports a successful -join before it starts to stream its log (%s)", async (kind) => {
     const seed = await sandbox.startAgent({ kind: fastest, name: "seed" });
     const agent = await sandbox.startAgent({ kind, name: "web", join: [seed], args: ["-replay"] });
     // What was logged before is printed a moment after that is announced.
@@ -71,7 +71,7 @@ describe("banner and log", () => {
     expect(lines.slice(at).join("\n")).toContain(`TIME [INFO] agent: joining: [${seed.address}] replay: true\n`);
   });
 
-  test.each(kinds)("of %s: a -join that reaches nobody ends it with exit code 1", async (kind) => {
+  test.each(kinds)("an agent exits with code 1 if -join reaches no node (%s)", async (kind) => {
     const agent = await sandbox.launchAgent({ kind, name: "web", args: ["-join=127.0.0.1:1"] });
     expect(await agent.process.exited).toBe(1);
     expect(agent.log).toMatch(
@@ -79,7 +79,7 @@ describe("banner and log", () => {
     );
   });
 
-  test.each(kinds)("of %s: -retry-join that is given up ends it with exit code 1", async (kind) => {
+  test.each(kinds)("an agent exits with code 1 when -retry-join has used up -retry-max (%s)", async (kind) => {
     const args = ["-retry-join=127.0.0.1:1", "-retry-max=1", "-retry-interval=10ms"];
     const agent = await sandbox.launchAgent({ kind, name: "web", args });
     expect(await agent.process.exited).toBe(1);
@@ -110,7 +110,7 @@ async function startAndSignal(kind: Kind, signal: NodeJS.Signals, start: () => P
 describe("signals", () => {
   const sandbox = useSandbox();
 
-  test.each(kinds)("%s: a second SIGINT does not wait for the leave", async (kind) => {
+  test.each(kinds)("a second SIGINT makes an agent exit without waiting for its leave (%s)", async (kind) => {
     const agent = await startAndSignal(kind, "SIGINT", () => sandbox.startAgent({ kind, name: "web" }));
     await logged(agent, "requesting graceful leave");
     agent.process.signal("SIGINT");
@@ -119,7 +119,7 @@ describe("signals", () => {
     expect(agent.log).toMatch(/\[INFO\] agent: shutdown complete\n$/);
   });
 
-  test.each(kinds)("%s: SIGHUP takes over log level, handlers, tags and what signals mean", async (kind) => {
+  test.each(kinds)("SIGHUP makes an agent reload its tags and its signal settings (%s)", async (kind) => {
     const agent = await startAndSignal(kind, "SIGHUP", async () => {
       const path = await configFile(sandbox, { log_level: "info", tags: { version: "1" } });
       const started = await sandbox.startAgent({ kind, name: "web", args: [`-config-file=${path}`, "-log-level="] });
@@ -138,7 +138,7 @@ describe("signals", () => {
     expect(agent.log).toContain("==> Caught signal: hangup\n==> Reloading configuration...\n");
   });
 
-  test("SIGHUP joins what was added to retry_join, and says what has to wait for a restart", async () => {
+  test("SIGHUP makes an agent join new retry_join addresses, and warn of changes that need a restart", async () => {
     const ended = join(await sandbox.folder(), "ended");
     const script = `sleep 60; touch ${ended}`;
     const seed = await sandbox.startAgent({ kind: fastest, name: "seed" });
@@ -170,7 +170,7 @@ describe("signals", () => {
 describe("the log", () => {
   const sandbox = useSandbox();
 
-  test("that nobody reads any more ends the agent with exit code 1", async () => {
+  test("an agent exits with code 1 when the reader of its log closes the pipe", async () => {
     const agent = await sandbox.startAgent({ kind: "ours", name: "web" });
     agent.process.stopReading();
     // The agent finds out when it writes its next line.
@@ -178,44 +178,53 @@ describe("the log", () => {
     expect(await agent.process.exited).toBe(1);
   });
 
-  test.skipIf(process.platform !== "linux")("that finds no room on the disk ends nobody", async () => {
-    const [port, rpcPort] = [await sandbox.port(), await sandbox.port()];
-    const rpcAddress = `${loopback}:${rpcPort}`;
-    const args = ["agent", "-node=full", `-bind=${loopback}:${port}`, `-rpc-addr=${rpcAddress}`];
-    const agent = startCommand("ours", args, {}, ontoFullDisk);
-    onTestFinished(() => agent.kill());
-    await waitFor(async () => expect((await askAgent({ rpcAddress }, "members")).stdout).toContain("alive"), {
-      what: "the agent to answer",
-      witnesses: [agent],
-    });
-    await waitFor(() => agent.stderr !== "", { what: "the agent to complain", witnesses: [agent] });
-    expect(agent.stderr).toMatch(/^Error writing to standard output: ENOSPC: .*\n$/);
-  });
+  test.skipIf(process.platform !== "linux")(
+    "an agent keeps running when its log cannot be written to a full disk",
+    async () => {
+      const [port, rpcPort] = [await sandbox.port(), await sandbox.port()];
+      const rpcAddress = `${loopback}:${rpcPort}`;
+      const args = ["agent", "-node=full", `-bind=${loopback}:${port}`, `-rpc-addr=${rpcAddress}`];
+      const agent = startCommand("ours", args, {}, ontoFullDisk);
+      onTestFinished(() => agent.kill());
+      await waitFor(async () => expect((await askAgent({ rpcAddress }, "members")).stdout).toContain("alive"), {
+        what: "the agent to answer",
+        witnesses: [agent],
+      });
+      await waitFor(() => agent.stderr !== "", { what: "the agent to complain", witnesses: [agent] });
+      expect(agent.stderr).toMatch(/^Error writing to standard output: ENOSPC: .*\n$/);
+    },
+  );
 });
 
-describe("a command that asks an agent", () => {
+describe("client commands", () => {
   const sandbox = useSandbox();
 
   // Bun, on which the executable runs, reads such files by default. Node does not.
-  test.runIf(isStandalone)("does not take what it is asked from files that happen to lie where it is run", async () => {
-    const folder = await sandbox.folder();
-    await writeFile(join(folder, ".env"), "SERF_RPC_ADDR=127.0.0.1:1\n");
-    await writeFile(join(folder, "bunfig.toml"), "this is no TOML");
-    const there = ["env", "-u", "SERF_RPC_ADDR", "-C", folder];
-    const { stdout, stderr } = await serfCommand("ours", ["members"], {}, there);
-    expect(stdout).not.toContain("127.0.0.1:1:");
-    expect(stderr).toMatch(/^Is the agent running\?.*\n$/);
-  });
+  test.runIf(isStandalone)(
+    "the standalone executable ignores .env and bunfig.toml in the working directory",
+    async () => {
+      const folder = await sandbox.folder();
+      await writeFile(join(folder, ".env"), "SERF_RPC_ADDR=127.0.0.1:1\n");
+      await writeFile(join(folder, "bunfig.toml"), "this is no TOML");
+      const there = ["env", "-u", "SERF_RPC_ADDR", "-C", folder];
+      const { stdout, stderr } = await serfCommand("ours", ["members"], {}, there);
+      expect(stdout).not.toContain("127.0.0.1:1:");
+      expect(stderr).toMatch(/^Is the agent running\?.*\n$/);
+    },
+  );
 
-  test.skipIf(process.platform !== "linux")("says so where its output cannot be written", async () => {
-    const { code, stderr } = await serfCommand("ours", ["version"], {}, ontoFullDisk);
-    expect(stderr).toMatch(/^Error writing to standard output: ENOSPC: .*\n$/);
-    expect(code).toBe(1);
-  });
+  test.skipIf(process.platform !== "linux")(
+    "a command reports an error and exits with code 1 if its output cannot be written",
+    async () => {
+      const { code, stderr } = await serfCommand("ours", ["version"], {}, ontoFullDisk);
+      expect(stderr).toMatch(/^Error writing to standard output: ENOSPC: .*\n$/);
+      expect(code).toBe(1);
+    },
+  );
 });
 
 /** Other mistakes are in the tests of `src/agent` and in test/contracts/agent.test.ts and agent-files.test.ts. */
-describe("a mistake is one line that says what and where, with exit code 1", () => {
+describe("startup errors", () => {
   test.each<[args: string[], stdout: string, stderr: string]>([
     [
       ["-config-file=/nowhere.json"],
@@ -232,7 +241,7 @@ describe("a mistake is one line that says what and where, with exit code 1", () 
       "==> Starting Serf agent...\n==> Failed to start the Serf agent: Cannot listen on 192.0.2.1:7946: this machine does not have that address\n",
       "Choose an address of this machine, or 0.0.0.0 for all of them.\n",
     ],
-  ])("%j", async (args, stdout, stderr) => {
+  ])("serf agent %j reports what is wrong and exits with code 1", async (args, stdout, stderr) => {
     expect(await serfCommand("ours", ["agent", ...args])).toEqual({ code: 1, stdout, stderr });
   });
 });

@@ -23,7 +23,7 @@ async function running(agent: RunningProcess): Promise<RunningProcess> {
   return agent;
 }
 
-describe("the environment", () => {
+describe("environment variables", () => {
   const sandbox = useSandbox();
   let agent: RunningProcess;
   let handler: Handler;
@@ -48,7 +48,7 @@ describe("the environment", () => {
     agent = await running(sandbox.startCommand("ours", args, environment));
   });
 
-  test("configures an agent, and the commands that look for it", async () => {
+  test("environment variables configure an agent, and the commands that connect to it", async () => {
     expect(agent.output).toContain(
       "==> Using SERF_NODE_NAME, SERF_TAGS, SERF_BIND, SERF_ENCRYPT_KEY, SERF_PROFILE, SERF_CONFIG_FILE, SERF_RPC_ADDR, SERF_RPC_AUTH from the environment\n",
     );
@@ -61,7 +61,7 @@ describe("the environment", () => {
     expect(stdout).toMatch(/^of-the-environment .* dc=eu,from=file,role=web\n$/);
   });
 
-  test("hands on to scripts what they may need, and not the encryption key", async () => {
+  test("handlers inherit SERF_RPC_AUTH from the agent, but not SERF_ENCRYPT_KEY", async () => {
     expect(agent.output).toContain("Encrypted: true\n");
     const [call] = await waitFor(async () => (await handler.calls()).length > 0 && handler.calls(), { what: "a call" });
     expect(call?.environment).toMatchObject({ SERF_EVENT: "member-join", SERF_RPC_AUTH: "needed" });
@@ -69,10 +69,10 @@ describe("the environment", () => {
   });
 });
 
-describe("RPC at a socket in the file system", () => {
+describe("RPC over a Unix socket", () => {
   const sandbox = useSandbox();
 
-  test("is for this user alone, found by flag and environment, and gone with the agent", async () => {
+  test("the RPC socket has mode 0600, works by flag or environment variable, and is removed at exit", async () => {
     const path = join(await sandbox.folder(), "serf.sock");
     const address = `unix://${path}`;
     const flags = ["agent", "-node=web", `-bind=${loopback}:0`, `-rpc-addr=${address}`];
@@ -107,7 +107,7 @@ describe.skipIf(!hasIpv6)("IPv6", () => {
       .map((line) => line.split(/ +/).slice(0, 2));
   };
 
-  test("carries members, joins, RPC and events, also with HashiCorp's agent", async () => {
+  test("joins, RPC and events work over IPv6, also with HashiCorp Serf", async () => {
     const kind = requirePeer("serf") === undefined ? "ours" : "debian";
     const seed = await start(kind, "seed", "[::1]");
     const other = await start("ours", "other", "[::1]", [`-join=${seed.bind}`]);
@@ -123,7 +123,7 @@ describe.skipIf(!hasIpv6)("IPv6", () => {
     await waitFor(() => other.process.output.includes("Received event: user-event: deploy"), { what: "the event" });
   });
 
-  test("and IPv4 meet at a node that listens to both", async () => {
+  test("a dual-stack agent accepts joins over both IPv4 and IPv6", async () => {
     const both = await start("ours", "both", "[::]", [`-advertise=${loopback}:0`]);
     const port = both.bind.split(":").at(-1);
     const four = await start("ours", "four", loopback, [`-join=${loopback}:${port}`]);
@@ -133,8 +133,8 @@ describe.skipIf(!hasIpv6)("IPv6", () => {
   });
 });
 
-describe.skipIf(requirePeer("serf") === undefined)("the flags of Debian's agent", () => {
-  test("all exist here", async () => {
+describe.skipIf(requirePeer("serf") === undefined)("the agent flags of HashiCorp Serf", () => {
+  test("serf-ts has every agent flag that HashiCorp Serf has", async () => {
     const flagsOf = async (kind: Kind) => {
       const { stdout, stderr } = await serfCommand(kind, ["agent", "-h"]);
       return [...`${stdout}${stderr}`.matchAll(/^ {2}-([\w-]+)/gm)].map(([, flag]) => flag);
@@ -151,10 +151,10 @@ interface Line {
   readonly message: string;
 }
 
-describe("the log in JSON", () => {
+describe("the JSON log format", () => {
   const sandbox = useSandbox();
 
-  test("is one object a line, from the first line to the last, while monitors see text", async () => {
+  test("with -log-format=json, every log line is a JSON object, while serf monitor still shows text", async () => {
     const agent = await sandbox.startAgent({ kind: "ours", name: "web", args: ["-log-format=json"] });
     const monitor = sandbox.startCommand("ours", ["monitor", `-rpc-addr=${agent.rpcAddress}`]);
     await waitFor(() => /^\d{4}\/\d\d\/\d\d .* \[INFO\] agent: Serf agent starting$/m.test(monitor.stdout), {
@@ -178,7 +178,7 @@ describe("the log in JSON", () => {
     expect(agent.process.stderr).toBe("");
   });
 
-  test("holds the reason why an agent did not start, too", async () => {
+  test("with -log-format=json, a startup error is logged as JSON too", async () => {
     const { code, stdout } = await serfCommand("ours", ["agent", "-log-format=json", "-bind=nowhere.invalid"]);
     expect(code).toBe(1);
     const { level, message } = JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as Line;

@@ -75,7 +75,7 @@ async function install({ add, remove, drain }: Demo, folder: string): Promise<st
   ];
 }
 
-describe("a load balancer's lists, kept by join and leave scripts", () => {
+describe("load balancer lists maintained by handler scripts", () => {
   const sandbox = useSandbox();
   const running = new Map<string, Agent>();
   const ending = new Map<string, Promise<unknown>>();
@@ -99,7 +99,7 @@ describe("a load balancer's lists, kept by join and leave scripts", () => {
     ending.set(name, agent[how]());
   }
 
-  test("are right after twenty random joins, leaves and deaths", async () => {
+  test("server lists maintained by handler scripts stay correct after random joins, leaves and crashes", async () => {
     const random = new SeededRandom(seed);
     const folders = await Promise.all(demos.map(() => sandbox.folder()));
     const handlers = await Promise.all(demos.map((demo, index) => install(demo, folders[index]!)));

@@ -94,7 +94,7 @@ describeBalancer("haproxy", ({ program }) => {
     return path;
   };
 
-  test("reads every quoted text back", async () => {
+  test("HAProxy reads every string quoted by quoteForHaproxy back unchanged", async () => {
     const folder = await sandbox.folder();
     const [config, socket] = [join(folder, "haproxy.cfg"), join(folder, "socket")];
     const texts = drawTexts(200);
@@ -110,7 +110,7 @@ describeBalancer("haproxy", ({ program }) => {
     expect(texts.map((_, index) => found.get(`T${index}`))).toEqual(texts);
   });
 
-  test("serves a pool and a page whose password has quotes, spaces and a hash", async () => {
+  test("the haproxy plugin serves a pool, and a stats page whose password has quotes, spaces and a hash", async () => {
     const [port, stats] = [await sandbox.port(), await sandbox.port()];
     const password = `it's #1 "a\\b" $HOME`;
     const options = { bind: [`127.0.0.1:${port}`], stats: `127.0.0.1:${stats}`, stats_auth: `admin:${password}` };
@@ -122,7 +122,7 @@ describeBalancer("haproxy", ({ program }) => {
     expect(bench.problem).toBeUndefined();
   });
 
-  test("gives servers that come by the socket the settings of default-server in base_config", async () => {
+  test("servers that the haproxy plugin adds by socket get the default-server settings of base_config", async () => {
     const port = await sandbox.port();
     const [one, two] = [await listen(), await listen()];
     const member = (name: string, at: number): BenchMember => ({
@@ -145,7 +145,7 @@ describeBalancer("haproxy", ({ program }) => {
   });
 
   test.each(["pid_file", "master_socket"])(
-    "reports a reload that fails, and keeps the file that works (%s)",
+    "the haproxy plugin reports a failed reload, and keeps the working file (%s)",
     async (how) => {
       const folder = await sandbox.folder();
       const [config, socket, master, pid] = ["pools.cfg", "admin.sock", "master.sock", "pid"].map((name) =>
@@ -180,7 +180,7 @@ describeBalancer("nginx", ({ version, program }) => {
     return path;
   };
 
-  test("reads every quoted text back", async () => {
+  test("nginx reads every string quoted by quoteForNginx back unchanged", async () => {
     const folder = await sandbox.folder();
     // Few long ones, because each takes a run of nginx.
     const texts = drawTexts(60).flatMap((_, index, all) =>
@@ -200,7 +200,7 @@ describeBalancer("nginx", ({ version, program }) => {
     expect(shown).toEqual(texts);
   });
 
-  test("takes the example that the options give", async () => {
+  test("nginx accepts the documented example value of server_options", async () => {
     const [, example] = /"(.*)"/.exec(nginx.options?.serverOptions.doc ?? "") ?? [];
     const port = await sandbox.port();
     await startBench(nginx, { program, bind: [`127.0.0.1:${port}`], server_options: example }, [
@@ -209,7 +209,7 @@ describeBalancer("nginx", ({ version, program }) => {
     expect(await ask(port)).toBe("web1");
   });
 
-  test("runs without the option -e, which nginx before 1.19.5 does not have", async () => {
+  test("the nginx plugin works without the -e option, which nginx before 1.19.5 lacks", async () => {
     const old = await wrap(
       `case " $* " in *" -h "*) exec ${program} -h 2>&1 | grep -v -e '-e '; exit ;; *" -e "*) echo 'invalid option: "e"'; exit 1 ;; esac\nexec ${program} "$@"`,
     );
@@ -218,7 +218,7 @@ describeBalancer("nginx", ({ version, program }) => {
     expect(await ask(port)).toBe("web1");
   });
 
-  test("checks the file of a service without the rights for its port", async () => {
+  test("the nginx plugin validates a service's file without permission to bind its privileged port", async () => {
     const folder = await sandbox.folder();
     const config = join(folder, "serf.conf");
     const withoutRight = process.getuid?.() === 0 ? "setpriv --bounding-set -net_bind_service" : "";
@@ -230,21 +230,26 @@ describeBalancer("nginx", ({ version, program }) => {
   });
 
   // The newest is run by a loader of its own, and then cannot name its processes, by which the plugin finds a service.
-  test.skipIf(version === "newest")("reports a reload that fails, and keeps the file that works", async () => {
-    const folder = await sandbox.folder();
-    await mkdir(join(folder, "conf.d"));
-    const [main, config] = [join(folder, "nginx.conf"), join(folder, "conf.d", "serf.conf")];
-    const before = "# as it was\n";
-    await writeFile(config, before);
-    const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
-    const http = ["access_log off;", ...paths, "include conf.d/*.conf;"].join(" ");
-    await writeFile(main, `daemon off; pid pid; error_log error.log; events {} http { ${http} }\n`);
-    run(program, "-p", folder, "-c", main);
-    await waitFor(async () => (await readFile(join(folder, "pid"), "utf8").catch(() => "")) !== "", { what: "nginx" });
-    const taken = await listen();
-    const service = { run: "service", config, reload: `${program} -p ${folder} -c ${main} -s reload` };
-    const bench = await startBench(nginx, { program, bind: [`127.0.0.1:${taken.port}`], ...service });
-    expect(bench.problem).toMatch(/goes on with its old configuration: bind\(\) to .* failed/);
-    expect(await readFile(config, "utf8")).toBe(before);
-  });
+  test.skipIf(version === "newest")(
+    "the nginx plugin reports a failed reload, and keeps the working file",
+    async () => {
+      const folder = await sandbox.folder();
+      await mkdir(join(folder, "conf.d"));
+      const [main, config] = [join(folder, "nginx.conf"), join(folder, "conf.d", "serf.conf")];
+      const before = "# as it was\n";
+      await writeFile(config, before);
+      const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
+      const http = ["access_log off;", ...paths, "include conf.d/*.conf;"].join(" ");
+      await writeFile(main, `daemon off; pid pid; error_log error.log; events {} http { ${http} }\n`);
+      run(program, "-p", folder, "-c", main);
+      await waitFor(async () => (await readFile(join(folder, "pid"), "utf8").catch(() => "")) !== "", {
+        what: "nginx",
+      });
+      const taken = await listen();
+      const service = { run: "service", config, reload: `${program} -p ${folder} -c ${main} -s reload` };
+      const bench = await startBench(nginx, { program, bind: [`127.0.0.1:${taken.port}`], ...service });
+      expect(bench.problem).toMatch(/goes on with its old configuration: bind\(\) to .* failed/);
+      expect(await readFile(config, "utf8")).toBe(before);
+    },
+  );
 });

@@ -12,10 +12,10 @@ import { waitFor } from "../support/wait-for.ts";
 const count = 1_000;
 const everyEvent = Array.from({ length: count }, (_, index) => index);
 
-describe.skipIf(requirePeer("serf") === undefined)("a thousand user events at once, at one of ours", () => {
+describe.skipIf(requirePeer("serf") === undefined)("a burst of 1,000 user events", () => {
   const sandbox = useSandbox();
 
-  test("are all accepted, and told by all of ours once and in order, with Debian's agents among them", async () => {
+  test("in a mixed cluster, every serf-ts agent delivers a burst of 1,000 events once and in order", async () => {
     const config = join(await sandbox.folder(), "agent.json");
     // What is missing is waited for also on a machine that is busy for a while.
     await writeFile(config, JSON.stringify({ user_event_order_wait: "30s" }));

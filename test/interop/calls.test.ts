@@ -73,7 +73,7 @@ test("http.Agent keeps a stream alive between requests, and its timeout fires", 
   expect(streams).toBe(2);
 });
 
-test("an agent takes services as objects, and it, a node and a client list them as the command does", async () => {
+test("an agent accepts services as objects, and the library APIs list them as serf services does", async () => {
   const bind = `${loopback}:${await sandbox.port()}`;
   const services = [{ name: "api", port: 9000, check: { command: "exit 1", interval: "1s" } }, "db:5432"];
   const agent = await createAgent({ nodeName: "agent", bind, rpcAddress: `${loopback}:0`, encryptKey: key, services });

@@ -11,7 +11,7 @@ import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { askAgent, fastest } from "./ask-agent.ts";
 
-describe.skipIf(requirePeer("haproxy") === undefined)("a service that hangs", () => {
+describe.skipIf(requirePeer("haproxy") === undefined)("the check plugin with HAProxy and DNS", () => {
   const sandbox = useSandbox();
   const servers: Server[] = [];
   afterEach(() => {
@@ -37,7 +37,7 @@ describe.skipIf(requirePeer("haproxy") === undefined)("a service that hangs", ()
     return stdout;
   }
 
-  test("leaves load balancer and DNS without an option there, while its agent lives", async () => {
+  test("a hanging service is removed from HAProxy and DNS while its agent stays alive, and later returns", async () => {
     const balancer = await sandbox.startAgent({ kind: "ours", name: "lb" });
     // An agent that is killed leaves its HAProxy behind.
     sandbox.onClose(() => balancer.leave());

@@ -30,11 +30,11 @@ const waitForEvent = (agents: readonly Agent[], name: string, deadlineMs = 30_00
     { what: `everybody to hear of ${name}`, deadlineMs, witnesses: agents },
   );
 
-describe.skipIf(isMissing).concurrent.each(directions)("two encrypted clusters that meet: $title", (direction) => {
+describe.skipIf(isMissing).concurrent.each(directions)("merging two encrypted clusters: $title", (direction) => {
   const sandbox = useSandbox();
   const [west, east]: [Agent[], Agent[]] = [[], []];
 
-  test.sequential("are two at first, each with a past of its own", async () => {
+  test.sequential("two encrypted clusters form separately, each with its own members and events", async () => {
     const grow = async (cluster: Agent[], side: string, kinds: readonly Kind[]) => {
       for (const [index, kind] of kinds.entries()) {
         const name = `${side}-${index + 1}`;
@@ -63,7 +63,7 @@ describe.skipIf(isMissing).concurrent.each(directions)("two encrypted clusters t
     await waitForView(east.slice(0, 2), { "east-1": "alive", "east-2": "alive", "east-3": "left" });
   });
 
-  test.sequential("are one after a single join: members, tags, and who left", async () => {
+  test.sequential("a single join merges two clusters, with all their members and tags", async () => {
     const { code, stdout } = await east[0]!.command(["join", west[0]!.address]);
     expect([code, stdout]).toEqual([0, "Successfully joined cluster by contacting 1 nodes.\n"]);
     const agents = [...west, ...east.slice(0, 2)];
@@ -89,7 +89,7 @@ describe.skipIf(isMissing).concurrent.each(directions)("two encrypted clusters t
     expect(Object.fromEntries(tags)).toEqual(Object.fromEntries(agents.map(({ name }) => [name, name.slice(0, 4)])));
   });
 
-  test.sequential("hear each other's events, answer each other's queries, and have one set of keys", async () => {
+  test.sequential("two merged clusters share events, queries and keys", async () => {
     const agents = [...west, ...east.slice(0, 2)];
     for (const agent of [west[1]!, east[1]!]) {
       await agent.command(["event", "-coalesce=false", `together-${agent.name}`]);
@@ -134,10 +134,10 @@ const giveUp = async (agent: Agent, names: readonly string[]): Promise<void> => 
   for (const name of names) expect((await agent.command(["force-leave", name])).code, name).toBe(0);
 };
 
-describe.skipIf(hasNoNetworks).concurrent("two halves of a cluster that were cut off", () => {
+describe.skipIf(hasNoNetworks).concurrent("a partitioned cluster", () => {
   const sandbox = useSandbox();
 
-  test("and of which one gave the other up, are found by the other once it can", async () => {
+  test("a split cluster reunites by itself if only one half has force-left the other", async () => {
     const { network, agents, all, west, eastNames } = await comeApart(sandbox);
     await giveUp(west[1]!, eastNames);
     await waitForView(west, { ...all, ...statuses(eastNames, "left") });
@@ -158,7 +158,7 @@ describe.skipIf(hasNoNetworks).concurrent("two halves of a cluster that were cut
       );
   });
 
-  test("and gave each other up, stay two until somebody joins them, and then agree", async () => {
+  test("two halves that force-left each other stay apart until a join, and then all members are alive", async () => {
     const { network, agents, all, west, east, westNames, eastNames } = await comeApart(sandbox);
     await giveUp(west[0]!, eastNames);
     await giveUp(east[1]!, westNames);

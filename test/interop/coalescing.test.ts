@@ -20,7 +20,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     let handler: Handler;
     let eventNumber = 0;
 
-    test.sequential("several members that join at once are one call of the script, a line each", async () => {
+    test.sequential("members that join at once cause a single handler call, with one line for each", async () => {
       const first = await sandbox.startAgent({ kind: founderKind, name: "one", profile });
       const others = ["two", "three"].map((name) =>
         sandbox.startAgent({ kind: founderKind, name, join: [first], profile }),
@@ -59,7 +59,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     // HashiCorp Serf waits for a quiet second before the first as well.
     const isPrompt = newcomerKind === "ours";
     const seen = isPrompt ? ["first", "third"] : ["third"];
-    const title = `of user events with one name in quick succession the script sees the ${seen.join(" and the ")}`;
+    const title = `a handler gets only the ${seen.join(" and the ")} of three rapid user events with the same name`;
 
     test.sequential(title, async () => {
       const name = `deploy-${++eventNumber}`;
@@ -68,7 +68,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       expect(calls.map(({ stdin }) => stdin)).toEqual(seen.map((payload) => `${payload}\n`));
     });
 
-    test.sequential("the script runs for each user event that forbids coalescing", async () => {
+    test.sequential("a handler runs for every user event that is sent with -coalesce=false", async () => {
       const name = `restart-${++eventNumber}`;
       for (const payload of ["first", "second", "third"])
         await cluster[0]?.command(["event", "-coalesce=false", name, payload]);
@@ -104,7 +104,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
 describe("coalescing with -coalesce=trailing", () => {
   const sandbox = useSandbox();
 
-  test("the script sees the last of several user events alone", async () => {
+  test("with -coalesce=trailing, a handler gets only the last of several user events", async () => {
     const handler = await Handler.create(await sandbox.folder());
     const args = [`-event-handler=user=${handler.script}`, "-coalesce=trailing"];
     const agent = await sandbox.startAgent({ kind: "ours", name: "patient", args });

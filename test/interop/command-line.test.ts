@@ -32,7 +32,7 @@ async function shell(line: string, ...words: readonly string[]): Promise<string>
   return (await serfCommand("ours", args, { NO_COLOR: "", ...access }, ["sh", "-c", line, "sh"])).stdout;
 }
 
-test("payloads, answers and tags are the bytes that the shell passes", async () => {
+test("the command line preserves non-UTF-8 bytes in payloads, query responses and tags", async () => {
   const asBytes = "| od -An -tx1";
   await shell(`"$@" "$(printf 'Gr\\374n')"`, "event", "colour");
   await waitFor(() => agent.log.includes("47 72 fc 6e 0a"), { what: "the payload", witnesses: [agent] });
@@ -41,14 +41,14 @@ test("payloads, answers and tags are the bytes that the shell passes", async () 
   expect(await shell(`"$@" ${asBytes}`, "members")).toMatch(/78 3d\s+47\s+72\s+fc\s+6e\s+0a/);
 });
 
-test("two filters for one tag both apply", async () => {
+test("serf members applies both of two -tag filters for the same tag", async () => {
   const ask = (...tags: string[]) =>
     commandHere(["members", `-rpc-addr=${agent.rpcAddress}`, ...tags.map((tag) => `-tag=host=${tag}`)], access);
   expect(await ask("web", "batch")).toEqual({ code: 0, stdout: "\n", stderr: "No members match.\n" });
   expect((await ask("web", "w.*", ".*b")).stdout).toMatch(/^a /);
 });
 
-test("the process is called serf, and keeps its arguments", () => {
+test("the agent's process is named serf, and ps shows its arguments", () => {
   const pid = String(agent.process.pid);
   const foundBy = (program: string, ...args: string[]) =>
     execFileSync(program, args, { encoding: "utf8" }).split(/\s+/);
@@ -57,7 +57,7 @@ test("the process is called serf, and keeps its arguments", () => {
   expect(execFileSync("ps", ["-o", "args=", "-p", pid], { encoding: "utf8" })).toMatch(/serf agent .*-tag=host=web/);
 });
 
-test("a terminal shows a table, and nothing that a tag would do to it", async () => {
+test("on a terminal, serf members prints a table and escapes control characters in tags", async () => {
   const tags = ["tags", `-rpc-addr=${agent.rpcAddress}`, "-set=x=\x1b[2J"];
   expect(await commandHere(tags, access)).toMatchObject({ code: 0 });
   const onTerminal = 'script -qec "$*" /dev/null';
@@ -67,7 +67,7 @@ test("a terminal shows a table, and nothing that a tag would do to it", async ()
   expect(await shell('"$@"', "members")).toContain("x=\x1b[2J\n");
 });
 
-test("an error that HashiCorp Serf has too is followed by what to do, on stderr", async () => {
+test("a command prints HashiCorp Serf's error message on stdout, and advice on stderr", async () => {
   expect(await askAgent(agent, "members")).toEqual({
     code: 1,
     stdout: "Error retrieving members: Authentication required\n",
@@ -81,7 +81,7 @@ test("an error that HashiCorp Serf has too is followed by what to do, on stderr"
   });
 });
 
-test("a wrong value or name is followed by what to do, on stderr", async () => {
+test("a command with a wrong value or name prints advice on how to correct it", async () => {
   const closed = `127.0.0.1:${await sandbox.port()}`;
   const ask = ([name = "", ...rest]: string[]) => commandHere([name, `-rpc-addr=${agent.rpcAddress}`, ...rest], access);
   const stderrOf = async (...words: string[]) => (await ask(words)).stderr;
@@ -96,7 +96,7 @@ test("a wrong value or name is followed by what to do, on stderr", async () => {
 });
 
 /** SIGUSR1 opens Node's inspector to the machine unless somebody listens for it. The command always does. */
-test("the command does not open the inspector on SIGUSR1, and goes on", async () => {
+test("SIGUSR1 neither opens the Node.js inspector nor ends a client command", async () => {
   const silent = createServer().listen(0, loopback);
   await once(silent, "listening");
   const { port } = silent.address() as { port: number };

@@ -31,7 +31,7 @@ const cases: readonly (readonly [line: string, candidate: string])[] = [
   ["serf agent -config-file FOLDER/settings/ag", "FOLDER/settings/agent.json"],
 ];
 
-describe.concurrent("completion", () => {
+describe.concurrent("shell completion", () => {
   const sandbox = useSandbox();
   let folder: string;
   let env: Record<string, string>;
@@ -56,7 +56,7 @@ describe.concurrent("completion", () => {
 
   const inFolder = (text: string): string => text.replaceAll("FOLDER", folder);
 
-  test("fills in commands, flags, values, files and members in bash", async () => {
+  test("bash completes commands, flags, values, files and member names", async () => {
     const script = `source ${folder}/completion.bash
 for COMP_LINE; do COMP_POINT=\${#COMP_LINE} COMPREPLY=(); _serf; echo "\${COMPREPLY[*]}"; done`;
     const { stdout } = await run("bash", ["--norc", "-c", script, "bash", ...cases.map(([line]) => inFolder(line))], {
@@ -65,7 +65,7 @@ for COMP_LINE; do COMP_POINT=\${#COMP_LINE} COMPREPLY=(); _serf; echo "\${COMPRE
     expect(stdout.trimEnd().split("\n")).toEqual(cases.map(([, candidate]) => inFolder(candidate)));
   });
 
-  test("offers nothing in bash where nothing can be known, or no agent runs", async () => {
+  test("bash completion offers nothing for unknown commands, for free text, or without a running agent", async () => {
     const script = `source ${folder}/completion.bash
 for COMP_LINE; do COMP_POINT=\${#COMP_LINE} COMPREPLY=(); _serf; echo "<\${COMPREPLY[*]}>"; done`;
     const lines = ["serf nope ", "serf event -rpc-auth ", "serf event ", "serf force-leave -rpc-addr=127.0.0.1:1 "];
@@ -73,35 +73,41 @@ for COMP_LINE; do COMP_POINT=\${#COMP_LINE} COMPREPLY=(); _serf; echo "<\${COMPR
     expect(stdout.trimEnd().split("\n")).toEqual(lines.map(() => "<>"));
   });
 
-  test.skipIf(requirePeer("zsh") === undefined)("fills them in in zsh", async () => {
-    const notes = await sandbox.folder();
-    const lines = cases.map(([line]) => inFolder(line));
-    const args = ["-f", pressTab, notes, join(folder, "completion.zsh"), ...lines];
-    const { stdout } = await run(requirePeer("zsh")!, args, { env });
-    const filled = cases.map(([line, candidate]) => inFolder(line.replace(/[^ =]*$/, candidate)));
-    expect(
-      stdout
+  test.skipIf(requirePeer("zsh") === undefined)(
+    "zsh completes commands, flags, values, files and member names",
+    async () => {
+      const notes = await sandbox.folder();
+      const lines = cases.map(([line]) => inFolder(line));
+      const args = ["-f", pressTab, notes, join(folder, "completion.zsh"), ...lines];
+      const { stdout } = await run(requirePeer("zsh")!, args, { env });
+      const filled = cases.map(([line, candidate]) => inFolder(line.replace(/[^ =]*$/, candidate)));
+      expect(
+        stdout
+          .trimEnd()
+          .split("\n")
+          .map((line) => line.replace(/[ =]$/, "")),
+      ).toEqual(filled);
+    },
+  );
+
+  test.skipIf(requirePeer("fish") === undefined)(
+    "fish completes commands, flags, values, files and member names",
+    async () => {
+      const script = `source ${folder}/completion.fish; for line in $argv; complete -C $line; end`;
+      const { stdout } = await run(
+        requirePeer("fish")!,
+        ["--no-config", "-c", script, ...cases.map(([line]) => inFolder(line))],
+        { env },
+      );
+      const offered = stdout
         .trimEnd()
         .split("\n")
-        .map((line) => line.replace(/[ =]$/, "")),
-    ).toEqual(filled);
-  });
-
-  test.skipIf(requirePeer("fish") === undefined)("offers them in fish", async () => {
-    const script = `source ${folder}/completion.fish; for line in $argv; complete -C $line; end`;
-    const { stdout } = await run(
-      requirePeer("fish")!,
-      ["--no-config", "-c", script, ...cases.map(([line]) => inFolder(line))],
-      { env },
-    );
-    const offered = stdout
-      .trimEnd()
-      .split("\n")
-      .map((line) => line.split("\t")[0]);
-    expect(offered).toEqual(
-      cases.map(([line, candidate]) =>
-        inFolder(line.includes("=") ? line.split(" ").at(-1)!.replace(/=.*/, `=${candidate}`) : candidate),
-      ),
-    );
-  });
+        .map((line) => line.split("\t")[0]);
+      expect(offered).toEqual(
+        cases.map(([line, candidate]) =>
+          inFolder(line.includes("=") ? line.split(" ").at(-1)!.replace(/=.*/, `=${candidate}`) : candidate),
+        ),
+      );
+    },
+  );
 });

@@ -69,7 +69,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
   const addressOf = async (seenBy: string, name: string) =>
     (await members(seenBy)).find((member) => member.name === name)?.addr;
 
-  test("joins by name, runs handlers without root and reaps their orphans, and leaves when it is stopped", async () => {
+  test("a container joins by host name, runs handlers as non-root, reaps orphans, and leaves on stop", async () => {
     // The first sleep outlives its shell.
     const handler = "user:deploy=(sleep 1 &) ; (cat; id -u) >/var/lib/serf/deployed";
     await start("a1", "a1", ["--env", `SERF_EVENT_HANDLERS=${handler}`]);
@@ -95,7 +95,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
     expect(await addressOf("a1", "a2")).not.toBe(oldAddress);
   });
 
-  test("is replaced one by one, under the same names, and keeps rotated keys and installed plugins", async () => {
+  test("containers that are replaced one by one keep their rotated keys and installed plugins", async () => {
     const names = ["b1", "b2", "b3"];
     const [oldKey, newKey] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString("base64"));
     const options = ["--read-only", "--env", `SERF_ENCRYPT_KEY=${oldKey}`];
@@ -116,7 +116,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
     expect(await docker("exec", "b1", "serf", "plugin", "list")).toMatch(/^hosts /m);
   });
 
-  test("reads plugins in /etc/serf, and passes its health check with rpc_auth and rpc_addr in a file", async () => {
+  test("a container loads plugins from /etc/serf, and its health check reads the RPC settings from a file", async () => {
     const folder = await sandbox.folder();
     const mount = async (path: string, content: object) => {
       const source = join(folder, basename(path));
@@ -134,7 +134,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
     await expect(docker("exec", "e1", ...check)).rejects.toMatchObject({ code: 1 });
   });
 
-  test("takes a configuration file, below another init process and with a read-only root", async () => {
+  test("a container reads a mounted configuration file with --init and a read-only root file system", async () => {
     const folder = await sandbox.folder();
     await writeFile(join(folder, "site.json"), '{"tags": {"site": "north"}}', { mode: 0o644 });
     const file = ["--volume", `${join(folder, "site.json")}:/etc/serf/site.json:ro`];
@@ -147,7 +147,7 @@ describe.skipIf(engine === undefined)("the container image", { timeout: 300_000 
     expect(await docker("inspect", "--format", "{{.State.ExitCode}}", "c1")).toBe("0");
   });
 
-  test("examples on the machine's own engine remove their containers, and no others", async () => {
+  test("examples on the host's container engine remove their own containers, and no others", async () => {
     await start("d1", "d1");
     // In the shell of this engine, it is the machine's own.
     const example = `

@@ -45,7 +45,7 @@ async function openBrowser() {
 }
 
 withPeers(
-  "the page works behind nginx at the root and under a path, with and without a token, and in many tabs",
+  "the dashboard works behind nginx at the root or a subpath, with or without a token, and in many tabs",
   async () => {
     const servers = new Map<number, string>();
     const sites: { publicUrl: string; token: string }[] = [];
@@ -85,7 +85,7 @@ withPeers(
 );
 
 withPeers(
-  "an operator sees a failed deploy, a failing check and a crash, also after a restart",
+  "the dashboard shows a failed deploy, a failing check and a crash, and the crash also after a restart",
   async () => {
     const [port, httpPort, apiPort] = [await sandbox.port(), await sandbox.port(), await sandbox.port()];
     let broken = "";

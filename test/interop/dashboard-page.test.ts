@@ -12,13 +12,13 @@ import { waitFor } from "../support/wait-for.ts";
 
 const executablePath = requirePeer("chromium");
 
-test("all files of the page have at most 150 kB when compressed", () => {
+test("the files of the dashboard page total less than 150 kB when compressed", () => {
   const sizes = pageFiles.map(({ body }) => gzipSync(body).length);
   expect(sizes.length).toBe(3);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(150_000);
 });
 
-describe.skipIf(executablePath === undefined)("the page", () => {
+describe.skipIf(executablePath === undefined)("the dashboard page", () => {
   let browser: Browser;
 
   beforeAll(async () => {
@@ -58,7 +58,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
 
   const hundred = Array.from({ length: 100 }, (_, i) => madeUpMember(i));
 
-  test("says whether the cluster is well, and links to the members behind a number", async () => {
+  test("the dashboard shows how many members have failed, and links the count to those members", async () => {
     const { page } = await open(hundred.map((member, i) => (i < 3 ? { ...member, status: "failed" } : member)));
     await page.getByRole("heading", { name: "3 of 100 members failed" }).waitFor();
     await page.getByRole("link", { name: "3 Failed", exact: true }).click();
@@ -66,7 +66,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     expect(await page.locator("tbody th a").allTextContents()).toEqual(["web-1", "web-2", "web-3"]);
   });
 
-  test("does not count suspicions for HashiCorp Serf, whose agents do not report them", async () => {
+  test("the dashboard hides the count of suspected members for a HashiCorp Serf agent", async () => {
     const { page, server } = await open(hundred);
     const suspected = page.getByRole("link", { name: "0 Suspected" });
     await suspected.waitFor();
@@ -76,7 +76,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     await suspected.waitFor({ state: "detached" });
   });
 
-  test("shows what failed members have in common, and fits long names on a phone", async () => {
+  test("the dashboard shows the tag that failed members share, and fits long names on a phone screen", async () => {
     const name = (i: number): string => `ip-10-0-0-${i}.eu-west-1.compute.internal${"-x".repeat(i)}`;
     const members = hundred.slice(0, 40).map((member, i) => ({ ...member, name: name(i) }));
     const isBroken = ({ tags }: Member): boolean => tags["zone"] === "eu-west-1b";
@@ -93,7 +93,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     }
   });
 
-  test("filters by text, tag and status while one types", async () => {
+  test("the dashboard filters members by text, tag and status as the user types", async () => {
     const { page } = await open([...hundred, madeUpMember(100, { name: "odd", status: "left" })], "members");
     const names = page.locator("tbody th a");
     await names.first().waitFor();
@@ -110,7 +110,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     expect(await names.allTextContents()).toEqual(["odd"]);
   });
 
-  test("shows a member that fails in red", async () => {
+  test("the dashboard shows a failed member in red", async () => {
     const { page, server } = await open(hundred, "members?text=worker-7");
     const row = page.getByRole("row", { name: "worker-7" });
     await row.getByText("Alive").waitFor();
@@ -121,7 +121,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     expect(red).toBeGreaterThan(3 * Math.max(green, blue));
   });
 
-  test("shows names, tags and payloads as text, whatever is in them", async () => {
+  test("the dashboard shows HTML in names, tags and payloads as plain text", async () => {
     const hostile = `<img src=x onerror=alert(1)><script>alert(2)</script>"'&amp;{{7*7}}`;
     const member = madeUpMember(1, { name: hostile, tags: { [hostile]: hostile, constructor: "javascript:alert(3)" } });
     const { page, server } = await open([madeUpMember(0), member]);
@@ -136,7 +136,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     expect(await page.locator("img, body script").count()).toBe(0);
   });
 
-  test("sends events and queries, shows the command that does the same, and the answers", async () => {
+  test("the dashboard sends events and queries, and shows the equivalent command and the responses", async () => {
     const { page, server } = await open(hundred, "events");
     await page.getByLabel("Name", { exact: true }).fill("deploy");
     await page.getByLabel("Payload").fill("it's v2");
@@ -155,7 +155,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     expect(server.sent[1]?.request).toBe("POST /v1/queries/deploy?ack=true&tag=role%3Dweb.*");
   });
 
-  test("keeps the timeline still while it is paused", async () => {
+  test("the dashboard's event timeline does not change while it is paused", async () => {
     const { page, server } = await open(hundred, "events");
     const report = (name: string): void =>
       server.report({ timeMs: Date.now(), kind: "user", name, payload: "", lamportTime: 1 });
@@ -169,7 +169,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     await page.getByText("second").waitFor();
   });
 
-  test("places members by their coordinates, and leads from a dot to its member", async () => {
+  test("the dashboard's map places members by their coordinates, and a dot links to its member", async () => {
     const { page } = await open(hundred, "map");
     await page.locator("svg text").getByText("eu-west-1b (33)").waitFor();
     const cells = await page.getByRole("row", { name: "eu-west-1a" }).last().getByRole("cell").allTextContents();
@@ -183,7 +183,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     await page.getByRole("heading", { name: "web-1" }).waitFor();
   });
 
-  test("asks for the token, and then shows the cluster", async () => {
+  test("the dashboard asks for the token before it shows the cluster", async () => {
     const { url } = await serveDashboard({ token: "s3cret" });
     const context = await browser.newContext();
     onTestFinished(() => context.close());
@@ -197,7 +197,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     await page.getByRole("heading", { name: "1 of 2 members failed" }).waitFor();
   });
 
-  test("goes on by itself after a lost connection", async () => {
+  test("the dashboard reconnects by itself after a lost connection", async () => {
     const { page, server } = await open(hundred, "members?text=web-1");
     const state = page.getByRole("banner").getByRole("status");
     await state.getByText("Live").waitFor();
@@ -212,7 +212,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     await page.getByRole("row", { name: "web-1 " }).first().getByText("Failed").waitFor();
   });
 
-  test("shows a tile for each member, remembers that in the address, and the arrow keys lead through all", async () => {
+  test("the dashboard's tile view is stored in the URL, and can be navigated with the keyboard", async () => {
     const members = Array.from({ length: 10_000 }, (_, i) => madeUpMember(i, { name: `node-${i + 1}` }));
     const { page } = await open(
       [madeUpMember(0, { name: "broken", status: "failed" }), ...members],
@@ -239,7 +239,7 @@ describe.skipIf(executablePath === undefined)("the page", () => {
     await page.getByRole("heading", { name: "broken" }).waitFor();
   });
 
-  test("draws only the visible ones of 10,000 members, and all can be reached by the keyboard", async () => {
+  test("the dashboard renders only the visible rows of 10,000 members, and arrow keys move past them", async () => {
     const { page } = await open(
       Array.from({ length: 10_000 }, (_, i) => madeUpMember(i, { name: `node-${i + 1}` })),
       "members",

@@ -17,7 +17,7 @@ async function answers(url: string, agent: Agent): Promise<void> {
   await waitFor(async () => (await ask(`${url}/healthz`)).status === 200, { what: "the page", witnesses: [agent] });
 }
 
-test("is installed, comes back with its agent, and ends when it is removed", async () => {
+test("the dashboard plugin serves after its install and an agent restart, and stops when removed", async () => {
   const args = [`-plugin-dir=${await sandbox.folder()}`];
   const agent = await sandbox.startAgent({ kind: "ours", name: "a", args });
   const listen = `127.0.0.1:${await sandbox.port()}`;
@@ -40,7 +40,7 @@ test("is installed, comes back with its agent, and ends when it is removed", asy
   await expect(ask(url)).rejects.toThrow("ECONNREFUSED");
 });
 
-test("works if the agent has a key and a Unix socket", async () => {
+test("the dashboard plugin works with an agent that has rpc_auth and a Unix socket", async () => {
   const address = `unix://${join(await sandbox.folder(), "rpc.sock")}`;
   const env = { SERF_RPC_ADDR: address, SERF_RPC_AUTH: "k" };
   const command = sandbox.startCommand("ours", ["agent", "-node=b", `-bind=127.0.0.1:${await sandbox.port()}`], env);

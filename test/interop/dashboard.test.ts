@@ -22,7 +22,7 @@ async function startDashboard(args: readonly string[]): Promise<string> {
 
 describe.each<Kind>(["ours", "debian"])("with an agent of kind %s", (kind) => {
   test.skipIf(kind === "debian" && requirePeer("serf") === undefined)(
-    "shows the cluster, sends events and queries, and survives a restart of the agent",
+    "serf dashboard lists members, sends events and queries, and survives a restart of the agent",
     async () => {
       const watched = await sandbox.startAgent({ kind, name: "watched", args: ["-tag=role=web"] });
       const other = await sandbox.startAgent({
@@ -69,7 +69,7 @@ describe.each<Kind>(["ours", "debian"])("with an agent of kind %s", (kind) => {
   );
 });
 
-test("serves over TLS with a token", async () => {
+test("serf dashboard serves over TLS, and requires its token", async () => {
   const agent = await sandbox.startAgent({ kind: "ours", name: "secret" });
   const folder = await sandbox.folder();
   const [key, cert] = [join(folder, "key.pem"), join(folder, "cert.pem")];
@@ -93,7 +93,7 @@ test("serves over TLS with a token", async () => {
   expect(await statusWith({ Authorization: "Bearer t" })).toBe(200);
 });
 
-test("says what to do when it cannot start", async () => {
+test("serf dashboard explains what to do when it cannot start", async () => {
   const agent = await sandbox.startAgent({ kind: "ours", name: "lonely" });
   const run = (...args: string[]) => serfCommand("ours", ["dashboard", `-rpc-addr=${agent.rpcAddress}`, ...args]);
   expect(await run("-tls-cert=/nowhere")).toMatchObject({
@@ -107,7 +107,7 @@ test("says what to do when it cannot start", async () => {
   });
 });
 
-test("warns if it opens an agent that has a key, and ends with Ctrl-C", async () => {
+test("serf dashboard warns if it exposes an agent with rpc_auth without a token, and exits on Ctrl-C", async () => {
   const agent = await sandbox.startAgent({ kind: "ours", name: "guarded", env: { SERF_RPC_AUTH: "k" } });
   const args = ["dashboard", "-http-addr=127.0.0.1:0", `-rpc-addr=${agent.rpcAddress}`, "-rpc-auth=k"];
   const command = sandbox.startCommand("ours", args);

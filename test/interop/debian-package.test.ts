@@ -47,13 +47,13 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
 
   const install = `dpkg $(${nodeSatisfies} || echo --force-depends) -i /package.deb`;
 
-  test("is the same, byte for byte, if it is built again", async () => {
+  test("the Debian package builds reproducibly, byte for byte", async () => {
     const build = [join(root, "scripts/package-deb.mjs"), `--out=${await sandbox.folder()}`];
     const again = execFileSync(process.execPath, build, { encoding: "utf8" }).trim();
     expect(readFileSync(again).equals(readFileSync(packageFile))).toBe(true);
   });
 
-  test("takes the place of Debian's serf, and what that leaves behind can be purged", () => {
+  test("the Debian package replaces the package serf, whose remaining files can be purged", () => {
     const hadSerf = system.run("dpkg -s serf").status === 0;
     run(install);
     expect(run("serf version")).toContain(`${version}\n`);
@@ -69,7 +69,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     expect(run("dpkg --verify serf-ts")).toBe("");
   });
 
-  test("the command of its service runs as its user, keeps its state, and leaves on the signal of a stop", async () => {
+  test("the Debian service's command runs as the user serf, stores its state, and exits cleanly on stop", async () => {
     const unit = run("cat /usr/lib/systemd/system/serf-ts.service");
     const setting = (name: string) => new RegExp(`^${name}=(.*)$`, "m").exec(unit)![1]!;
     const agent = system.launch(`exec runuser -u ${setting("User")} -- ${setting("ExecStart")}`);
@@ -87,7 +87,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     expect(run("stat -c %U /var/lib/serf/snapshot")).toBe("serf\n");
   });
 
-  test("brings manual pages, completion and its licenses", () => {
+  test("the Debian package installs manual pages, shell completions and licenses", () => {
     for (const [page, section] of [
       ["serf", 1],
       ["serf-agent", 1],
@@ -100,7 +100,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     expect(run("cat /usr/share/doc/serf-ts/copyright")).toMatch(/^msgpackr .*\(MIT\)$/m);
   });
 
-  test("can be installed over itself, and keeps what the administrator changed and decided", () => {
+  test("reinstalling the Debian package keeps the administrator's changes", () => {
     run(`echo '{"log_level": "warn"}' >/etc/serf/10-package.json`);
     run("systemctl disable serf-ts.service");
     run("dpkg-statoverride --update --add root root 0700 /etc/serf");
@@ -111,7 +111,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     run("dpkg-statoverride --remove /etc/serf");
   });
 
-  test("removed it keeps configuration and state; purged it leaves nothing", () => {
+  test("removing the Debian package keeps configuration and state, and purging it leaves nothing", () => {
     run("dpkg --remove serf-ts");
     expect(system.run("serf version").status).toBe(127);
     run("test -e /etc/serf/10-package.json -a -e /var/lib/serf/snapshot");

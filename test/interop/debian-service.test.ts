@@ -34,21 +34,21 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
 
   afterAll(() => system?.close());
 
-  test("runs when the package is installed, as its user, under both names", async () => {
+  test("installing the Debian package starts the service as the user serf, also under the alias serf", async () => {
     await answers();
     expect([show("ActiveState"), show("UnitFileState")]).toEqual(["active", "enabled"]);
     expect(run("systemctl is-active serf")).toBe("active\n");
     expect(run(`stat -c %U /proc/${show("MainPID")}`)).toBe("serf\n");
   });
 
-  test("counts as started only when the agent answers", () => {
+  test("systemd reports the Debian service as started only once the agent answers", () => {
     run("systemctl restart serf && serf wait -timeout=0");
     run(`echo '{"start_join": ["127.0.0.1:1"]}' >/etc/serf/serf.json`);
     expect(system.run("systemctl restart serf").status).not.toBe(0);
     run("rm /etc/serf/serf.json && systemctl reset-failed serf && systemctl restart serf");
   });
 
-  test("takes over a changed configuration on reload", async () => {
+  test("systemctl reload makes the Debian service apply a changed configuration", async () => {
     run(`echo '{"tags": {"role": "web"}}' >/etc/serf/serf.json && systemctl reload serf`);
     await waitFor(() => run("serf members").includes("role=web"), { what: "the tag of the changed file" });
   });
@@ -64,7 +64,7 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     run("rmdir /var/lib/serf/plugins");
   });
 
-  test("is started again if the agent is killed, and stays away after a leave", async () => {
+  test("the Debian service restarts after the agent is killed, but not after serf leave", async () => {
     const before = show("MainPID");
     run(`kill -9 ${before}`);
     await waitFor(() => show("ActiveState") === "active" && show("MainPID") !== before, { what: "another agent" });
@@ -74,7 +74,7 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     expect([show("Result"), show("ExecMainStatus")]).toEqual(["success", "0"]);
   });
 
-  test("leaves when it is stopped", async () => {
+  test("the agent leaves the cluster when the Debian service is stopped", async () => {
     run("systemctl start serf");
     await answers();
     run("systemctl stop serf");
@@ -82,7 +82,7 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     expect(run("tail -n 1 /var/lib/serf/snapshot")).toBe("leave\n");
   });
 
-  test("does not leave when it is restarted, and the restart is no failure of the unit", async () => {
+  test("a restart of the Debian service neither leaves the cluster nor marks the unit as failed", async () => {
     run(`echo '{"leave_on_terminate": true}' >/etc/serf/serf.json && systemctl start serf`);
     await answers();
     const invocation = show("InvocationID");
@@ -93,7 +93,7 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     run("rm /etc/serf/serf.json && systemctl stop serf");
   });
 
-  test("upgrades its own agent in a run, whose script goes on to its end", async () => {
+  test("a run script can upgrade its own agent's Debian package and still run to completion", async () => {
     const handler =
       "run:upgrade=touch /var/lib/serf/wish; until [ -e /upgraded ]; do sleep 0.1; done; env -i sleep 1; echo finished";
     run(
@@ -109,7 +109,7 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     run("rm /etc/serf/serf.json && systemctl stop serf");
   });
 
-  test("ends the programs of plugins after a crash of the agent, and not the script of a run", async () => {
+  test("an agent crash under systemd ends the programs of plugins, but not the script of a run", async () => {
     const config = { bind: "127.0.0.1", event_handlers: ["run:hold=env -i sleep 7777"] };
     run(`echo '${JSON.stringify(config)}' >/etc/serf/serf.json && systemctl restart serf
       serf plugin install process 'programs=[{"name":"p","command":["setsid","-w","sleep","8888"]}]'
@@ -127,14 +127,14 @@ describe.skipIf(lower === "")("the service of the Debian package", () => {
     run("rm /etc/serf/serf.json && systemctl stop serf");
   });
 
-  test("runs with the hardening put on", async () => {
+  test("the Debian service runs with the hardening drop-in", async () => {
     run(`install -D /usr/share/doc/serf-ts/examples/hardened.conf /etc/systemd/system/serf-ts.service.d/hardened.conf
       systemctl daemon-reload && systemctl start serf`);
     await answers();
     expect(show("NoNewPrivileges")).toBe("yes");
   });
 
-  test("is restarted by an upgrade, and gone when the package is removed", async () => {
+  test("a package upgrade restarts the Debian service, and a purge stops it", async () => {
     const before = show("MainPID");
     run("dpkg -i /package.deb");
     await answers();

@@ -27,26 +27,29 @@ const require = createRequire(import.meta.url);
 const read = (path: string) => readFileSync(join(root, path), "utf8");
 const variables = Object.values(agentOptions as Record<string, Option<unknown>>).map((option) => variableOf(option));
 
-describe("units of systemd", () => {
+describe("systemd units", () => {
   const sandbox = useSandbox();
   const analyze = requirePeer("systemd-analyze");
 
-  test.skipIf(analyze === undefined)("are as systemd wants them, also with the hardening put on", async () => {
-    const folder = await sandbox.folder();
-    cpSync(join(root, "deploy/systemd/serf-ts.service"), join(folder, "serf-ts.service"));
-    cpSync(join(root, "deploy/systemd/hardened.conf"), join(folder, "serf-ts.service.d/hardened.conf"));
-    const verify = ["verify", "--man=no", join(folder, "serf-ts.service")];
-    const { status, stdout, stderr } = spawnSync(analyze!, verify, { encoding: "utf8" });
-    // That there is no /usr/bin/serf is for the package to change.
-    const complaints = `${stdout}${stderr}`
-      .split("\n")
-      .filter((line) => /serf-ts/.test(line) && !/usr.bin.serf/.test(line));
-    expect(complaints).toEqual([]);
-    if (spawnSync("test", ["-x", "/usr/bin/serf"]).status === 0) expect(status).toBe(0);
-  });
+  test.skipIf(analyze === undefined)(
+    "the systemd unit with its hardening drop-in passes systemd-analyze verify",
+    async () => {
+      const folder = await sandbox.folder();
+      cpSync(join(root, "deploy/systemd/serf-ts.service"), join(folder, "serf-ts.service"));
+      cpSync(join(root, "deploy/systemd/hardened.conf"), join(folder, "serf-ts.service.d/hardened.conf"));
+      const verify = ["verify", "--man=no", join(folder, "serf-ts.service")];
+      const { status, stdout, stderr } = spawnSync(analyze!, verify, { encoding: "utf8" });
+      // That there is no /usr/bin/serf is for the package to change.
+      const complaints = `${stdout}${stderr}`
+        .split("\n")
+        .filter((line) => /serf-ts/.test(line) && !/usr.bin.serf/.test(line));
+      expect(complaints).toEqual([]);
+      if (spawnSync("test", ["-x", "/usr/bin/serf"]).status === 0) expect(status).toBe(0);
+    },
+  );
 });
 
-describe("user-data of cloud-init", () => {
+describe("cloud-init user data", () => {
   const sandbox = useSandbox();
   const analyze = requirePeer("systemd-analyze");
   const roles = ["master", "build", "store", "serve"];
@@ -71,7 +74,7 @@ describe("user-data of cloud-init", () => {
     return folder;
   }
 
-  test.each(roles)("writes the settings of %s as they are", async (role) => {
+  test.each(roles)("the cloud-init script for %s writes secrets with special characters unchanged", async (role) => {
     const folder = await folderOf(role);
     const parse = (path: string) => JSON.parse(readFileSync(join(folder, "etc/serf", path), "utf8"));
     expect(parse("agent.json")).toMatchObject({ encrypt_key: hostile, leave_on_terminate: true, tags: { role } });
@@ -79,17 +82,17 @@ describe("user-data of cloud-init", () => {
       expect(parse("plugins/webhook.json").options).toMatchObject({ token: hostile, urls: [{ secret: hostile }] });
   });
 
-  test.each(roles)("stops on %s if Node.js is too old", async (role) => {
+  test.each(roles)("the cloud-init script for %s fails if Node.js is too old", async (role) => {
     for (const old of ["v18.20.4", "v20.9.0"]) await expect(boot(role, old)).rejects.toThrow(`or later, not ${old}`);
   });
 
-  test("keeps the webhook on loopback without a certificate", async () => {
+  test("the cloud-init script binds the webhook to loopback if there is no certificate", async () => {
     const webhook = readFileSync(join(await folderOf("master"), "etc/serf/plugins/webhook.json"), "utf8");
     expect(JSON.parse(webhook).options.listen).toBe("127.0.0.1:7380");
   });
 
   test.skipIf(analyze === undefined).each(roles)(
-    "makes %s a service whose programs outlive the leave",
+    "the cloud-init script for %s writes a valid systemd unit with KillMode=mixed",
     async (role) => {
       const unit = join(await folderOf(role), "etc/systemd/system/serf.service");
       const { stdout, stderr } = spawnSync(analyze!, ["verify", "--man=no", unit], { encoding: "utf8" });
@@ -99,7 +102,7 @@ describe("user-data of cloud-init", () => {
     },
   );
 
-  test.each(roles)("installs the package on %s from a file, as long as the registry has none", (role) => {
+  test.each(roles)("the cloud-init script for %s installs the npm package that its PACKAGE variable names", (role) => {
     expect(read(`deploy/cloud-init/${role}`)).toContain('npm install --global "$PACKAGE"');
   });
 });
@@ -113,7 +116,7 @@ interface Manifest {
   readonly [key: string]: any;
 }
 
-describe("manifests of Kubernetes", () => {
+describe("Kubernetes manifests", () => {
   const sandbox = useSandbox();
   const manifests = parseAllDocuments(read("deploy/kubernetes/serf.yaml")).map((document) => {
     expect(document.errors).toEqual([]);
@@ -121,14 +124,14 @@ describe("manifests of Kubernetes", () => {
   });
   const named = (kind: string) => manifests.find((manifest) => manifest.kind === kind)!;
 
-  test("satisfy the schemas of Kubernetes", () => {
+  test("the Kubernetes manifests are valid against the Kubernetes schemas", () => {
     for (const manifest of manifests) {
       const Kind = kinds[manifest.kind as keyof typeof kinds];
       new Kind(manifest as never).validate();
     }
   });
 
-  test("have no field that Kubernetes does not know", async () => {
+  test("the Kubernetes manifests have no unknown fields", async () => {
     const folder = await sandbox.folder();
     symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
     const lines = manifests.map(
@@ -144,7 +147,7 @@ describe("manifests of Kubernetes", () => {
     expect(status).toBe(0);
   });
 
-  test("join by the SRV records that the headless service has, with options that the agent knows", () => {
+  test("the Kubernetes pods join by the headless service's SRV records, and set only known options", () => {
     const service = named("Service");
     const set = named("StatefulSet");
     const [container] = set["spec"].template.spec.containers;
@@ -167,14 +170,14 @@ describe("manifests of Kubernetes", () => {
   });
 });
 
-test("the job of Nomad is read by HashiCorp's parser, with options that the agent knows", () => {
+test("the Nomad job parses as HCL, and sets only options that the agent knows", () => {
   const [parsed, problem] = require("hcl2-parser").parseToObject(read("deploy/nomad/serf.nomad.hcl"));
   expect(problem).toBeFalsy();
   const [task] = parsed.job.serf[0].group.agent[0].task.agent;
   expect(Object.keys(task.env[0]).filter((name) => !variables.includes(name))).toEqual([]);
 });
 
-test("the Dockerfile has no mistakes that a linter finds", () => {
+test("the Dockerfile passes the linter", () => {
   expect(validate(read("Dockerfile"))).toEqual([]);
 });
 
@@ -182,7 +185,7 @@ describe("alert rules and the Grafana dashboard", () => {
   const sandbox = useSandbox();
   const promtool = requirePeer("promtool");
 
-  test.skipIf(promtool === undefined)("the alerts fire when they should", () => {
+  test.skipIf(promtool === undefined)("the Prometheus alert rules pass their promtool tests", () => {
     const { status, stdout, stderr } = spawnSync(promtool!, ["test", "rules", "serf.rules.test.yml"], {
       cwd: `${root}/deploy/prometheus`,
       encoding: "utf8",
@@ -199,7 +202,7 @@ describe("alert rules and the Grafana dashboard", () => {
     for (const name of names) expect(server).toContain(`"${name.replace(/_bucket$/, "")}"`);
   });
 
-  test.skipIf(promtool === undefined)("the dashboard has queries that Prometheus can read", async () => {
+  test.skipIf(promtool === undefined)("the queries of the Grafana dashboard are valid PromQL", async () => {
     const { panels } = JSON.parse(readFileSync(`${root}/deploy/grafana/serf.json`, "utf8"));
     const queries: string[] = panels.flatMap(
       ({ targets }: { readonly targets: readonly { readonly expr: string }[] }) =>

@@ -29,7 +29,7 @@ function told(dev: RunningProcess, event: string): Told[] {
 }
 
 describe("serf dev", { timeout: 2 * generousMs }, () => {
-  test("runs agents that other commands see, does not miss one that left, and ends them all on Ctrl-C", async () => {
+  test("serf dev runs agents that other commands can reach, handles a leave, and stops on Ctrl-C", async () => {
     const dev = startDev("-nodes=5", "-rpc-nodes=2", "-tag=role=web", "-format=json", ...anyPorts);
     await waitFor(() => told(dev, "joined").length === 1, {
       what: "all to see all",
@@ -52,7 +52,7 @@ describe("serf dev", { timeout: 2 * generousMs }, () => {
     expect(told(dev, "stopping")).toHaveLength(1);
   });
 
-  test("plays an event, deaths and a partition, and tells how long each took", async () => {
+  test("serf dev plays an event, crashes and a partition, and reports the timings", async () => {
     const play = ["-event=deploy=v1", "-kill=20%", "-partition=1s|1/3", "-once", "-timeout=110s"];
     const dev = startDev("-nodes=10", "-format=json", ...play, ...anyPorts);
     expect(await dev.exited, dev.stdout + dev.stderr).toBe(0);
@@ -67,7 +67,7 @@ describe("serf dev", { timeout: 2 * generousMs }, () => {
     expect(last).toMatchObject({ nodes: 8, complete: 8, seen: 1, suspicions: 0, stale: 0 });
   });
 
-  test("goes around ports that are taken, but not around an address that is not here, and prints lines", async () => {
+  test("serf dev skips ports that are in use, and fails on an address that the machine does not have", async () => {
     const holder = createServer().listen(0, "127.0.0.1");
     await once(holder, "listening");
     const { port } = holder.address() as AddressInfo;
@@ -83,7 +83,7 @@ describe("serf dev", { timeout: 2 * generousMs }, () => {
     expect(stdout).toMatch(/==> .*203\.0\.113\.7/);
   });
 
-  test("ends on Ctrl-C in the middle of a partition, and while nodes are started", async () => {
+  test("serf dev exits on Ctrl-C during a partition, and while it is starting nodes", async () => {
     const parted = startDev("-nodes=2", "-partition=1h", "-format=json", ...anyPorts);
     await waitFor(() => told(parted, "parted").length === 1, {
       what: "both sides to know",

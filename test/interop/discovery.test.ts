@@ -13,8 +13,8 @@ const deadlineMs = 40_000;
 
 /** In the order in which they start: who comes later asks, who was there answers. */
 const casts: readonly { readonly title: string; readonly kinds: readonly Kind[] }[] = [
-  { title: "ours comes to Debian's", kinds: ["debian", "debian", "ours"] },
-  { title: "Debian's comes to ours", kinds: ["ours", "ours", "debian"] },
+  { title: "serf-ts discovers HashiCorp Serf", kinds: ["debian", "debian", "ours"] },
+  { title: "HashiCorp Serf discovers serf-ts", kinds: ["ours", "ours", "debian"] },
 ];
 
 for (const { title, kinds } of casts) {
@@ -23,7 +23,7 @@ for (const { title, kinds } of casts) {
     .concurrent(`three hosts behind a bridge: ${title}`, () => {
       const sandbox = useSandbox();
 
-      test("are one cluster within seconds", async () => {
+      test("three agents with -discover on one network form a cluster", async () => {
         const network = await sandbox.network();
         const agents: Agent[] = [];
         // No address either: Debian's agent takes the host's private one by itself, and so does ours.
@@ -41,7 +41,7 @@ for (const { title, kinds } of casts) {
 describe.skipIf(skip).concurrent("agents with -discover", () => {
   const sandbox = useSandbox();
 
-  test("find each other over IPv6 alone", async () => {
+  test("agents with -discover find each other on an IPv6-only network", async () => {
     const network = await sandbox.network();
     const agents: Agent[] = [];
     for (const name of ["a", "b"]) {
@@ -52,7 +52,7 @@ describe.skipIf(skip).concurrent("agents with -discover", () => {
     expect((await agents[0]!.members()).map(({ addr }) => addr).sort()).toEqual(["[fd77::1]:7946", "[fd77::2]:7946"]);
   });
 
-  test("find each other on the interface that is named, and on one machine", async () => {
+  test("agents with -discover and -iface find each other across machines and on the same machine", async () => {
     const network = await sandbox.network();
     const [near, far] = [await network.addHost(), await network.addHost()];
     const listen = ["-iface=eth0"];
@@ -72,29 +72,32 @@ describe.skipIf(skip).concurrent("agents with -discover", () => {
     expect(agents[2]!.log).toContain("mDNS cluster: office");
   });
 
-  test.skipIf(skipMixed)("share the port with Debian's on their own machine, whoever comes first", async () => {
-    const network = await sandbox.network();
-    const host = await network.addHost();
-    const place = { bindPort: 7950, rpcPort: 7374 };
-    const ours: AgentOptions = { kind: "ours", name: "a", host, listen: ["-bind=0.0.0.0:7950"], place };
-    for (const [first, second] of [
-      [ours, { kind: "debian", name: "b", host }],
-      [{ kind: "debian", name: "b", host }, ours],
-    ] as const) {
-      const agents = [await start(sandbox, first), await start(sandbox, second)];
-      await waitForOne(agents);
-      for (const agent of agents) await agent.kill();
-    }
-  });
+  test.skipIf(skipMixed)(
+    "serf-ts shares the mDNS port with HashiCorp Serf on one machine, whichever starts first",
+    async () => {
+      const network = await sandbox.network();
+      const host = await network.addHost();
+      const place = { bindPort: 7950, rpcPort: 7374 };
+      const ours: AgentOptions = { kind: "ours", name: "a", host, listen: ["-bind=0.0.0.0:7950"], place };
+      for (const [first, second] of [
+        [ours, { kind: "debian", name: "b", host }],
+        [{ kind: "debian", name: "b", host }, ours],
+      ] as const) {
+        const agents = [await start(sandbox, first), await start(sandbox, second)];
+        await waitForOne(agents);
+        for (const agent of agents) await agent.kill();
+      }
+    },
+  );
 
-  test("leave those alone that look for another cluster", async () => {
+  test("agents with different -discover names form separate clusters", async () => {
     const network = await sandbox.network();
     const office = [await startOn(sandbox, network, "a", "office"), await startOn(sandbox, network, "b", "office")];
     const home = [await startOn(sandbox, network, "c", "home"), await startOn(sandbox, network, "d", "home")];
     await Promise.all([waitForOne(office), waitForOne(home)]);
   });
 
-  test("find each other when the network comes up after they started", async () => {
+  test("agents with -discover find each other if the network comes up after their start", async () => {
     const network = await sandbox.network();
     const first = await startOn(sandbox, network, "a", "office");
     const late = await network.addHost({ families: "none" });
@@ -108,7 +111,7 @@ describe.skipIf(skip).concurrent("agents with -discover", () => {
     await waitForOne([first, second]);
   });
 
-  test("are told of an interface that does not exist", async () => {
+  test("an agent exits with an error that lists the interfaces if -mdns-iface names an unknown one", async () => {
     const network = await sandbox.network();
     const agent = await sandbox.launchAgent({
       kind: "ours",

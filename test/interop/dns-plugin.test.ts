@@ -38,7 +38,7 @@ function statusOf(printed: string): string {
   return `${/status: (\w+)/.exec(printed)?.[1]} ${/;; flags: ([^;]*);/.exec(printed)?.[1]}`;
 }
 
-describe.skipIf(dig === undefined)("dig", () => {
+describe.skipIf(dig === undefined)("the dns plugin queried with dig", () => {
   const sandbox = useSandbox();
   let bench: PluginBench;
   let port: number;
@@ -93,7 +93,7 @@ describe.skipIf(dig === undefined)("dig", () => {
     [["web1.node.serf", "ANY"], ['"RFC8482" ""']],
     [["web1.node.serf", "AAAA"], []],
     [["gone.node.serf"], []],
-  ])("%j brings %j, over UDP and TCP", async (words, records) => {
+  ])("dig %j gets %j from the dns plugin, over both UDP and TCP", async (words, records) => {
     expect(await short(port, ...words)).toEqual(records);
     expect(await short(port, "+tcp", ...words)).toEqual(records);
   });
@@ -108,18 +108,18 @@ describe.skipIf(dig === undefined)("dig", () => {
     [["web1.node.serf", "+edns=1", "+noednsnegotiation"], "BADVERS qr rd"],
     [["web1.node.serf", "+opcode=status"], "NOTIMP qr rd"],
     [["web1.node.serf", "+header-only"], "FORMERR qr rd"],
-  ])("%j has the status %s", async (words, status) => {
+  ])("dig %j gets the status %s from the dns plugin", async (words, status) => {
     expect(statusOf(await run(port, ...words))).toBe(status);
   });
 
-  test("is told how long a name is to be taken as not there", async () => {
+  test("the dns plugin answers an unknown name with an SOA record for negative caching", async () => {
     const serial = /SOA\tweb1\.node\.serf\. hostmaster\.serf\. (\d+) 60 10 3600 5/.exec(
       await run(port, "no.serf"),
     )?.[1];
     expect(Number(serial)).toBeGreaterThan(1_700_000_000);
   });
 
-  test("finds no fault in any answer", async () => {
+  test("dig finds nothing malformed in the answers of the dns plugin", async () => {
     for (const words of [
       ["web.role.serf", "SRV"],
       ["crowd.pool.tag.serf"],
@@ -137,7 +137,7 @@ describe.skipIf(dig === undefined)("dig", () => {
     [["+noedns"], 512],
     [["+bufsize=800"], 800],
     [["+bufsize=4096"], 1232],
-  ])("with %j gets a truncated answer of at most %i bytes, and all of it by TCP", async (words, limit) => {
+  ])("dig %j gets a truncated UDP answer of at most %i bytes, and the full answer over TCP", async (words, limit) => {
     const name = "crowd.pool.tag.serf";
     const cut = await run(port, "+ignore", ...words, name);
     expect(statusOf(cut)).toBe("NOERROR qr aa tc rd");
@@ -148,11 +148,11 @@ describe.skipIf(dig === undefined)("dig", () => {
     expect(await short(port, ...words, name)).toHaveLength(300);
   });
 
-  test("is refused a transfer", async () => {
+  test("the dns plugin refuses a zone transfer", async () => {
     expect(await run(port, "serf", "AXFR")).toContain("Transfer failed");
   });
 
-  test("keeps a connection open for several questions", async () => {
+  test("the dns plugin answers several queries on one TCP connection", async () => {
     expect(await short(port, "+tcp", "+keepopen", "web1.node.serf", "web2.node.serf")).toEqual([
       "10.0.0.1",
       "10.0.0.2",
@@ -160,10 +160,10 @@ describe.skipIf(dig === undefined)("dig", () => {
   });
 });
 
-describe.skipIf(haproxy === undefined)("HAProxy with the lines of the guide", () => {
+describe.skipIf(haproxy === undefined)("HAProxy configured as in the dns guide", () => {
   const sandbox = useSandbox();
 
-  test("uses every server, also of many with long names", async () => {
+  test("HAProxy configured as in the dns guide finds all 100 servers with long names, and drops failed ones", async () => {
     const [port, folder] = [await sandbox.port(), await sandbox.folder()];
     const names = Array.from({ length: 100 }, (_, index) => `ip-10-9-0-${index}.eu-central-1.compute.internal`);
     const tags = { "svc.web": "80:up" };
@@ -197,10 +197,10 @@ async function serversOf(socketPath: string): Promise<readonly string[]> {
   return [...servers].map(([, address = ""]) => address);
 }
 
-describe.skipIf(dig === undefined)("dns beside an agent", () => {
+describe.skipIf(dig === undefined)("the dns plugin in an agent", () => {
   const sandbox = useSandbox();
 
-  test("follows the cluster, forwards what it is told to, prints its zone, and keeps what works if an option is wrong", async () => {
+  test("the dns plugin tracks members, forwards queries, prints its zone, and survives a wrong option", async () => {
     const [port, otherPort] = [await sandbox.port(), await sandbox.port()];
     const a = await sandbox.startAgent({ kind: "ours", name: "a", args: ["-tag=role=proxy"] });
     await install(a, `listen=${loopback}:${port}`);
@@ -257,10 +257,10 @@ describe.skipIf(dig === undefined)("dns beside an agent", () => {
   });
 });
 
-describe.skipIf(whyNoMounts() !== undefined)("an agent whose host gets other name servers", () => {
+describe.skipIf(whyNoMounts() !== undefined)("a change of the host's name servers", () => {
   const sandbox = useSandbox();
 
-  test("asks them for the members it is to join", async () => {
+  test("an agent resolves its join addresses with the new name servers after resolv.conf changes", async () => {
     const [dnsPort, closedPort] = [await sandbox.port(), await sandbox.port()];
     const resolverFile = join(await sandbox.folder(), "resolv.conf");
     const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };

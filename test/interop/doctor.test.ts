@@ -44,7 +44,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
   }, 120_000);
   afterEach(() => nft(network.hosts[2]!, "flush ruleset"));
 
-  test("blocked incoming UDP is found from both sides, while queries go over TCP", async () => {
+  test("serf doctor detects blocked incoming UDP from both sides, while queries still work over TCP", async () => {
     await dropAtC("input", "ip protocol udp");
     await Promise.all([
       expectFinding(rpc("a"), "udp-blocked", ["c"], "From a to c (10.77.0.3:7946): UDP packets do not arrive"),
@@ -57,25 +57,25 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
     );
   });
 
-  test("blocked outgoing UDP is found with its direction", async () => {
+  test("serf doctor detects blocked outgoing UDP, and reports its direction", async () => {
     await dropAtC("output", "ip protocol udp");
     await expectFinding(rpc("a"), "udp-blocked", ["c"], "From c (10.77.0.3:7946) to a: UDP packets do not arrive");
   });
 
-  test("no finding remains when the firewall is open again", untilHealthy);
+  test("serf doctor reports no finding once the firewall is open again", untilHealthy);
 
-  test("blocked TCP is found, and the member counts as not examined", async () => {
+  test("serf doctor detects blocked TCP, and lists the member as not examined", async () => {
     await dropAtC("input", "tcp dport 7946");
     const { ids } = await expectFinding(rpc("a"), "tcp-blocked", ["c"], "From a, b to c (10.77.0.3:7946)");
     expect(ids).toContain("members-unexamined");
   });
 
-  test("a network that drops large packets is found, with a size that arrives", async () => {
+  test("serf doctor detects a network that drops large packets, and reports a size that gets through", async () => {
     await dropAtC("input", "ip protocol udp ip length > 1400");
     await expectFinding(rpc("a"), "large-packets-dropped", ["c"], "1400 bytes are lost, those of 1200 bytes arrive");
   });
 
-  test("packet loss is found at the member that has it, and not taken for a firewall", async () => {
+  test("serf doctor attributes packet loss to the right member, and does not report it as blocked UDP", async () => {
     await dropAtC("input", "ip protocol { udp, tcp } numgen random mod 100 < 30");
     for (const name of ["a", "c"]) {
       const { ids } = await expectFinding(rpc(name), "packet-loss", ["c"], "Between c (10.77.0.3:7946) and a, b");
@@ -83,7 +83,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
     }
   });
 
-  test("an agent that gets no processor time is overloaded, not blocked", async () => {
+  test("serf doctor reports an agent that gets no CPU time as overloaded, not as blocked", async () => {
     agents[2]!.process.signal("SIGSTOP");
     try {
       const { ids } = await expectFinding(rpc("a"), "overloaded", ["c"], "the agent does not answer");
@@ -93,7 +93,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
     }
   });
 
-  test("a failing plugin and a failing check of another member are found", async () => {
+  test("serf doctor detects a failing plugin and a failing check on another member", async () => {
     const install = (...args: string[]) => commandHere(["plugin", `-rpc-addr=${rpc("b")}`, "install", ...args]);
     await install("hosts", `file=${folder}/missing/hosts`);
     await install("check", 'checks={"command": "false", "interval": "1s"}');
@@ -101,12 +101,12 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor behind firew
     await expectFinding(rpc("a"), "check-failed", ["b"], "false is down: ");
   });
 
-  test("RPC on all addresses is a note", async () => {
+  test("serf doctor reports RPC that listens on all addresses without rpc_auth", async () => {
     if (agents.length < 4) await start("d", ["-rpc-addr=0.0.0.0:7373"]);
     await expectFinding(rpc("a"), "rpc-open", ["d"], "0.0.0.0:7373, without rpc_auth");
   });
 
-  test("a wrong advertised address is found from both sides, and not taken for blocked UDP", async () => {
+  test("serf doctor detects a wrong advertised address from both sides, and does not blame blocked UDP", async () => {
     if (agents.length < 5) await start("e", [`-rpc-addr=${rpc("e")}`, "-advertise=10.77.0.99"]);
     const results = await Promise.all(
       ["a", "e"].map((name) => expectFinding(rpc(name), "address-unreachable", ["e"], "to e (10.77.0.99:7946)")),
@@ -133,7 +133,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
     return { network, rpc, start, stop: () => Promise.all(agents.map((agent) => agent.kill())) };
   }
 
-  test("an agent whose cable is out blames itself, and a split network is named with its other causes", async () => {
+  test("serf doctor reports a cut-off agent as isolated, and gives the possible causes of a partition", async () => {
     const { network, rpc, start, stop } = await createCluster();
     const [a, b, c] = (await network.addHosts(3)) as [NetworkHost, NetworkHost, NetworkHost];
     await start("a", a);
@@ -157,7 +157,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
     await stop();
   });
 
-  test("two machines with the same address are found from all sides, and no label is advised", async () => {
+  test("serf doctor detects two machines with the same address from every member, and suggests no label", async () => {
     const { network, rpc, start, stop } = await createCluster(env);
     const [a, b, c] = (await network.addHosts(3)) as [NetworkHost, NetworkHost, NetworkHost];
     await start("a", a);
@@ -175,7 +175,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
     await stop();
   });
 
-  test("an address in the wrong network is found with the right one, and a floating one is a note", async () => {
+  test("serf doctor detects an advertised address in the wrong network, and only notes a floating one", async () => {
     const { network, rpc, start, stop } = await createCluster(env);
     const [a, b, c] = (await network.addHosts(3)) as [NetworkHost, NetworkHost, NetworkHost];
     await start("a", a);
@@ -191,7 +191,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
     await stop();
   });
 
-  test("late, reordered and doubled packets are not lost", async () => {
+  test("serf doctor reports no finding for delayed, reordered and duplicated packets", async () => {
     const { network, rpc, start, stop } = await createCluster(env);
     for (const name of ["a", "b"]) await start(name, await network.addHost(), { profile: "lan" });
     await network.disturb([{ delayMs: 130, jitterMs: 40, duplicatePercent: 10 }]);
@@ -203,7 +203,7 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("serf doctor in faulty ne
 describe.skipIf(requirePeer("serf") === undefined)("serf doctor with HashiCorp Serf", { timeout: 90_000 }, () => {
   const sandbox = useSandbox();
 
-  test("the doctor finds what HashiCorp Serf shows, and lists the rest as not examined", async () => {
+  test("serf doctor reports what it can detect on HashiCorp Serf, and lists the rest as not examined", async () => {
     const go = await sandbox.startAgent({ kind: "debian", name: "go", key, profile: "lan" });
     const ts = await sandbox.startAgent({ kind: "ours", name: "ts", key, profile: "lan", join: [go] });
     await waitForView([go, ts], { go: "alive", ts: "alive" });

@@ -14,7 +14,7 @@ const run = promisify(execFile);
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const programs = ["README.md", "docs/guides/LIBRARY.md"].flatMap(documentedPrograms);
 
-describe("the programs of the documentation", () => {
+describe("example programs in the documentation", () => {
   const sandbox = useSandbox();
   let folder: string;
   const fileOf = (program: DocumentedProgram): string => join(folder, `${program.place.replaceAll(/[/:]/g, "-")}.ts`);
@@ -32,22 +32,22 @@ describe("the programs of the documentation", () => {
     for (const program of programs) writeFileSync(fileOf(program), program.code);
   });
 
-  test("are found", () => {
+  test("the documentation has more than 12 example programs, and more than 5 show their output", () => {
     expect(programs.length).toBeGreaterThan(12);
     expect(programs.filter(({ prints }) => prints !== undefined).length).toBeGreaterThan(5);
   });
 
-  test("compile", async () => {
+  test("the example programs in the documentation compile", async () => {
     const compiler = join(root, "node_modules/typescript/bin/tsc");
     const { stdout } = await run(process.execPath, [compiler, "-p", folder]).catch((error) => error);
     expect(stdout).toBe("");
   });
 
-  describe.concurrent("print what is said", () => {
+  describe.concurrent("documented output", () => {
     const printing = programs.filter(({ prints }) => prints !== undefined);
     beforeAll(() => bundlePrograms(printing.map(fileOf), folder));
 
-    test.each(printing)("$place", async (program) => {
+    test.each(printing)("the example program at $place prints the documented output", async (program) => {
       const { stdout, stderr } = await run(process.execPath, [fileOf(program).replace(/\.ts$/, ".mjs")]);
       expect(stderr).toBe("");
       // Lines of several nodes come in any order.

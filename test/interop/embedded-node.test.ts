@@ -21,19 +21,19 @@ function run(...args: string[]): RunningProcess {
 }
 
 describe.concurrent("a process with an embedded node", () => {
-  test("prints nothing, and ends when its own work is done if the node was unreferenced", async () => {
+  test("a process with an unreferenced node prints nothing, and exits when its own work is done", async () => {
     const running = run("unref");
     expect(await running.exited).toBe(0);
     expect(running.output).toBe("");
   });
 
-  test("stays for what is under way, unreferenced or not", async () => {
+  test("a process with an unreferenced node stays alive until a pending leave or query ends", async () => {
     const [leaving, asking] = [run("unref", "leave"), run("unref", "query")];
     expect([await leaving.exited, leaving.output]).toEqual([0, ""]);
     expect([await asking.exited, asking.output]).toEqual([7, ""]);
   });
 
-  test("stays while the node runs, and its signals stay its own", async () => {
+  test("an embedded node keeps its process alive, and does not handle SIGTERM", async () => {
     const running = run("say");
     await waitFor(() => running.stdout === "still here\n", { what: "the process to stay", witnesses: [running] });
     running.signal("SIGTERM");

@@ -47,7 +47,7 @@ describe.skipIf(noDebian).concurrent.each([
 ] as const)("a killed process (%s)", (_, victimIndex) => {
   const sandbox = useSandbox();
 
-  test("is failed to all others, Debian's too, before the suspicion of any of them ends", {
+  test("all members, including HashiCorp Serf, mark a killed process as failed before a suspicion timeout", {
     timeout: 60_000,
   }, async () => {
     const agents = await startCluster(sandbox);
@@ -68,7 +68,9 @@ describe.skipIf(noDebian).concurrent.each([
 describe.skipIf(noDebian).concurrent("a process that is stopped", () => {
   const sandbox = useSandbox();
 
-  test("is given the time of the original", { timeout: 60_000 }, async () => {
+  test("a paused process is not marked as failed before HashiCorp Serf's minimum suspicion timeout", {
+    timeout: 60_000,
+  }, async () => {
     const agents = await startCluster(sandbox);
     const [stopped] = agents.splice(4, 1);
     stopped!.process.signal("SIGSTOP");
@@ -99,7 +101,9 @@ describe
   .concurrent("a firewall that rejects, with a reset, what one member sends to another", () => {
     const sandbox = useSandbox();
 
-    test("has nobody declared failed", { timeout: 60_000 }, async () => {
+    test("no member is marked as failed when a firewall rejects the traffic from one member to another", {
+      timeout: 60_000,
+    }, async () => {
       const network = await sandbox.network();
       const hosts = await network.addHosts(kinds.length);
       const agents = await startCluster(sandbox, hosts);

@@ -8,10 +8,12 @@ import { useSandbox } from "../support/sandbox.ts";
 
 const skip = (await whyNoFaults()) !== undefined;
 
-describe.skipIf(skip)("twelve agents that lose packets, are cut off, stopped, killed and set back in time", () => {
+describe.skipIf(skip)("twelve agents under packet loss, partitions, pauses, kills and clock changes", () => {
   const sandbox = useSandbox();
 
-  test("agree again once that is over, and tell no event twice", { timeout: 240_000 }, async () => {
+  test("twelve mixed agents agree again after combined faults, and serf-ts delivers no event twice", {
+    timeout: 240_000,
+  }, async () => {
     const fault = faults.find(({ name }) => name === "everything");
     if (fault === undefined) throw new Error("there is no such fault");
     const result = await runTrial(sandbox, fault, {

@@ -18,10 +18,10 @@ import { askAgent, fastest, pluginsOf } from "./ask-agent.ts";
 
 const run = promisify(execFile);
 
-describe("template", () => {
+describe("the template plugin", () => {
   const sandbox = useSandbox();
 
-  test("follows the members, and keeps what works where a template or its result is wrong", async () => {
+  test("the template plugin tracks members, and keeps its file if a template or its output is invalid", async () => {
     const folder = await sandbox.folder();
     const [source, destination, reloads] = ["list.hbs", "list", "reloads"].map((name) => join(folder, name));
     await writeFile(source!, '{{#each alive}}{{name}} {{default tags.role "-"}}\n{{/each}}');
@@ -64,7 +64,7 @@ const whyNot = whyNoMounts();
 describe.skipIf(whyNot !== undefined)(`hosts${whyNot === undefined ? "" : `, skipped: ${whyNot}`}`, () => {
   const sandbox = useSandbox();
 
-  test("has the machine find members by name, with the file as a mount, over a restart, until it is removed", async () => {
+  test("the hosts plugin adds members to a mounted /etc/hosts, keeps them over a restart, and cleans up", async () => {
     const folder = await sandbox.folder();
     const file = join(folder, "hosts");
     const before = "127.0.0.1\tlocalhost\n# ours\n";
@@ -105,10 +105,10 @@ describe.skipIf(whyNot !== undefined)(`hosts${whyNot === undefined ? "" : `, ski
   });
 });
 
-describe.skipIf(whyNot !== undefined)("files that are mounts in a read-only folder, as in a container", () => {
+describe.skipIf(whyNot !== undefined)("bind-mounted files in a read-only directory", () => {
   const sandbox = useSandbox();
 
-  test("are written by template and monitoring", async () => {
+  test("the template and monitoring plugins can write bind-mounted files in a read-only directory", async () => {
     const [root, kept] = [await sandbox.folder(), await sandbox.folder()];
     const mounts = ["list", "targets.json"].map((name) => {
       writeFileSync(join(root, name), "");
@@ -132,10 +132,10 @@ describe.skipIf(whyNot !== undefined)("files that are mounts in a read-only fold
 const promtool = requirePeer("promtool");
 const nagios = requirePeer("nagios4");
 
-describe.skipIf(promtool === undefined || nagios === undefined)("monitoring", () => {
+describe.skipIf(promtool === undefined || nagios === undefined)("the monitoring plugin", () => {
   const sandbox = useSandbox();
 
-  test("writes what Prometheus and Nagios take, whatever a member says of itself", async () => {
+  test("the monitoring plugin writes valid Prometheus and Nagios files even if a member's tags are hostile", async () => {
     const folder = await sandbox.folder();
     const [targets, hosts] = [join(folder, "targets.json"), join(folder, "serf.cfg")];
     const a = await sandbox.startAgent({ kind: "ours", name: "a" });

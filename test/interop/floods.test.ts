@@ -12,7 +12,7 @@ const packetLinesMax = 100;
 /** Each connection that RPC accepts has its line; more are accepted where some are gone already. */
 const connectionLinesMax = 2_100;
 
-describe.skipIf(skip)("an agent of five that is flooded", () => {
+describe.skipIf(skip)("a flooded agent in a cluster of five", () => {
   const sandbox = useSandbox();
 
   let program = "";
@@ -20,20 +20,26 @@ describe.skipIf(skip)("an agent of five that is flooded", () => {
     program = await buildFlood(await sandbox.folder());
   });
 
-  test.each(["wrong-key", "rpc-idle", "gossip-slow"])("stays a member: %s", async (name) => {
-    const result = await runFlood(sandbox, name, { program, perSecond: 50_000, seconds: 2, others: fastest });
-    expect(result.offered).toBeGreaterThan(100);
-    expect(result).toMatchObject({ failures: 0 });
-    expect(result.logLines).toBeLessThan(name === "rpc-idle" ? connectionLinesMax : packetLinesMax);
-    expect(result.peakMiB).toBeLessThan(200);
-    expect(result.answerMs.longest).toBeLessThan(5_000);
-  });
+  test.each(["wrong-key", "rpc-idle", "gossip-slow"])(
+    "an agent stays a responsive member, with bounded log and memory, during a %s flood",
+    async (name) => {
+      const result = await runFlood(sandbox, name, { program, perSecond: 50_000, seconds: 2, others: fastest });
+      expect(result.offered).toBeGreaterThan(100);
+      expect(result).toMatchObject({ failures: 0 });
+      expect(result.logLines).toBeLessThan(name === "rpc-idle" ? connectionLinesMax : packetLinesMax);
+      expect(result.peakMiB).toBeLessThan(200);
+      expect(result.answerMs.longest).toBeLessThan(5_000);
+    },
+  );
 
-  test.each(["channels", "runs"])("stays a member, and serves a part of the %s", async (name) => {
-    const result = await runFlood(sandbox, name, { program, perSecond: 0, seconds: 2, others: fastest });
-    expect(result.dropped).toBeGreaterThan(0);
-    expect(result.offered).toBeGreaterThan(result.dropped);
-    expect(result).toMatchObject({ failures: 0 });
-    expect(result.peakMiB).toBeLessThan(300);
-  });
+  test.each(["channels", "runs"])(
+    "an agent that is flooded with %s serves some of them, and stays a member",
+    async (name) => {
+      const result = await runFlood(sandbox, name, { program, perSecond: 0, seconds: 2, others: fastest });
+      expect(result.dropped).toBeGreaterThan(0);
+      expect(result.offered).toBeGreaterThan(result.dropped);
+      expect(result).toMatchObject({ failures: 0 });
+      expect(result.peakMiB).toBeLessThan(300);
+    },
+  );
 });

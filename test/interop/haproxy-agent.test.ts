@@ -11,7 +11,7 @@ import { waitFor } from "../support/wait-for.ts";
 import { ask, Load, WebServer } from "../support/web.ts";
 import { askAgent, fastest, pluginsOf } from "./ask-agent.ts";
 
-describe.skipIf(requirePeer("haproxy") === undefined)("the plugin haproxy of an agent", () => {
+describe.skipIf(requirePeer("haproxy") === undefined)("the haproxy plugin in an agent", () => {
   const sandbox = useSandbox();
   const webs: WebServer[] = [];
   afterAll(async () => {
@@ -24,7 +24,7 @@ describe.skipIf(requirePeer("haproxy") === undefined)("the plugin haproxy of an 
     return web;
   }
 
-  test("follows joins, tags, leaves and deaths in two pools, and keeps what works when options are refused", async () => {
+  test("two HAProxy pools track joins, tags, leaves and crashes, and keep working if an option is refused", async () => {
     const folder = join(await sandbox.folder(), "p");
     const lb = await sandbox.startAgent({ kind: "ours", name: "lb", args: [`-plugin-dir=${folder}`] });
     const plugin = (...args: string[]): Promise<CommandResult> => askAgent(lb, "plugin", ...args);

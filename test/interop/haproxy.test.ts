@@ -16,7 +16,7 @@ import { ask, Load, WebServer } from "../support/web.ts";
 
 const program = requirePeer("haproxy");
 
-describe.skipIf(program === undefined)("the plugin haproxy", () => {
+describe.skipIf(program === undefined)("the haproxy plugin", () => {
   const sandbox = useSandbox();
   const cleanups: (() => Promise<unknown>)[] = [];
 
@@ -54,7 +54,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     return [web, { name, address: "127.0.0.1", tags: { role: "web", port: String(web.port), ...tags } }];
   }
 
-  test("follows members by its socket, without a reload and without a failed request", async () => {
+  test("the haproxy plugin applies member changes by socket, without a reload or a failed request", async () => {
     const [[, one], [, two], [, three]] = [await startWeb("web1"), await startWeb("web2"), await startWeb("web3")];
     const balanced = await startBench({}, [one, { name: "db1", tags: { role: "db" } }]);
     expect(await balanced.servers()).toEqual(["web1 1"]);
@@ -87,7 +87,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(await balanced.fileServers()).toEqual([`web1 127.0.0.1:${moved.port}`, expect.stringMatching(/^web2 /)]);
   });
 
-  test("drains a member that leaves: what it has begun it ends, and then it is gone", async () => {
+  test("the haproxy plugin lets a leaving member finish its requests, and then removes it", async () => {
     const [[web1, one], [web2, two]] = [await startWeb("web1"), await startWeb("web2")];
     // At once: it is not waited for quiet, nor for the file.
     const balanced = await startBench({ drain: "30s", quiet: "30s", wait_max: "60s" }, [one, two]);
@@ -106,7 +106,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(await balanced.reloads()).toBe(0);
   });
 
-  test("closes what outlasts the time to drain", async () => {
+  test("the haproxy plugin closes connections that outlast the drain time", async () => {
     const [[web1, one], [web2, two]] = [await startWeb("web1"), await startWeb("web2")];
     const balanced = await startBench({ drain: "500ms" }, [one, two]);
     const slow = await askSlowly(balanced.port, web1);
@@ -116,7 +116,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(await slow.answers()).toContainEqual(expect.stringMatching(/status 50\d|hang up/));
   });
 
-  test("reloads under load without a failed request when more than servers changes", async () => {
+  test("the haproxy plugin reloads a changed template under load without a failed request", async () => {
     const [[, one], [, two]] = [await startWeb("web1"), await startWeb("web2")];
     const path = join(await sandbox.folder(), "own.hbs");
     await writeFile(path, defaultTemplate);
@@ -134,7 +134,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(await balanced.reloads()).toBe(3);
   });
 
-  test("says in HAProxy's words what it refuses, keeps the file that works, and takes the next that does", async () => {
+  test("the haproxy plugin reports HAProxy's error, keeps the working file, and applies the next valid one", async () => {
     const [, one] = await startWeb("web1");
     const refused = startBench({ server_options: "chek" }, [one]);
     await expect(refused).rejects.toThrow(/refuses the new configuration: .*unknown keyword 'chek'/);
@@ -154,7 +154,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     await waitFor(() => own.bench.problem === undefined, { what: "no problem" });
   });
 
-  test("starts HAProxy again when it was killed", async () => {
+  test("the haproxy plugin restarts HAProxy after it is killed", async () => {
     const [, one] = await startWeb("web1");
     const balanced = await startBench({}, [one]);
     const { pid } = await balanced.master();
@@ -168,7 +168,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     await waitFor(() => balanced.bench.problem === undefined, { what: "no problem" });
   });
 
-  test("changes nothing where nothing changes", async () => {
+  test("the haproxy plugin neither rewrites its file nor reloads if the servers are unchanged", async () => {
     const [, one] = await startWeb("web1");
     const balanced = await startBench({}, [one]);
     const before = await statOf(await balanced.path());
@@ -183,7 +183,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(await balanced.reloads()).toBe(0);
   });
 
-  test("lets no name and no tag of a member into the file", async () => {
+  test("member names and tags cannot inject configuration into the HAProxy file", async () => {
     const [, one] = await startWeb("web1");
     const hostile: BenchMember[] = [
       { name: "x 127.0.0.1:1\n    server evil", tags: { role: "web", port: "81" } },
@@ -216,7 +216,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(balanced.bench.problem).toContain("weight counts 1: its tag weight is no weight from 0 to 256");
   });
 
-  test("serves several pools and a page of statistics", async () => {
+  test("the haproxy plugin serves several pools and a password-protected stats page", async () => {
     const [[, one], [, two]] = [await startWeb("web1"), await startWeb("api1", { role: "api" })];
     const [web, api, stats] = [await sandbox.port(), await sandbox.port(), await sandbox.port()];
     const pools = [
@@ -238,7 +238,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     expect(csv).toMatch(/^api,api1,/m);
   });
 
-  test("keeps the file of an HAProxy that runs already, with its socket and without", async () => {
+  test("the haproxy plugin manages the file of an HAProxy service, with or without its admin socket", async () => {
     const [[, one], [, two]] = [await startWeb("web1"), await startWeb("web2")];
     for (const hasSocket of [true, false]) {
       const folder = await sandbox.folder();
@@ -265,7 +265,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     }
   });
 
-  test("brings back a server that an old state file shows as on its way out", async () => {
+  test("the haproxy plugin restores a server that an old state file marks as draining", async () => {
     const [, one] = await startWeb("web1");
     const folder = await sandbox.folder();
     const [config, base, socket, master_socket, state] = ["p.cfg", "b.cfg", "a", "m", "s"].map((it) =>
@@ -287,7 +287,7 @@ describe.skipIf(program === undefined)("the plugin haproxy", () => {
     await expect.poll(() => balanced.held()).toEqual([]);
   });
 
-  test("takes the ports over from an HAProxy that outlived its agent", async () => {
+  test("the haproxy plugin takes over the ports of an orphaned HAProxy without a failed request", async () => {
     const [, one] = await startWeb("web1");
     const balanced = await startBench({}, [one]);
     const path = await balanced.path();

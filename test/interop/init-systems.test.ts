@@ -10,7 +10,7 @@ import { waitFor } from "../support/wait-for.ts";
 const sandbox = useSandbox();
 
 test.each(["serf", "dist/serf.cjs"])(
-  "an agent started by a link to %s keeps that path, and reports its start",
+  "an agent started through a link to %s keeps that path, and notifies systemd when it is ready",
   async (target) => {
     const folder = await sandbox.folder();
     const path = join(folder, "serf");

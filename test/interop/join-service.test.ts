@@ -27,7 +27,7 @@ describe.skipIf(skip)("-retry-join=srv:…", () => {
     await writeFile(join(folder, "resolv.conf"), `nameserver ${nameServer}\n`);
   }
 
-  test("finds those that the name server lists, at their ports, once there is one", async () => {
+  test("-retry-join=srv: joins the SRV targets at their ports once the name server is up", async () => {
     const network = await sandbox.network();
     const [first, ...others] = await network.addHosts(3);
     for (const host of others) await askFor(host, first!.address);

@@ -16,7 +16,7 @@ const allAlive = Object.fromEntries(names.map((name) => [name, "alive"]));
 const twoDown = { ...allAlive, "debian-2": "failed", "ours-2": "failed" };
 const noteOfTwo = "Not updated, because they are down: debian-2, ours-2. They still have the old keys.\n";
 
-describe.skipIf(requirePeer("serf") === undefined)("keys that change while members are down", () => {
+describe.skipIf(requirePeer("serf") === undefined)("key changes while members are down", () => {
   const sandbox = useSandbox();
   const agents = new Map<Name, Agent>();
   const files = new Map<Name, string>();
@@ -51,7 +51,7 @@ describe.skipIf(requirePeer("serf") === undefined)("keys that change while membe
       { what: "the queries to be told", witnesses: up() },
     );
 
-  test("a cluster of two and two", async () => {
+  test("two serf-ts and two HashiCorp Serf agents form a cluster from their keyring files", async () => {
     for (const name of ["ours-1", "debian-1", "debian-2", "ours-2"] as const) {
       files.set(name, join(await sandbox.folder(), "keyring.json"));
       await writeFile(files.get(name)!, JSON.stringify([oldKey]), { mode: 0o600 });
@@ -60,7 +60,7 @@ describe.skipIf(requirePeer("serf") === undefined)("keys that change while membe
     await waitForView([...agents.values()], allAlive);
   });
 
-  test("members that just went down are named as not answering, and the key is not installed everywhere", async () => {
+  test("a key install fails, and names the members that have just gone down as not responding", async () => {
     await stopTwo();
     const { code, stdout } = await keys(`-install=${newKey}`);
     expect([code, stdout]).toEqual([
@@ -76,7 +76,7 @@ describe.skipIf(requirePeer("serf") === undefined)("keys that change while membe
     ]);
   });
 
-  test("once they count as failed they are not asked, and named as that", async () => {
+  test("a key install skips failed members, and names them in a note", async () => {
     await waitForView(up(), twoDown);
     expect(await keys(`-install=${newKey}`)).toEqual({
       code: 0,
@@ -88,7 +88,7 @@ describe.skipIf(requirePeer("serf") === undefined)("keys that change while membe
     );
   });
 
-  test("they come back while the old key is in use: the list shows what they lack, and installing again completes it", async () => {
+  test("members that missed a key install block the use of that key until it is installed again", async () => {
     await untilGossipIsOver();
     await Promise.all([start("debian-2"), start("ours-2")]);
     await waitForView([...agents.values()], allAlive);
@@ -112,7 +112,7 @@ describe.skipIf(requirePeer("serf") === undefined)("keys that change while membe
     await waitForView([...agents.values()], allAlive);
   });
 
-  test("they are down while the old key is removed, and come back: they know both, and are members", async () => {
+  test("members that missed a key removal rejoin with both keys, and a second removal reaches them", async () => {
     await stopTwo();
     await waitForView(up(), twoDown);
     expect(await keys(`-remove=${oldKey}`)).toMatchObject({ code: 0, stderr: noteOfTwo });
@@ -124,7 +124,7 @@ describe.skipIf(requirePeer("serf") === undefined)("keys that change while membe
     for (const name of names) expect(await kept(name), name).toEqual([newKey]);
   });
 
-  test("they miss the whole rotation, stay outside, say why, and are members again with the new key in their file", async () => {
+  test("members that missed a whole key rotation log errors, and rejoin once their file has the new key", async () => {
     await stopTwo();
     await waitForView(up(), twoDown);
     for (const change of [`-install=${oldKey}`, `-use=${oldKey}`, `-remove=${newKey}`])

@@ -19,7 +19,7 @@ const alive = Object.fromEntries(names.map((name) => [name, "alive"]));
 
 const runnable = requirePeer("serf") === undefined ? [] : pairings;
 
-describe.each(runnable)("the keys of two and two, by $title", ({ command, agent: told }: Pairing) => {
+describe.each(runnable)("keys in a mixed cluster: $title", ({ command, agent: told }: Pairing) => {
   const sandbox = useSandbox();
   const agents: Agent[] = [];
   const files: string[] = [];
@@ -50,7 +50,7 @@ describe.each(runnable)("the keys of two and two, by $title", ({ command, agent:
       .sort();
   };
 
-  test("are there from the files", async () => {
+  test("a mixed cluster loads its key from the keyring files, and lists it on all four members", async () => {
     // Not the local profile, whose gossip is so sparing that now and then a query misses one of four.
     for (const name of names) {
       const file = join(await sandbox.folder(), "keyring.json");
@@ -64,7 +64,7 @@ describe.each(runnable)("the keys of two and two, by $title", ({ command, agent:
     expect(await listed()).toEqual([`${oldKey} [4/4]`]);
   });
 
-  test("are rotated", async () => {
+  test("a key rotation updates the keyring files of serf-ts and HashiCorp Serf agents alike", async () => {
     await succeed([`-install=${newKey}`], "Installing key", "Successfully installed key");
     await expectKept(oldKey, newKey);
     expect(await listed()).toEqual([`${newKey} [4/4]`, `${oldKey} [4/4]`]);
@@ -76,12 +76,12 @@ describe.each(runnable)("the keys of two and two, by $title", ({ command, agent:
     for (const file of files) expect((await stat(file)).mode & 0o777, file).toBe(0o600);
   });
 
-  test("may be of another size", async () => {
+  test("a mixed cluster accepts an additional key of a different size", async () => {
     await succeed([`-install=${shortKey}`], "Installing key", "Successfully installed key");
     expect(await listed()).toEqual([`${newKey} [4/4]`, `${shortKey} [4/4]`].sort());
   });
 
-  test("let nobody fail meanwhile, and let those in who come with the new one", async () => {
+  test("a key rotation makes no member fail, and a new agent joins with the new key", async () => {
     const late = await sandbox.startAgent({
       kind: told,
       name: "late",
@@ -97,7 +97,7 @@ describe.each(runnable)("the keys of two and two, by $title", ({ command, agent:
 describe.skipIf(requirePeer("serf") === undefined)("keyring files", () => {
   const sandbox = useSandbox();
 
-  test("let agents of both kinds be one cluster, also with different primary keys", async () => {
+  test("serf-ts and HashiCorp Serf form a cluster from keyring files with different primary keys", async () => {
     const folder = await sandbox.folder();
     const startWith = async (kind: Kind, keys: readonly string[], join_: readonly string[]) => {
       const path = join(folder, `${kind}.json`);

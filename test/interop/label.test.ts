@@ -44,14 +44,14 @@ for (const { title, key } of keys) {
       expect(complaints).toEqual([]);
     });
 
-    test("a node with another label is turned away, and stays alone", async () => {
+    test("a node with a different label cannot join, and stays alone", async () => {
       const green = await startNode("green", "green");
       await expect(green.join([addressOf(nodes[0]!)])).rejects.toMatchObject({ code: "JOIN_FAILED" });
       expect(names(green)).toEqual(["green"]);
       expect(names(nodes[0]!)).not.toContain("green");
     });
 
-    test("an agent with the same label joins", async () => {
+    test("an agent whose -label matches the cluster's label can join", async () => {
       const seed = nodes[0]!;
       const args = ["-label=blue", `-join=${addressOf(seed)}`];
       const agent = await sandbox.startAgent({ kind: "ours", name: "agent", key, args });
@@ -59,7 +59,7 @@ for (const { title, key } of keys) {
       await agent.leave();
     });
 
-    test("an agent without a label ends with its -join refused", async () => {
+    test("an agent without a label exits with code 1 when its -join targets a labelled cluster", async () => {
       const args = [`-join=${addressOf(nodes[0]!)}`];
       const agent = await sandbox.launchAgent({ kind: "ours", name: "stranger", key, args });
       expect(await agent.process.exited).toBe(1);
@@ -67,13 +67,13 @@ for (const { title, key } of keys) {
       expect(names(nodes[0]!)).not.toContain("stranger");
     });
 
-    test("a labelled node does not get into a cluster of Debian's serf", async () => {
+    test("a labelled node cannot join a HashiCorp Serf cluster", async () => {
       plain = await sandbox.startAgent({ kind: "debian", name: "plain", key });
       await expect(nodes[0]?.join([plain.address])).rejects.toMatchObject({ code: "JOIN_FAILED" });
       await waitForView([plain], { plain: "alive" });
     });
 
-    test("Debian's serf does not get into a labelled cluster, and its knocking is one line in the log", async () => {
+    test("HashiCorp Serf cannot join a labelled cluster, and its retries cause at most one log line", async () => {
       complaints.length = 0;
       const args = [`-retry-join=${addressOf(nodes[0]!)}`, "-retry-interval=1s"];
       const intruder = await sandbox.startAgent({ kind: "debian", name: "intruder", key, args });

@@ -14,7 +14,7 @@ const limits = { user_event_size_limit: 9216, query_size_limit: 9216, query_resp
 const payload = "0123456789".repeat(700);
 
 describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
-  "of $title agents, what fits no packet",
+  "messages too large for a packet between $title agents",
   ({ key }) => {
     const sandbox = useSandbox();
     const agents: Agent[] = [];
@@ -28,7 +28,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       agents.push(await sandbox.startAgent({ kind, name, key, args, join: agents.slice(0, 1), profile: "lan" }));
     };
 
-    test.sequential("is a cluster of both kinds", async () => {
+    test.sequential("serf-ts and HashiCorp Serf agents with raised size limits form a cluster", async () => {
       await start("ours", "ours-1");
       await start("debian", "debian-1");
       await start("ours", "ours-2");
@@ -36,7 +36,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       await waitForView(agents, { "ours-1": "alive", "ours-2": "alive", "debian-1": "alive", "debian-2": "alive" });
     });
 
-    test.sequential("goes from ours to everybody at once, long before the next push/pull", async () => {
+    test.sequential("a large user event from serf-ts reaches all members of a mixed cluster within 8 s", async () => {
       const { code } = await agents[0]!.command(["event", "event", payload]);
       expect(code).toBe(0);
       for (const agent of agents) {
@@ -49,7 +49,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       }
     });
 
-    test.sequential("is also a question of ours, and each answer", async () => {
+    test.sequential("a large query from serf-ts gets a large response from every member of a mixed cluster", async () => {
       const { code, stdout } = await agents[0]!.command(
         ["query", "-format=json", "-timeout=3s", "question", payload],
         "ours",
@@ -61,7 +61,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(keys)(
       for (const answer of Object.values(Responses)) expect(answer).toBe(`${payload}\n`);
     });
 
-    test.sequential("beyond the limit is refused by either kind in the same words", async () => {
+    test.sequential("serf-ts and HashiCorp Serf refuse an event above the size limit with the same message", async () => {
       const tooLarge = "x".repeat(9300);
       const outcomes = await Promise.all(agents.map((agent) => agent.command(["event", "event", tooLarge])));
       for (const outcome of outcomes) expect(outcome).toEqual(outcomes[1]);

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-describe("the launcher of a clone", () => {
+describe("the ./serf launcher", () => {
   let folder = "";
   let clone = "";
 
@@ -34,21 +34,21 @@ describe("the launcher of a clone", () => {
   const serf = (...parameters: string[]) =>
     spawnSync(join(clone, "serf"), parameters, { encoding: "utf8", cwd: folder });
 
-  test("builds again where a source is newer, and prints only the command's own output on stdout", () => {
+  test("the ./serf launcher rebuilds if a source is newer, and keeps build output off stdout", () => {
     const { status, stdout, stderr } = serf("version");
     expect(stderr).toContain("building");
     expect(stdout).toMatch(/^\d+\.\d+\.\d+\nAgent Protocol: 5 \(Understands back to: 2\)\n$/);
     expect(status).toBe(0);
   });
 
-  test("is silent once all is in order, also through a symbolic link", () => {
+  test("the ./serf launcher adds no output if the build is current, also through a symbolic link", () => {
     symlinkSync(join(clone, "serf"), join(folder, "linked-serf"));
     const { stdout, stderr, status } = spawnSync(join(folder, "linked-serf"), ["version"], { encoding: "utf8" });
     expect([stderr, status]).toEqual(["", 0]);
     expect(stdout).toContain("Agent Protocol");
   });
 
-  test("hands on the command's exit code and arguments", () => {
+  test("the ./serf launcher passes arguments to the command, and returns its exit code", () => {
     expect(serf("no-such-command").status).toBe(127);
   });
 });

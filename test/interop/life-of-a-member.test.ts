@@ -68,11 +68,11 @@ function tellLife(story: Direction): void {
     }
   });
 
-  test.sequential("its join reaches the founder's script as one line, fields apart by tabs", async () => {
+  test.sequential("a member's join reaches the other agent's handler as one tab-separated line", async () => {
     await waitForLine("member-join", "member\t127.0.0.1\tweb\trole=web,zone=north east\n");
   });
 
-  test.sequential("tags that are set and deleted while it runs reach the other side", async () => {
+  test.sequential("tags that are set or deleted at run time reach the other agent", async () => {
     const update = await member.command(["tags", "-set=zone=south", "-set=rack=4", "-delete=role"]);
     expect(update).toMatchObject({ code: 0, stdout: "Successfully updated agent tags\n" });
     await waitForTags(founder, "member", { zone: "south", rack: "4" });
@@ -82,7 +82,7 @@ function tellLife(story: Direction): void {
     await waitForLine("member-update", "member\t127.0.0.1\t\track=4,zone=south\n");
   });
 
-  test.sequential("a user event runs the scripts of both sides, with its name, Lamport time and payload", async () => {
+  test.sequential("a user event runs the handlers of both agents, with its name, Lamport time and payload", async () => {
     await member.command(["event", "deploy", "two words\tand\ttabs"]);
     const expected = { stdin: "two words\tand\ttabs\n", user: { SERF_USER_EVENT: "deploy", SERF_USER_LTIME: "1" } };
     expect(await callFor(founderHandler, "deploy")).toEqual({
@@ -95,7 +95,7 @@ function tellLife(story: Direction): void {
     });
   });
 
-  test.sequential("a user event without a payload gives the script an empty input, and the next Lamport time", async () => {
+  test.sequential("a user event without a payload gives the handler empty input and the next Lamport time", async () => {
     await founder.command(["event", "-coalesce=false", "restart"]);
     expect(await callFor(memberHandler, "restart")).toEqual({
       environment: { SERF_EVENT: "user", ...selfOfMember, SERF_USER_EVENT: "restart", SERF_USER_LTIME: "2" },
@@ -103,40 +103,40 @@ function tellLife(story: Direction): void {
     });
   });
 
-  test.sequential("what the script prints is in the agent's log", async () => {
+  test.sequential("the output of a handler appears in the agent's log", async () => {
     expect(founder.log).toContain("[DEBUG] agent: Event 'user' script output: seen by the founder");
   });
 
-  test.sequential("a member that leaves gracefully ends with 0 and is left", async () => {
+  test.sequential("a member that leaves gracefully exits with code 0, and is listed as left", async () => {
     expect(await member.leave()).toBe(0);
     await waitForView([founder], { founder: "alive", member: "left" });
     await waitForLine("member-leave", "member\t127.0.0.1\t\track=4,zone=south\n");
   });
 
-  test.sequential("it is alive again once it comes back", async () => {
+  test.sequential("a member that has left is listed as alive again after it rejoins", async () => {
     member = await startMember();
     await waitForView([founder, member], { founder: "alive", member: "alive" });
   });
 
-  test.sequential("a member that is killed is failed", async () => {
+  test.sequential("a member that is killed is listed as failed", async () => {
     await member.kill();
     await waitForView([founder], { founder: "alive", member: "failed" });
     await waitForLine("member-failed", "member\t127.0.0.1\tweb\trole=web,zone=north east\n");
   });
 
-  test.sequential("it is alive again once it is restarted", async () => {
+  test.sequential("a failed member is listed as alive again after its restart", async () => {
     member = await startMember();
     await waitForView([founder, member], { founder: "alive", member: "alive" });
   });
 
-  test.sequential("a failed member that is forced to leave is left", async () => {
+  test.sequential("a failed member is listed as left after a force-leave", async () => {
     await member.kill();
     await waitForView([founder], { founder: "alive", member: "failed" });
     expect(await founder.command(["force-leave", "member"])).toMatchObject({ code: 0 });
     await waitForView([founder], { founder: "alive", member: "left" });
   });
 
-  test.sequential("a member that is pruned is gone from the list", async () => {
+  test.sequential("a pruned member is removed from the member list", async () => {
     expect(await founder.command(["force-leave", "-prune", "member"])).toMatchObject({ code: 0 });
     await waitForView([founder], { founder: "alive" });
     await waitForLine("member-reap", "member\t127.0.0.1\tweb\trole=web,zone=north east\n");

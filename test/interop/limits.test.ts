@@ -45,7 +45,7 @@ async function staysMember(seed: Agent, ms: number): Promise<void> {
 describe.skipIf(!onLinux).concurrent("an agent that may open 64 files", () => {
   const sandbox = useSandbox();
 
-  test("turns away clients and streams beyond its share, with a word, and takes them again later", async () => {
+  test("an agent limited to 64 open files refuses excess RPC clients with a reason, and stays a member", async () => {
     const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
     const host = onLoopback(["sh", "-c", 'ulimit -n 64 && exec "$@"', "sh"]);
     const seed = await sandbox.startAgent({ kind: "ours", name: "seed" });
@@ -71,10 +71,10 @@ describe.skipIf(!onLinux).concurrent("an agent that may open 64 files", () => {
   });
 });
 
-describe.skipIf(!onLinux).concurrent("an agent that can open no file any more", () => {
+describe.skipIf(!onLinux).concurrent("an agent that has run out of file descriptors", () => {
   const sandbox = useSandbox();
 
-  test("says so, runs no handler, stays a member, and is as before when it can again", {
+  test("an agent that runs out of file descriptors logs it, stays a member, and recovers afterwards", {
     timeout: 180_000,
   }, async () => {
     const folder = await sandbox.folder();
@@ -126,10 +126,10 @@ describe.skipIf(!onLinux).concurrent("an agent that can open no file any more", 
   });
 });
 
-describe.skipIf(!onLinux).concurrent("the program that takes an agent's log to syslog", () => {
+describe.skipIf(!onLinux).concurrent("the syslog helper process", () => {
   const sandbox = useSandbox();
 
-  test("is started as soon as files can be opened", async () => {
+  test("the syslog helper process is started again once file descriptors are available", async () => {
     const [program = ""] = await bundlePrograms([outOfFiles], await sandbox.folder());
     const args = ["-c", 'ulimit -n 64 && exec "$@"', "sh", process.execPath, program];
     const running = new RunningProcess("sh", args, { title: "out of files" });
@@ -148,10 +148,10 @@ const largerMib = 384;
 
 describe
   .skipIf(!onLinux || whyNoMemoryGroups() !== undefined)
-  .concurrent(`an agent with ${memoryMib} MiB of memory, and no more`, () => {
+  .concurrent(`an agent limited to ${memoryMib} MiB of memory`, () => {
     const sandbox = useSandbox();
 
-    test("lets go of clients that hold much, stays a member, and takes clients again later", {
+    test("an agent that is short of memory closes RPC clients, stays a member, and accepts clients later", {
       timeout: 180_000,
     }, async () => {
       const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
@@ -193,7 +193,9 @@ describe
       expect(seed.log).not.toContain("EventMemberFailed: limited");
     });
 
-    test("holds no more of unfinished messages of members than it can", { timeout: 180_000 }, async () => {
+    test("an agent refuses streams when their incomplete messages use too much memory, and stays a member", {
+      timeout: 180_000,
+    }, async () => {
       const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
       const group = createMemoryGroup(largerMib << 20);
       sandbox.onClose(async () => group?.close());

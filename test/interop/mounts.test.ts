@@ -23,7 +23,7 @@ async function placeWith(sandbox: Sandbox, mounts: string) {
 describe.skipIf(skip).concurrent("an agent whose snapshot is on a full disk", () => {
   const sandbox = useSandbox();
 
-  test("says so, stays a member, and writes the snapshot anew once there is room", {
+  test("an agent logs a full disk, stays a member, and rewrites its snapshot once there is space", {
     timeout: 180_000,
   }, async () => {
     const disk = await sandbox.folder();
@@ -65,7 +65,7 @@ describe.skipIf(skip).concurrent("an agent whose snapshot is on a full disk", ()
 describe.skipIf(skip).concurrent.each(directions)("a host name with several addresses, $title", (direction) => {
   const sandbox = useSandbox();
 
-  test("is joined by any of them that answers", async () => {
+  test("a join by a host name with several addresses succeeds if one of them answers", async () => {
     const founder = await sandbox.startAgent({ kind: direction.founder, name: "founder" });
     const hosts = join(await sandbox.folder(), "hosts");
     const addresses = ["127.0.0.7", loopback, "127.0.0.8"];

@@ -53,7 +53,7 @@ function overtaken(arrivals: readonly Arrival[]): number {
 describe.skipIf(skip)("hosts in network namespaces", () => {
   const sandbox = useSandbox();
 
-  test("a cut one way loses what goes that way, and nothing else", async () => {
+  test("a one-way cut in the test network drops packets in that direction only", async () => {
     const network = await sandbox.network();
     const [a, b] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
     await network.cutOneWay([a], [b]);
@@ -78,52 +78,55 @@ describe.skipIf(skip)("hosts in network namespaces", () => {
     }
   });
 
-  test.skipIf(whyNoRelay() !== undefined)("packets come late, out of turn and twice as told, one way", async () => {
-    const network = await sandbox.network();
-    const [a, b] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
-    const arrivals = async (from: NetworkHost, to: NetworkHost): Promise<readonly Arrival[]> => {
-      const [sender, receiver] = [from, to].map(({ exec: [program = "", ...args] }, at) => {
-        const script = [process.execPath, "-e", numbered, at === 0 ? to.address : ""];
-        return new RunningProcess(program, [...args, ...script], { title: at === 0 ? "sender" : "receiver" });
-      }) as [RunningProcess, RunningProcess];
-      try {
-        await waitFor(() => receiver.output.includes("280 "), {
-          what: "the last packet",
-          witnesses: [sender, receiver],
-        });
-      } finally {
-        await Promise.all([sender.kill(), receiver.kill()]);
-      }
-      return receiver.output
-        .trim()
-        .split("\n")
-        .map((line) => line.split(" ").map(Number))
-        .map(([number = 0, lateMs = 0]) => ({ number, lateMs }))
-        .filter(({ number }) => number < 200);
-    };
-    await network.disturb([{ from: [a], delayMs: 80, holdPercent: 30, holdMs: 60, duplicatePercent: 20 }]);
-    const there = await arrivals(a, b);
-    expect(Math.min(...there.map(({ lateMs }) => lateMs))).toBeGreaterThanOrEqual(79);
-    expect(Math.max(...there.map(({ lateMs }) => lateMs))).toBeGreaterThanOrEqual(139);
-    expect(there.length).toBeGreaterThan(210);
-    expect(there.length).toBeLessThan(280);
-    expect(overtaken(there)).toBeGreaterThan(10);
-    const back = await arrivals(b, a);
-    // A busy machine can delay most packets, but the relay would delay all.
-    expect(Math.min(...back.map(({ lateMs }) => lateMs))).toBeLessThan(79);
-    expect(back).toHaveLength(200);
-    expect(overtaken(back)).toBe(0);
-    const { duplicated, lost } = await network.disturb([]);
-    // The last packet may have been doubled, too.
-    expect(duplicated - (there.length - 200)).toBeOneOf([0, 1]);
-    expect(lost).toBe(0);
-    // Cuts and loss hold on the way through the relay, too.
-    await network.cutOneWay([a], [b]);
-    await expect(arrivals(b, a)).resolves.toHaveLength(200);
-    expect(await network.packetsLost()).toBe(0);
-  });
+  test.skipIf(whyNoRelay() !== undefined)(
+    "the test network delays, reorders and duplicates packets in one direction as configured",
+    async () => {
+      const network = await sandbox.network();
+      const [a, b] = (await network.addHosts(2)) as [NetworkHost, NetworkHost];
+      const arrivals = async (from: NetworkHost, to: NetworkHost): Promise<readonly Arrival[]> => {
+        const [sender, receiver] = [from, to].map(({ exec: [program = "", ...args] }, at) => {
+          const script = [process.execPath, "-e", numbered, at === 0 ? to.address : ""];
+          return new RunningProcess(program, [...args, ...script], { title: at === 0 ? "sender" : "receiver" });
+        }) as [RunningProcess, RunningProcess];
+        try {
+          await waitFor(() => receiver.output.includes("280 "), {
+            what: "the last packet",
+            witnesses: [sender, receiver],
+          });
+        } finally {
+          await Promise.all([sender.kill(), receiver.kill()]);
+        }
+        return receiver.output
+          .trim()
+          .split("\n")
+          .map((line) => line.split(" ").map(Number))
+          .map(([number = 0, lateMs = 0]) => ({ number, lateMs }))
+          .filter(({ number }) => number < 200);
+      };
+      await network.disturb([{ from: [a], delayMs: 80, holdPercent: 30, holdMs: 60, duplicatePercent: 20 }]);
+      const there = await arrivals(a, b);
+      expect(Math.min(...there.map(({ lateMs }) => lateMs))).toBeGreaterThanOrEqual(79);
+      expect(Math.max(...there.map(({ lateMs }) => lateMs))).toBeGreaterThanOrEqual(139);
+      expect(there.length).toBeGreaterThan(210);
+      expect(there.length).toBeLessThan(280);
+      expect(overtaken(there)).toBeGreaterThan(10);
+      const back = await arrivals(b, a);
+      // A busy machine can delay most packets, but the relay would delay all.
+      expect(Math.min(...back.map(({ lateMs }) => lateMs))).toBeLessThan(79);
+      expect(back).toHaveLength(200);
+      expect(overtaken(back)).toBe(0);
+      const { duplicated, lost } = await network.disturb([]);
+      // The last packet may have been doubled, too.
+      expect(duplicated - (there.length - 200)).toBeOneOf([0, 1]);
+      expect(lost).toBe(0);
+      // Cuts and loss hold on the way through the relay, too.
+      await network.cutOneWay([a], [b]);
+      await expect(arrivals(b, a)).resolves.toHaveLength(200);
+      expect(await network.packetsLost()).toBe(0);
+    },
+  );
 
-  test("nothing is left behind, not even of a process that was killed", async () => {
+  test("the test network removes its namespaces, including stale ones of a dead process", async () => {
     const { pid } = new RunningProcess("true", [], { title: "a process that ends at once" });
     await waitFor(() => !isRunning(pid), { what: `${pid} to end` });
     const stale = `serf-ts-${pid}-dead-1`;

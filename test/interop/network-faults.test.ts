@@ -18,10 +18,12 @@ interface Cluster {
   readonly agents: readonly Agent[];
 }
 
-describe.skipIf(skip).concurrent("with 10 % packet loss for a minute", () => {
+describe.skipIf(skip).concurrent("a minute of 10 % packet loss", () => {
   const sandbox = useSandbox();
 
-  test("nobody is declared failed", { timeout: 3 * minuteMs }, async () => {
+  test("no member of a mixed cluster is marked as failed during a minute of 10 % packet loss", {
+    timeout: 3 * minuteMs,
+  }, async () => {
     const { network, agents } = await startCluster(sandbox);
     await network.lose(10);
     const lossEndsAtMs = performance.now() + minuteMs;
@@ -36,10 +38,12 @@ describe.skipIf(skip).concurrent("with 10 % packet loss for a minute", () => {
   });
 });
 
-describe.skipIf(skip).concurrent("a network that comes apart, five here and five there, for a minute", () => {
+describe.skipIf(skip).concurrent("a one-minute partition into two groups of five", () => {
   const sandbox = useSandbox();
 
-  test("is one again by itself in less than a minute", { timeout: 6 * minuteMs }, async () => {
+  test("a mixed cluster that was partitioned for a minute reunites by itself within a minute", {
+    timeout: 6 * minuteMs,
+  }, async () => {
     const { network, hosts, agents } = await startCluster(sandbox);
     const [here, there] = [agents.slice(0, 5), agents.slice(5)];
     await network.cut(hosts.slice(0, 5), hosts.slice(5));

@@ -16,7 +16,7 @@ import { ask, Load, WebServer } from "../support/web.ts";
 
 const program = requirePeer("nginx");
 
-describe.skipIf(program === undefined)("the plugin nginx", () => {
+describe.skipIf(program === undefined)("the nginx plugin", () => {
   const sandbox = useSandbox();
   const cleanups: (() => Promise<unknown>)[] = [];
 
@@ -55,7 +55,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     return started[2]!;
   };
 
-  test("a request of HTTP/1.0 without Host reaches a server of the service", async () => {
+  test("nginx passes an HTTP/1.0 request without a Host header to a server of the service", async () => {
     const [web, member] = await startWeb("web1");
     const { port } = await startBench({ tag: "", service: "api" }, [
       { ...member, tags: { "svc.api": `${web.port}:up` } },
@@ -65,7 +65,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     expect(await readText(socket)).toMatch(/^HTTP\/1.1 200 .*web1/s);
   });
 
-  test("follows members under load without a failed request, and drains one that leaves", async () => {
+  test("the nginx plugin tracks members under load without a failed request, and drains one that leaves", async () => {
     const [[web1, one], [web2, two]] = [await startWeb("web1"), await startWeb("web2")];
     const { bench, port } = await startBench({}, [one]);
     expect(bench.status).toBe("1 server in 1 pool");
@@ -96,7 +96,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     expect(bench.problem).toBeUndefined();
   });
 
-  test("says in nginx's words what it refuses, keeps what works, and lets no tag into the file", async () => {
+  test("the nginx plugin reports nginx's error, keeps the working file, and lets no tag inject configuration", async () => {
     const [, one] = await startWeb("web1");
     await expect(startBench({ server_options: "wait=3" }, [one])).rejects.toThrow(/invalid parameter "wait=3"/);
 
@@ -118,7 +118,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     await waitFor(async () => /# web_2-[0-9a-f]{12}$/m.test(await readFile(file, "utf8")), { what: "web 2" });
   });
 
-  test("starts nginx again when it was killed, and changes nothing where nothing changes", async () => {
+  test("the nginx plugin restarts a killed nginx, and does not rewrite an unchanged file", async () => {
     const [, one] = await startWeb("web1");
     const { bench, port } = await startBench({}, [one]);
     const file = join(folderOf(bench), "nginx.conf");
@@ -155,7 +155,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     return { main, config: join(folder, "conf.d", "serf.conf") };
   }
 
-  test("does not take the reload of another nginx for that of its own", async () => {
+  test("the nginx plugin does not mistake the reload of another nginx for that of its own", async () => {
     const [own, other] = [await startService(), await startService()];
     const { bench } = await startBench({
       run: "service",
@@ -165,7 +165,7 @@ describe.skipIf(program === undefined)("the plugin nginx", () => {
     expect(bench.problem).toContain("goes on with its old configuration");
   });
 
-  test("keeps a file of an nginx that runs already", async () => {
+  test("the nginx plugin keeps the file of an already running nginx service up to date", async () => {
     const [[, one], [, two]] = [await startWeb("web1"), await startWeb("web2")];
     const { main, config } = await startService();
     const { bench, port } = await startBench({ run: "service", config, reload: `nginx -c ${main} -s reload` }, [one]);

@@ -71,7 +71,7 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     chmodSync(programs, 0o755);
   });
 
-  test("root and the agent's user bring in code, and another local user is refused and logged", async () => {
+  test("root and the agent's user can install plugins, and another local user is refused and logged", async () => {
     const { agent, bringCode } = await startAgent();
     expect(await bringCode({ user: root })).toBe("ran");
     expect(await bringCode({ user: owner })).toBe("ran");
@@ -81,7 +81,7 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     expect(agent.output).toMatch(/\[WARN\] agent.ipc: Refused ipc.client: 127\.0\.0\.1:\d+: .*"plugin install"/);
   });
 
-  test("another user can use all that chooses no code and shows no secret, and nothing else", async () => {
+  test("another local user can use only the commands that neither choose code to run nor reveal secrets", async () => {
     const { folder, serf } = await startAgent(() => ["-event-handler=run:job=true"]);
     const programsOption = `programs=${JSON.stringify({ name: "p", command: ["sleep", "60"], env: { PASSWORD: "hush" } })}`;
     const templates = `templates=${JSON.stringify({ text: "hush", destination: join(folder, "out") })}`;
@@ -106,7 +106,7 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     expect(await serf({ user: stranger }, "plugin", "remove", "process")).toMatchObject({ code: 0 });
   });
 
-  test("a handler of the agent brings in code", async () => {
+  test("a handler of the agent can install a plugin", async () => {
     const install = `/proc/$PPID/exe ${programs}/serf.cjs plugin install hosts file=`;
     const { serf } = await startAgent((folder) => [`-event-handler=run:add=${install}${folder}/hosts`], { user: root });
     expect(await serf({ user: stranger }, "run", "add")).toEqual({
@@ -115,14 +115,14 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     });
   });
 
-  test("every user with rpc_auth brings in code, and root without it does not", async () => {
+  test("any user with the rpc_auth key can install plugins, and root without the key cannot", async () => {
     const env = { SERF_RPC_AUTH: "key" };
     const { bringCode } = await startAgent(undefined, { user: owner, env });
     expect(await bringCode({ user: stranger, env })).toBe("ran");
     expect(await bringCode({ user: root })).toContain("Authentication required");
   });
 
-  test("a user who can open the Unix socket brings in code", async () => {
+  test("a user who can open the RPC Unix socket can install plugins", async () => {
     const { folder, bringCode } = await startAgent((at) => [`-rpc-addr=unix://${at}/rpc.sock`]);
     chmodSync(folder, 0o755);
     expect(await bringCode({ user: stranger })).toContain("permission denied");
@@ -130,24 +130,30 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     expect(await bringCode({ user: stranger })).toBe("ran");
   });
 
-  test.skipIf(!hasNetworks)("root of another machine is refused, and the owner is known at every address", async () => {
-    const [here, there] = await (await sandbox.network()).addHosts(2);
-    const { agent, serf, bringCode } = await startAgent(() => ["-rpc-addr=:7373"], { user: owner, place: here!.exec });
-    for (const host of [here!.address, `[${here!.address6}]`]) {
-      const env = { SERF_RPC_ADDR: `${host}:7373` };
-      expect(await serf({ user: root, place: there!.exec, env }, "members")).toMatchObject({ code: 0 });
-      expect(await bringCode({ user: root, place: there!.exec, env })).toContain("it is on another machine");
-      expect(await bringCode({ user: owner, place: here!.exec, env })).toBe("ran");
-      expect(await bringCode({ user: stranger, place: here!.exec, env })).toMatch(refusal);
-    }
-    expect(agent.output).toContain(`Refused ipc.client: ${there!.address}:`);
-  });
+  test.skipIf(!hasNetworks)(
+    "root on another machine cannot install plugins, and the local owner can over IPv4 and IPv6",
+    async () => {
+      const [here, there] = await (await sandbox.network()).addHosts(2);
+      const { agent, serf, bringCode } = await startAgent(() => ["-rpc-addr=:7373"], {
+        user: owner,
+        place: here!.exec,
+      });
+      for (const host of [here!.address, `[${here!.address6}]`]) {
+        const env = { SERF_RPC_ADDR: `${host}:7373` };
+        expect(await serf({ user: root, place: there!.exec, env }, "members")).toMatchObject({ code: 0 });
+        expect(await bringCode({ user: root, place: there!.exec, env })).toContain("it is on another machine");
+        expect(await bringCode({ user: owner, place: here!.exec, env })).toBe("ran");
+        expect(await bringCode({ user: stranger, place: here!.exec, env })).toMatch(refusal);
+      }
+      expect(agent.output).toContain(`Refused ipc.client: ${there!.address}:`);
+    },
+  );
 
   const asNobody = ["unshare", "--user", "--map-user=65534", "--map-group=65534"];
   const hasUserNamespaces = spawnSync(asNobody[0]!, [...asNobody.slice(1), "true"]).status === 0;
 
   test.skipIf(!hasUserNamespaces)(
-    "users outside its user namespace are not taken for the agent's user nobody",
+    "users outside the agent's user namespace are not mistaken for its user nobody",
     async () => {
       // Root outside owns the folder, and is "nobody" inside.
       const { agent, bringCode } = await startAgent(undefined, { user: 65_534, place: asNobody }, root);
@@ -157,7 +163,7 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     },
   );
 
-  test("the word of a search is never an option of npm", async () => {
+  test("a plugin search term is never passed to npm as an option", async () => {
     const bin = await sandbox.folder();
     writeFileSync(join(bin, "npm"), '#!/bin/sh\necho "$*" >"$0.words"; echo "[]"', { mode: 0o755 });
     const { serf } = await startAgent(undefined, { user: root, env: { PATH: `${bin}:${process.env["PATH"]}` } });
@@ -165,7 +171,7 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     expect(readFileSync(join(bin, "npm.words"), "utf8")).toMatch(/ -- .*--cache=\/etc\n$/);
   });
 
-  test("plugin_access=anyone lets all in, with a warning and a problem in the doctor", async () => {
+  test("plugin_access=anyone lets every user install plugins, with a warning and a doctor finding", async () => {
     const { agent, serf, bringCode } = await startAgent(() => ["-plugin-access=anyone"]);
     expect(await bringCode({ user: stranger })).toBe("ran");
     expect(agent.output).toMatch(/\[WARN\] agent: With plugin_access=anyone, everyone who reaches/);
@@ -175,14 +181,14 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     });
   });
 
-  test("plugin_access=anyone with rpc_auth is no problem", async () => {
+  test("plugin_access=anyone causes no warning or doctor failure if rpc_auth is set", async () => {
     const who = { user: owner, env: { SERF_RPC_AUTH: "key" } };
     const { agent, serf } = await startAgent(() => ["-plugin-access=anyone"], who);
     expect(await serf(who, "doctor")).toMatchObject({ code: 0 });
     expect(agent.output).not.toContain("[WARN]");
   });
 
-  test("with plugin_access=files, even root changes plugins only by their files", async () => {
+  test("with plugin_access=files, even root can change plugins only through their files", async () => {
     const { agent, folder, serf, bringCode } = await startAgent(() => ["-plugin-access=files"]);
     expect(await bringCode({ user: root })).toContain("turned off by plugin_access=files");
     mkdirSync(join(folder, "plugins"));

@@ -50,7 +50,7 @@ describe.each([
     plugin: monitoring,
     optionsOf: (file: string, word: string) => ({ nagios_file: file, nagios_use: word }),
   },
-])("$plugin.name", ({ plugin, optionsOf }) => {
+])("the $plugin.name plugin", ({ plugin, optionsOf }) => {
   async function afterFirstRun(members: readonly BenchMember[] = [web]) {
     const folder = await sandbox.folder();
     const file = join(folder, "file");
@@ -59,7 +59,7 @@ describe.each([
     return { folder, file };
   }
 
-  test("keeps its servers over restarts, takes changed options, and follows the cluster after the join", async () => {
+  test("a file plugin keeps its servers over restarts, applies new options, and updates after the join", async () => {
     const { folder, file } = await afterFirstRun();
     await restart(plugin, folder, optionsOf(file, "second"), searching);
     const bench = await restart(plugin, folder, optionsOf(file, "third"), searching);
@@ -78,7 +78,7 @@ describe.each([
   test.each([
     ["with saved members", true],
     ["after an upgrade", false],
-  ])("drops its servers when start_wait is over, %s", async (_, isSaved) => {
+  ])("a file plugin drops its former servers when start_wait expires, %s", async (_, isSaved) => {
     const { folder, file } = await afterFirstRun();
     const options = { ...optionsOf(file, "first"), start_wait: "10s" };
     const bench = await restart(plugin, isSaved ? folder : await sandbox.folder(), options, searching);
@@ -88,7 +88,7 @@ describe.each([
     expect(read(file)).not.toContain(web.address);
   });
 
-  test("keeps the file of an earlier version, also over a second restart, and says so", async () => {
+  test("a file plugin keeps an earlier version's file over two restarts before the join, and reports it", async () => {
     const { file } = await afterFirstRun();
     const [before, folder] = [read(file), await sandbox.folder()];
     await restart(plugin, folder, optionsOf(file, "first"), searching);
@@ -98,7 +98,7 @@ describe.each([
     expect(bench.log).toEqual([expect.stringContaining("To write it now, set start_wait=0s")]);
   });
 
-  test("takes over the file of an earlier version that has no other servers", async () => {
+  test("a file plugin rewrites an earlier version's file at once if it lists no other servers", async () => {
     const { file } = await afterFirstRun([]);
     const folder = await sandbox.folder();
     await restart(plugin, folder, optionsOf(file, "first"), searching);
@@ -106,7 +106,7 @@ describe.each([
     expect(read(file)).toContain("second");
   });
 
-  test("does not put back saved members if an earlier version has written the file since", async () => {
+  test("a file plugin does not restore saved members if an earlier version has since written the file", async () => {
     const { folder, file } = await afterFirstRun();
     const newer = read(file).replaceAll(web.address, "10.0.0.9");
     writeFileSync(file, newer);
@@ -114,14 +114,14 @@ describe.each([
     expect(read(file)).toBe(newer);
   });
 
-  test("keeps its file if the saved members are damaged", async () => {
+  test("a file plugin keeps the servers in its file if its saved member list is corrupt", async () => {
     const { folder, file } = await afterFirstRun();
     writeFileSync(join(folder, "members.json"), '{"members": [{"name"');
     await restart(plugin, folder, optionsOf(file, "first"), searching);
     expect(read(file)).toContain(web.address);
   });
 
-  test("forgets its members when it is removed", async () => {
+  test("a file plugin deletes its saved member list when it is removed", async () => {
     const { folder, file } = await afterFirstRun();
     await restart(plugin, folder, optionsOf(file, "first"), searching);
     await benches.pop()!.stop("removed");
@@ -129,7 +129,7 @@ describe.each([
   });
 });
 
-test("a new template gets the saved members, and an agent without seeds drops them after ten seconds", async () => {
+test("a new template gets the saved members, which an agent without seeds drops after ten seconds", async () => {
   const folder = await sandbox.folder();
   const [first, second] = [join(folder, "first"), join(folder, "second")];
   await restart(template, folder, templateOf(first, "servers"), [web]);
@@ -140,7 +140,7 @@ test("a new template gets the saved members, and an agent without seeds drops th
   expect(read(second)).toBe("servers 10.0.0.1");
 });
 
-test("hosts adds its block at once to a file that has none", async () => {
+test("the hosts plugin adds its block before the join if the file has none", async () => {
   const folder = await sandbox.folder();
   const file = join(folder, "hosts");
   writeFileSync(file, "127.0.0.1 localhost\n");
@@ -148,7 +148,7 @@ test("hosts adds its block at once to a file that has none", async () => {
   expect(read(file)).toContain("10.0.0.1\tself");
 });
 
-test("dns answers with its former members in a renamed zone, until start_wait is over", async () => {
+test("the dns plugin serves its former members in a renamed zone until start_wait expires", async () => {
   const [folder, listen] = [await sandbox.folder(), [`127.0.0.1:${await sandbox.port()}`]];
   const first = await restart(dns, folder, { listen }, []);
   first.setMember(web);
@@ -180,7 +180,7 @@ for (const [name, plugin] of [
       return { bench, folder, options, first, poolOf, kept, removed };
     }
 
-    test("serves its former servers in a new pool, and closes a removed one", async () => {
+    test("a restarted load balancer plugin serves its former servers in a new pool, and closes a removed pool", async () => {
       const { folder, options, poolOf, kept, removed } = await afterFirstRun();
       const added = await poolOf("added");
       await restart(plugin, folder, { ...options, pools: [kept.options, added.options] }, searching);
@@ -188,7 +188,7 @@ for (const [name, plugin] of [
       await expect(ask(removed.port)).rejects.toThrow("ECONNREFUSED");
     });
 
-    test("reads the servers from the file of an earlier version, and takes changed pools", async () => {
+    test("a load balancer plugin reads its servers from an earlier version's file, and applies changed pools", async () => {
       const { options, poolOf, removed } = await afterFirstRun();
       const folder = await sandbox.folder();
       for (const moved of [await poolOf("kept"), await poolOf("kept")]) {
@@ -199,14 +199,14 @@ for (const [name, plugin] of [
       await expect(ask(removed.port)).rejects.toThrow("ECONNREFUSED");
     });
 
-    test("does not empty a pool of an earlier version's file that gets another name", async () => {
+    test("a load balancer plugin keeps serving a pool from an earlier version's file if the pool is renamed", async () => {
       const { options, kept } = await afterFirstRun();
       const renamed = { ...options, pools: [{ ...kept.options, name: "shop" }] };
       const bench = await restart(plugin, await sandbox.folder(), renamed, searching);
       expect([await ask(kept.port), bench.status]).toEqual(["web-1", expect.stringMatching(/^as before/)]);
     });
 
-    test("runs an earlier version's file of another template as it is", async () => {
+    test("a load balancer plugin runs an earlier version's file unchanged if it came from a custom template", async () => {
       const { options, first, kept } = await afterFirstRun();
       await stopAll();
       writeFileSync(options.config, read(options.config).replace(/^# Written.*/, "# Our own template"));
@@ -214,7 +214,7 @@ for (const [name, plugin] of [
       expect([await ask(kept.port), bench.status]).toEqual(["web-1", expect.stringMatching(/^as before/)]);
     });
 
-    test("refuses a template with a mistake, but runs its last file after a start of the agent", async () => {
+    test("a load balancer plugin refuses a broken template, but runs its last file after an agent restart", async () => {
       const { folder, first, kept } = await afterFirstRun();
       writeFileSync(join(folder, "template"), "{{unknown}}");
       const options = { ...first, template: join(folder, "template") };
@@ -224,7 +224,7 @@ for (const [name, plugin] of [
       expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining('has no "unknown"')]);
     });
 
-    test("gives its former members to the variables of another template", async () => {
+    test("a restarted load balancer plugin passes its former members to a custom template", async () => {
       const { bench, folder, options, first } = await afterFirstRun();
       const source = join(folder, "template");
       writeFileSync(source, `${await bench.action("template")}#{{#each alive}} {{word name}}{{/each}}\n`);
@@ -232,7 +232,7 @@ for (const [name, plugin] of [
       expect(read(options.config)).toContain("# self web-1\n");
     });
 
-    test("empties its pools when start_wait is over", async () => {
+    test("a load balancer plugin empties its pools if start_wait expires before the join", async () => {
       const { folder, options, first } = await afterFirstRun();
       const bench = await restart(plugin, folder, { ...first, start_wait: "2s" }, searching);
       expect(read(options.config)).toContain("web-1");

@@ -28,7 +28,7 @@ describe("a plugin that misbehaves", () => {
     throw: "thrown on purpose",
   };
 
-  test("is reported and started again, leaves no process behind, and the agent answers meanwhile", async () => {
+  test("a misbehaving plugin is logged and restarted, leaves no process behind, and the agent keeps working", async () => {
     const hows = [...Object.keys(reasons), "flood"];
     const { agent } = await startAgent(
       sandbox,
@@ -84,7 +84,7 @@ describe("a plugin that misbehaves", () => {
 describe("serf plugin", () => {
   const sandbox = useSandbox();
 
-  test("installs, explains, changes and removes, over restarts of the agent", async () => {
+  test("serf plugin installs, describes, disables and removes plugins, which persist across agent restarts", async () => {
     const { agent, folder, place } = await startAgent(sandbox);
     const counter = join(fixtures, "counter");
     expectSuccess(await plugin(agent, "install", counter, "step=2", "token=hush"));
@@ -145,7 +145,7 @@ describe("serf plugin", () => {
     [["info", "nothing"], 'No plugin named "nothing". "serf plugin search" lists the built-in plugins.'],
     [["logs", "nothing"], 'No plugin instance named "nothing". "serf plugin list" shows all instances'],
     [["configure", "countr", "step=2"], 'No plugin instance named "countr". Did you mean "counter"?'],
-  ])("refuses %j, and nothing changes", async (args, problem) => {
+  ])("serf plugin refuses %j, and leaves the running plugin unchanged", async (args, problem) => {
     const { agent } = await sharedCounter(sandbox);
     const { code, stdout } = await plugin(agent, ...args);
     expect([code, stdout]).toEqual([1, expect.stringContaining(`Error: ${problem}`)]);
@@ -154,7 +154,7 @@ describe("serf plugin", () => {
     ]);
   });
 
-  test("explains a built-in plugin before it is installed, also one with an option that must be given", async () => {
+  test("serf plugin info describes an uninstalled built-in plugin, even one with a required option", async () => {
     const { agent } = await sharedCounter(sandbox);
     for (const name of ["dns", "process"]) {
       const { code, stdout } = await plugin(agent, "info", name);
@@ -162,7 +162,7 @@ describe("serf plugin", () => {
     }
   });
 
-  test("starts what others build on before them, and stops it after them", async () => {
+  test("a plugin needs its dependency installed first, and stops before that dependency", async () => {
     const { agent } = await startAgent(sandbox);
     expect((await plugin(agent, "install", join(fixtures, "doubler"))).stdout).toBe(
       "Error: doubler needs the plugin counter. Install counter first\n",
@@ -183,7 +183,7 @@ describe("serf plugin", () => {
     expect(stops).toEqual(["plugin.doubler: stops", "plugin.counter: stops"]);
   });
 
-  test("installs a package, and removes it with the last instance", async () => {
+  test("serf plugin installs an npm package, and removes it with its last instance", async () => {
     const { agent, folder } = await startAgent(sandbox);
     const source = join(await sandbox.folder(), "package");
     await cp(join(fixtures, "counter"), source, { recursive: true });
@@ -201,7 +201,7 @@ describe("serf plugin", () => {
     expect(existsSync(installed)).toBe(false);
   });
 
-  test("follows the files on SIGHUP", async () => {
+  test("an agent rereads its plugin files on SIGHUP", async () => {
     const { agent, folder } = await startAgent(sandbox, { counter: { plugin: "counter" } });
     const write = (name: string, step: number) =>
       writeFile(join(folder, `${name}.json`), instanceFile({ plugin: "counter", options: { step } }));
@@ -217,7 +217,7 @@ describe("serf plugin", () => {
     expect((await plugin(agent, "other", "add")).stdout).toContain('"count": 7');
   });
 
-  test("follows a log until Ctrl-C", async () => {
+  test("serf plugin logs -follow streams a plugin's log until Ctrl-C", async () => {
     const { agent } = await sharedCounter(sandbox);
     const follower = sandbox.startCommand("ours", [
       "plugin",
@@ -231,11 +231,14 @@ describe("serf plugin", () => {
     expect(await follower.exited).toBe(0);
   });
 
-  test.skipIf(requirePeer("serf") === undefined)("says that HashiCorp's agent has none", async () => {
-    const agent = await sandbox.startAgent({ kind: "debian", name: "a" });
-    const { code, stdout } = await plugin(agent, "list");
-    expect([code, stdout]).toEqual([1, "Error: This agent has no plugins, because it is not a serf-ts agent\n"]);
-  });
+  test.skipIf(requirePeer("serf") === undefined)(
+    "serf plugin reports that a HashiCorp Serf agent has no plugins",
+    async () => {
+      const agent = await sandbox.startAgent({ kind: "debian", name: "a" });
+      const { code, stdout } = await plugin(agent, "list");
+      expect([code, stdout]).toEqual([1, "Error: This agent has no plugins, because it is not a serf-ts agent\n"]);
+    },
+  );
 });
 
 interface Instance {

@@ -13,7 +13,10 @@ const last = releases.at(-1)!;
 describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx and DNS", () => {
   const sandbox = useSandbox();
 
-  test("loses no request during a few operations", { timeout: 400_000, retry: 0 }, async () => {
+  test("a site with HAProxy, nginx and DNS loses no request during restarts, maintenance and deploys", {
+    timeout: 400_000,
+    retry: 0,
+  }, async () => {
     const builds = { current: root, former: isInHistory(last) ? buildRelease(last) : `${root}/.` };
     const result = await runPoolTrial(sandbox, { seed: 1194, operations: 8, builds, downloadSeconds: 15 });
     expect(result.problems, result.timeline.join("\n")).toEqual([]);
@@ -23,7 +26,7 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
     expect(result.downloads).toBeGreaterThan(20);
   });
 
-  test("follows its backends in HAProxy after the balancer's agent has restarted on a full disk", async () => {
+  test("HAProxy keeps tracking its backends after the balancer's agent restarts on a full disk", async () => {
     const site = await Site.start(sandbox, root, ["haproxy"]);
     const [one, two] = [(await site.startBackend(root)).agent, (await site.startBackend(root)).agent];
     const expectPool = (...agents: (typeof one)[]) =>

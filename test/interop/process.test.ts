@@ -34,7 +34,7 @@ async function sees(watcher: Agent, name: string, wanted: object): Promise<void>
   );
 }
 
-test("a container that stops and starts again on a new address under its old name leaves and joins", async () => {
+test("an agent with the process plugin leaves on SIGTERM, and rejoins at a new address under its name", async () => {
   const watcher = await sandbox.startAgent({ kind: "ours", name: "watcher" });
   const image = await imageOf(sandbox, web);
   const port = await sandbox.port();
@@ -65,7 +65,7 @@ test("a container that stops and starts again on a new address under its old nam
   ]);
 });
 
-test("a program that is not well takes the tag back, one prints to the agent's output, and its end has the node leave", async () => {
+test("the process plugin sets ready=false on a failed check, forwards output, and obeys on_exit=leave", async () => {
   const watcher = await sandbox.startAgent({ kind: fastest, name: "watcher" });
   const folder = await sandbox.folder();
   const [well, done] = [join(folder, "well"), join(folder, "done")];
@@ -102,7 +102,7 @@ test("a program that is not well takes the tag back, one prints to the agent's o
   await sees(watcher, "web1", { status: "left" });
 });
 
-test("programs run until the others know that the node leaves", async () => {
+test("the process plugin stops its programs only after another member has seen the node leave", async () => {
   const ended = join(await sandbox.folder(), "ended");
   const watcher = await sandbox.startAgent({ kind: fastest, name: "watcher" });
   const script = `trap 'touch ${ended}; exit 0' TERM; sleep 1000 & wait`;

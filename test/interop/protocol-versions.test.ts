@@ -39,7 +39,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     return sandbox.startAgent({ kind, name: "old", args, join: [current], ...options });
   };
 
-  test.sequential("both see both, with the version and the tags that it has", async () => {
+  test.sequential("an agent with an older protocol and a current one list each other with their versions and tags", async () => {
     const handlers = ["-event-handler=user:hello=echo heard", "-event-handler=query:ask=echo answer"];
     current = await sandbox.startAgent({ kind: other, name: "current", args: ["-tag=role=db", ...handlers] });
     old = await startOld();
@@ -59,7 +59,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     expect((await old.command(["info", "-format=json"])).stdout).toContain("web");
   });
 
-  test.sequential("user events go both ways", async () => {
+  test.sequential("user events pass both ways between an agent with an older protocol and a current one", async () => {
     for (const [sender, receiver] of [
       [old, current],
       [current, old],
@@ -71,7 +71,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     }
   });
 
-  test.sequential("queries are answered by both, and asked by it from version 4 on", async () => {
+  test.sequential("an agent with an older protocol answers queries, but can send them only from version 4 on", async () => {
     const ask = (agent: Agent) => agent.command(["query", "-format=json", "-timeout=2s", "ask"]);
     const everybody = { Acks: ["current", "old"], Responses: { current: "answer\n", old: "answer\n" } };
     const read = (stdout: string) => {
@@ -84,7 +84,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
     else expect(asked).toMatchObject({ code: 1, stdout: "Error sending query: Feature not supported\n" });
   });
 
-  test.sequential("it leaves, comes back, fails, and is forced to leave", async () => {
+  test.sequential("an agent with an older protocol can leave, rejoin, fail and be forced to leave", async () => {
     expect(await old.leave()).toBe(0);
     await waitForView([current], { current: "alive", old: "left" });
     old = await startOld({ place: old.place });
@@ -96,12 +96,15 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each(pairs)(title,
   });
 });
 
-describe("a version that does not exist", () => {
+describe("unsupported protocol versions", () => {
   const sandbox = useSandbox();
 
-  test.each(["1", "6"])("%s ends our agent with one line that says which do", async (version) => {
-    const agent = await sandbox.launchAgent({ kind: "ours", name: "a", args: [`-protocol=${version}`] });
-    expect(await agent.process.exited).toBe(1);
-    expect(agent.process.output).toMatch(/protocol.*\b2\b.*\b5\b/);
-  });
+  test.each(["1", "6"])(
+    "an agent with -protocol=%s exits with an error that gives the supported range",
+    async (version) => {
+      const agent = await sandbox.launchAgent({ kind: "ours", name: "a", args: [`-protocol=${version}`] });
+      expect(await agent.process.exited).toBe(1);
+      expect(agent.process.output).toMatch(/protocol.*\b2\b.*\b5\b/);
+    },
+  );
 });

@@ -16,7 +16,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     const agents: Agent[] = [];
     const everybodyAlive = { founder: "alive", newcomer: "alive", late: "alive" };
 
-    test.sequential("three that joined by streams see each other", async () => {
+    test.sequential("three agents form a mixed cluster over TCP although every UDP packet is lost", async () => {
       for (const [name, kind] of [
         ["founder", founderKind],
         ["newcomer", newcomerKind],
@@ -32,7 +32,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       await waitForView(agents, everybodyAlive, 60_000);
     });
 
-    test.sequential("a change of tags gets through by push/pull", async () => {
+    test.sequential("a tag change reaches all members of a mixed cluster although every UDP packet is lost", async () => {
       await agents[1]?.command(["tags", "-set=version=2"]);
       for (const agent of agents) {
         await waitFor(
@@ -45,7 +45,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       }
     });
 
-    test.sequential("a user event gets through by push/pull", async () => {
+    test.sequential("a user event reaches all members of a mixed cluster although every UDP packet is lost", async () => {
       await agents[0]?.command(["event", "-coalesce=false", "deploy", "v2"]);
       for (const agent of agents) {
         await waitFor(() => agent.log.includes("agent: Received event: user-event: deploy"), {
@@ -56,7 +56,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       }
     });
 
-    test.sequential("nobody failed meanwhile: the stream pings were answered, though every packet was lost", async () => {
+    test.sequential("no member of a mixed cluster is marked as failed while every UDP packet is lost and TCP works", async () => {
       await waitForView(agents, everybodyAlive);
       for (const agent of agents) expect(agent.log).not.toContain("EventMemberFailed");
       for (const relay of relays) expect(relay.packetsLost).toBeGreaterThan(10);

@@ -20,7 +20,7 @@ for (const { title, founder, newcomer } of directions) {
     let asking: Agent;
     let others: readonly Agent[];
 
-    test.sequential("three agents, of which two are of the other kind", async () => {
+    test.sequential("three serf-ts and HashiCorp Serf agents with query handlers form a cluster", async () => {
       const handler = (text: string) => `-event-handler=query:load=${text}`;
       asking = await sandbox.startAgent({
         kind: founder,
@@ -43,7 +43,7 @@ for (const { title, founder, newcomer } of directions) {
       await waitForView([asking, ...others], { asking: "alive", "web-1": "alive", "web-2": "alive" });
     });
 
-    test.sequential("acks and answers of all arrive", async () => {
+    test.sequential("serf query prints the acks and responses of all members of a mixed cluster", async () => {
       const result = await asking.command(["query", "load", "now"]);
       expect(linesOf(result)).toEqual([
         "Ack from 'asking'",
@@ -59,7 +59,7 @@ for (const { title, founder, newcomer } of directions) {
       expect(result.code).toBe(0);
     });
 
-    test.sequential("filters by tag and by name, without acks, and in JSON", async () => {
+    test.sequential("serf query filters by tag and by node name, and supports -no-ack and JSON output", async () => {
       const byTag = await asking.command(["query", "-no-ack", "-tag=role=^w.b$", "load"]);
       expect(linesOf(byTag)).toEqual([
         "Query 'load' dispatched",
@@ -71,14 +71,14 @@ for (const { title, founder, newcomer } of directions) {
       expect(JSON.parse(byName.stdout)).toEqual({ Acks: ["web-2"], Responses: { "web-2": "two\n" } });
     });
 
-    test.sequential("relayed answers count once", async () => {
+    test.sequential("serf query counts relayed acks and responses only once", async () => {
       const result = await asking.command(["query", "-relay-factor=1", "load"]);
       expect(linesOf(result).slice(-2)).toEqual(["Total Acks: 3", "Total Responses: 3"]);
       const relays = [asking, ...others].filter(({ log }) => log.includes("serf: Relaying response to addr"));
       expect(relays.length).toBeGreaterThan(0);
     });
 
-    test.sequential("an answer too large, a handler that fails, and a wrong expression leave only acks or nothing", async () => {
+    test.sequential("a query gets no response if the answer is too large, the handler fails, or the filter is invalid", async () => {
       const large = await asking.command(["query", "-timeout=3s", "-tag=role=web", "large"]);
       expect(linesOf(large).slice(-2)).toEqual(["Total Acks: 2", "Total Responses: 0"]);
       for (const other of others)
@@ -92,7 +92,7 @@ for (const { title, founder, newcomer } of directions) {
       for (const other of others) expect(other.log).toContain("[WARN] serf: failed to compile filter regex (():");
     });
 
-    test.sequential("a member that is asked again, since it does not answer, takes the query once", async () => {
+    test.sequential("a member handles a query once even if it is resent for lack of a response", async () => {
       const result = await asking.command(["query", "-timeout=2s", "-node=web-1", "unanswered"]);
       expect(linesOf(result).slice(-2)).toEqual(["Total Acks: 1", "Total Responses: 0"]);
       const { log } = others[0]!;
@@ -102,7 +102,7 @@ for (const { title, founder, newcomer } of directions) {
       expect(log.split("agent: Received event: query: unanswered").length - 1).toBe(1);
     });
 
-    test.sequential("reachability counts the acks of all", async () => {
+    test.sequential("serf reachability contacts all live members of a mixed cluster", async () => {
       const result = await asking.command(["reachability"]);
       expect(result.stdout).toBe(
         "Total members: 3, live members: 3\nStarting reachability test...\nSuccessfully contacted all live nodes\n",

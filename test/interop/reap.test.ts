@@ -13,7 +13,7 @@ import { waitFor } from "../support/wait-for.ts";
 describe.skipIf(requirePeer("serf") === undefined).concurrent.each(directions)("$title", ({ founder, newcomer }) => {
   const sandbox = useSandbox();
 
-  test("a member that failed and one that left are reaped", async () => {
+  test("a failed member and a member that has left are both reaped after their timeouts", async () => {
     const config = join(await sandbox.folder(), "agent.json");
     await writeFile(config, JSON.stringify({ reconnect_timeout: "1s", tombstone_timeout: "1s" }));
     const handler = await Handler.create(await sandbox.folder());

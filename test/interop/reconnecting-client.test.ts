@@ -9,7 +9,7 @@ for (const kind of ["debian", "ours"] as const) {
   describe.skipIf(requirePeer("serf") === undefined).concurrent(`a client that reconnects to ${kind}`, () => {
     const sandbox = useSandbox();
 
-    test("reads on after the gap, and its calls wait for the new agent", async () => {
+    test("a reconnecting client reports the gap after an agent restart, and then resumes events and queries", async () => {
       const first = await sandbox.startAgent({ kind, name: "one" });
       const client = await connectSerf({ address: first.rpcAddress, reconnect: { callWaitMs: 30_000 } });
       sandbox.onClose(async () => client.close());

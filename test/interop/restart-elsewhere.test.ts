@@ -20,18 +20,18 @@ for (const { title, founder: stayingKind, newcomer: movingKind } of directions) 
   describe.skipIf(skip).concurrent(`same name, another port: ${title}`, () => story(stayingKind));
 }
 
-describe.concurrent("same name, another port: ours joins ours", () => {
+describe.concurrent("same name, another port: serf-ts joins serf-ts", () => {
   const sandbox = useSandbox();
   let staying: readonly Agent[];
 
-  test.sequential("at once after its end, the newcomer has its name within seconds", async () => {
+  test.sequential("a serf-ts agent at a new port gets its name within 10 s right after its old process is killed", async () => {
     const { newcomer, ...cluster } = await startCluster(sandbox, "ours", "ours");
     staying = cluster.staying;
     await waitForMove(staying, newcomer, 10_000);
     await newcomer.kill();
   });
 
-  test.sequential("and also once the others hold it for failed", async () => {
+  test.sequential("a serf-ts agent at a new port gets its name within 10 s after its old process is marked as failed", async () => {
     await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
     const newcomer = await sandbox.startAgent({ kind: "ours", name: "moving", join: staying });
     await waitForMove(staying, newcomer, 10_000);
@@ -42,21 +42,21 @@ function tellOfDebian(stayingKind: Kind): void {
   const sandbox = useSandbox();
   let staying: readonly Agent[];
 
-  test.sequential("while the old address still counts as alive, the newcomer loses the name and ends with 0", async () => {
+  test.sequential("a HashiCorp Serf agent at a new port loses the name vote and exits if the old one is listed as alive", async () => {
     const { newcomer, ...cluster } = await startCluster(sandbox, stayingKind, "debian");
     staying = cluster.staying;
     expect(await newcomer.process.exited).toBe(0);
     expect(newcomer.log).toContain("minority in name conflict resolution");
   });
 
-  test.sequential("the others go on to fail the old address", async () => {
+  test.sequential("the members mark a killed agent as failed after its replacement has lost the name vote", async () => {
     await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
   });
 
   const isFreeAtOnce = stayingKind === "ours";
   const title = isFreeAtOnce
-    ? "once it is failed, ours let a newcomer have the name within seconds"
-    : "once it is failed, a newcomer gets the name when the old address is forgotten";
+    ? "serf-ts members let a new agent take a failed member's name within 10 s"
+    : "HashiCorp Serf members let a new agent take a failed member's name once they forget the old address";
   test.sequential(title, async () => {
     const newcomer = await sandbox.startAgent({ kind: "debian", name: "moving", join: staying });
     // The others keep a dead address as long as they gossip to the dead: 15 s in the local profile, 30 s in the LAN's.
@@ -69,20 +69,20 @@ function tellOfOurs(stayingKind: Kind): void {
   const sandbox = useSandbox();
   let staying: readonly Agent[];
 
-  test.sequential("while the old address still counts as alive, the newcomer takes its name back within seconds", async () => {
+  test.sequential("a serf-ts agent at a new port regains its name within 10 s while the old one is listed as alive", async () => {
     const { newcomer, ...cluster } = await startCluster(sandbox, stayingKind, "ours");
     staying = cluster.staying;
     await waitForMove(staying, newcomer, 10_000);
     await newcomer.kill();
   });
 
-  test.sequential("once the old address is failed, the name is free when it is forgotten, as in the reference", async () => {
+  test.sequential("HashiCorp Serf members eventually let a serf-ts agent at a new port take a failed member's name", async () => {
     await waitForView(staying, { first: "alive", second: "alive", moving: "failed" });
     const newcomer = await sandbox.startAgent({ kind: "ours", name: "moving", join: staying });
     await waitForMove(staying, newcomer, 90_000);
   });
 
-  test.sequential("a newcomer whose name is held by a living node loses the vote and ends with 0", async () => {
+  test.sequential("a new agent with the name of a live member loses the vote and exits with code 0", async () => {
     const newcomer = await sandbox.launchAgent({ kind: "ours", name: "first", join: staying });
     expect(await newcomer.process.exited).toBe(0);
     expect(newcomer.log).toContain("[WARN] serf: minority in name conflict resolution, quiting [0 / ");
@@ -93,7 +93,7 @@ function tellOfOurs(stayingKind: Kind): void {
     }
   });
 
-  test.sequential("with disable_name_resolution the newcomer stays, without the name", async () => {
+  test.sequential("with disable_name_resolution, a new agent with the name of a live member keeps running", async () => {
     const config = join(await sandbox.folder(), "stay.json");
     await writeFile(config, JSON.stringify({ disable_name_resolution: true }));
     const args = [`-config-file=${config}`];

@@ -20,7 +20,7 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
     describe.skipIf(skip).concurrent(`retry-join: ${title}`, () => {
       const sandbox = useSandbox();
 
-      test(`started in the order ${order}, one second apart, they find each other`, async () => {
+      test(`agents with -retry-join form a cluster when started one second apart in the order ${order}`, async () => {
         const ports = new Map<string, number>();
         for (const { name } of parts) ports.set(name, await sandbox.port());
         const agents: Agent[] = [];

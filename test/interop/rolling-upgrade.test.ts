@@ -147,7 +147,7 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
     for (const name of names) expect(JSON.parse(await readFile(fileOf(name, "keyring.json"), "utf8"))).toEqual(keys);
   };
 
-  test("begins with five of HashiCorp's, whose tags and keys are set while they run", async () => {
+  test("five HashiCorp Serf agents form a cluster, and get tags and keys before a rolling upgrade", async () => {
     for (const name of names) {
       folders.set(name, await sandbox.folder());
       await writeFile(fileOf(name, "keyring.json"), JSON.stringify([firstKey]), { mode: 0o600 });
@@ -162,9 +162,13 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
     await expectKeys(secondKey, firstKey);
   }, 60_000);
 
-  test.each(names)("replaces %s by ours", (name) => replace(name, "ours"), 120_000);
+  test.each(names)(
+    "a rolling upgrade replaces %s with serf-ts, and no other member fails",
+    (name) => replace(name, "ours"),
+    120_000,
+  );
 
-  test("is half done: tags and keys are there, and can be changed", async () => {
+  test("tags and keys survive a rolling upgrade to serf-ts, and can still be changed", async () => {
     await expectTags((name) => ({ rack: name, phase: "one" }));
     await expectKeys(secondKey, firstKey);
     for (const name of names) await run(name, "tags", "-set=phase=two", ...(name === "n1" ? ["-delete=rack"] : []));
@@ -174,9 +178,13 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
     await expectKeys(thirdKey, secondKey);
   }, 60_000);
 
-  test.each(names)("replaces %s by HashiCorp's again", (name) => replace(name, "debian"), 120_000);
+  test.each(names)(
+    "a rolling downgrade replaces %s with HashiCorp Serf, and no other member fails",
+    (name) => replace(name, "debian"),
+    120_000,
+  );
 
-  test("ends with nothing lost: no tag, no key, no event", async () => {
+  test("a rolling upgrade to serf-ts and back loses no tag, key or event", async () => {
     await expectTags((name) => ({ phase: "two", ...(name === "n1" ? {} : { rack: name }) }));
     await expectKeys(thirdKey, secondKey);
     await trickle.pause();

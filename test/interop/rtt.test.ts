@@ -25,11 +25,11 @@ function roundTrip(agent: Agent, one: string, other: string): Promise<string> {
   );
 }
 
-describe.skipIf(requirePeer("serf") === undefined)("the round trip time", () => {
+describe.skipIf(requirePeer("serf") === undefined)("serf rtt", () => {
   const sandbox = useSandbox();
 
   for (const { title, founder, newcomer } of directions) {
-    test.concurrent(`between two agents, ${title}`, async () => {
+    test.concurrent(`serf rtt gives a plausible round-trip time between two agents (${title})`, async () => {
       const a = await sandbox.startAgent({ kind: founder, name: "a", key });
       const b = await sandbox.startAgent({ kind: newcomer, name: "b", key, join: [a] });
       for (const agent of [a, b]) {
@@ -43,7 +43,7 @@ describe.skipIf(requirePeer("serf") === undefined)("the round trip time", () => 
     });
   }
 
-  test.concurrent("is unknown where coordinates are off", async () => {
+  test.concurrent("serf rtt finds no coordinate for a node that has coordinates disabled", async () => {
     const config = join(await sandbox.folder(), "coordinates.json");
     await writeFile(config, JSON.stringify({ disable_coordinates: true }));
     const off = await sandbox.startAgent({ kind: "ours", name: "off", args: [`-config-file=${config}`] });

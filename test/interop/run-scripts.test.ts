@@ -17,7 +17,7 @@ async function configFile(config: object): Promise<string> {
 }
 
 test.skipIf(process.platform === "win32")(
-  "a run's script reaches its own agent, and gives that one's address and key to no other",
+  "serf in a run's script reaches its own agent, and passes its address and key to no other agent",
   async () => {
     const rpcAddress = `127.0.0.1:${await sandbox.port()}`;
     const ofThird = await configFile({ bind: "127.0.0.1:0", node_name: "third", rpc_addr: rpcAddress });

@@ -34,7 +34,7 @@ describe("serf run", () => {
     };
   }
 
-  test("reports unknown for an agent that restarts or is killed, and unreachable afterwards", async () => {
+  test("serf run reports unknown if a target restarts or is killed mid-run, and unreachable afterwards", async () => {
     const { folder, start, began } = await setUp();
     const a = await start("a");
     const b = await start("b", { join: [a] });
@@ -53,7 +53,7 @@ describe("serf run", () => {
     expect(readFileSync(`${folder}/restarts`, "utf8")).toBe("once\n");
   });
 
-  test("with data_dir, gets the result of a script whose agent is killed, and marks the gap in its output", async () => {
+  test("with data_dir, serf run gets a script's result after its agent is killed, and marks the output gap", async () => {
     const { folder, start, began, release } = await setUp();
     const args = [`-data-dir=${folder}/data`];
     const a = await start("a");
@@ -74,20 +74,23 @@ describe("serf run", () => {
     expect((await restarting).code).toBe(0);
   });
 
-  test.each(["SIGTERM", "SIGHUP"] as const)("ends with its summary at %s, and frees its targets", async (signal) => {
-    const { start, began } = await setUp();
-    const a = await start("a");
-    await start("b", { join: [a] });
-    await waitForView([a], { a: "alive", b: "alive" });
-    const command = sandbox.startCommand("ours", ["run", `-rpc-addr=${a.rpcAddress}`, "-batch=1", "hold", "x"]);
-    await began("x");
-    command.signal(signal);
-    expect(await command.exited).toBe(1);
-    expect(command.stdout).toMatch(/1 unknown: a .*1 skipped: b .*-result=/s);
-    expect((await run(a, "-node=b", "-dry-run", "hold")).code).toBe(0);
-  });
+  test.each(["SIGTERM", "SIGHUP"] as const)(
+    "serf run prints its summary on %s, and releases its targets",
+    async (signal) => {
+      const { start, began } = await setUp();
+      const a = await start("a");
+      await start("b", { join: [a] });
+      await waitForView([a], { a: "alive", b: "alive" });
+      const command = sandbox.startCommand("ours", ["run", `-rpc-addr=${a.rpcAddress}`, "-batch=1", "hold", "x"]);
+      await began("x");
+      command.signal(signal);
+      expect(await command.exited).toBe(1);
+      expect(command.stdout).toMatch(/1 unknown: a .*1 skipped: b .*-result=/s);
+      expect((await run(a, "-node=b", "-dry-run", "hold")).code).toBe(0);
+    },
+  );
 
-  test("waits after one Ctrl-C, exits after two, and does not exit with 0 at a closed pipe", async () => {
+  test("serf run waits after one Ctrl-C, exits after two, and exits with code 1 if its output is closed", async () => {
     const { start, began, release } = await setUp();
     const a = await start("a");
     await start("b", { join: [a] });
@@ -115,7 +118,7 @@ describe("serf run", () => {
   });
 
   test.skipIf(requirePeer("serf") === undefined)(
-    "names HashiCorp Serf as a member and as the local agent",
+    "serf run reports that HashiCorp Serf supports no runs, as a target and as the local agent",
     async () => {
       const a = await (await setUp()).start("a");
       const go = await sandbox.startAgent({ kind: "debian", name: "go", profile: "lan", join: [a] });
@@ -126,24 +129,27 @@ describe("serf run", () => {
     },
   );
 
-  test.skipIf(hasNoNetworks)("needs a key or an option on a network, and reports unknown after a cut", async () => {
-    const { start, began, release } = await setUp();
-    const network = await sandbox.network();
-    const [here, there, apart] = await network.addHosts(3);
-    const keyed = await start("c", { host: apart!, key: Buffer.alloc(16, 1).toString("base64") });
-    expect((await keyed.command(["run", "true"], "ours")).code).toBe(0);
-    const a = await start("a", { host: here! });
-    const b = await start("b", { host: there!, join: [a], args: ["-allow-unencrypted-runs"] });
-    await waitForView([a], { a: "alive", b: "alive" });
-    const command = startCommand("ours", ["run", "hold", "x"], {}, here!.exec);
-    sandbox.onClose(() => command.kill());
-    await began("x");
-    await network.cut([here!], [there!]);
-    release("x");
-    expect(await command.exited).toBe(1);
-    expect(command.stdout).toMatch(
-      /1 refused: a \(.*encryption key.*loopback.*-allow-unencrypted-runs\)\n1 unknown: b /,
-    );
-    expect(b.log).toContain(": ok after");
-  });
+  test.skipIf(hasNoNetworks)(
+    "serf run needs encryption or an opt-in outside loopback, and reports unknown after a partition",
+    async () => {
+      const { start, began, release } = await setUp();
+      const network = await sandbox.network();
+      const [here, there, apart] = await network.addHosts(3);
+      const keyed = await start("c", { host: apart!, key: Buffer.alloc(16, 1).toString("base64") });
+      expect((await keyed.command(["run", "true"], "ours")).code).toBe(0);
+      const a = await start("a", { host: here! });
+      const b = await start("b", { host: there!, join: [a], args: ["-allow-unencrypted-runs"] });
+      await waitForView([a], { a: "alive", b: "alive" });
+      const command = startCommand("ours", ["run", "hold", "x"], {}, here!.exec);
+      sandbox.onClose(() => command.kill());
+      await began("x");
+      await network.cut([here!], [there!]);
+      release("x");
+      expect(await command.exited).toBe(1);
+      expect(command.stdout).toMatch(
+        /1 refused: a \(.*encryption key.*loopback.*-allow-unencrypted-runs\)\n1 unknown: b /,
+      );
+      expect(b.log).toContain(": ok after");
+    },
+  );
 });

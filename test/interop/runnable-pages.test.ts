@@ -33,7 +33,7 @@ const pages = [
 
 // One page after another, because each starts several agents.
 test.skipIf(!canOpenShellSession()).for(pages)(
-  "$page works word by word",
+  "the commands in $page print the output that the page shows",
   async ({ page, stepsMin }, { expect, onTestFinished, skip }) => {
     const text = readFileSync(page, "utf8");
     const hashicorp = requirePeer("serf");

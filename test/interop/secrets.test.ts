@@ -41,69 +41,74 @@ function expectSilence(output: string): void {
 }
 
 describe.concurrent("secrets", () => {
-  test.each(["flag, environment and file", "keyring"])("are in nothing that an agent says: key by %s", async (way) => {
-    const byOption = way !== "keyring";
-    const folder = await sandbox.folder();
-    const keyring = join(folder, "keyring.json");
-    await writeFile(keyring, JSON.stringify([key]), { mode: 0o600 });
-    const config = join(folder, "agent.json");
-    await writeFile(config, JSON.stringify({ rpc_auth: rpcAuth, ...(byOption && { encrypt_key: key }) }));
-    const rpcAddress = `${loopback}:${await sandbox.port()}`;
-    const agent = await startAgent(
-      [
-        `-config-file=${config}`,
-        byOption ? `-encrypt=${key}` : `-keyring-file=${keyring}`,
-        `-bind=${loopback}:${await sandbox.port()}`,
+  test.each(["flag, environment and file", "keyring"])(
+    "no secret appears in an agent's log or in command output (key given by %s)",
+    async (way) => {
+      const byOption = way !== "keyring";
+      const folder = await sandbox.folder();
+      const keyring = join(folder, "keyring.json");
+      await writeFile(keyring, JSON.stringify([key]), { mode: 0o600 });
+      const config = join(folder, "agent.json");
+      await writeFile(config, JSON.stringify({ rpc_auth: rpcAuth, ...(byOption && { encrypt_key: key }) }));
+      const rpcAddress = `${loopback}:${await sandbox.port()}`;
+      const agent = await startAgent(
+        [
+          `-config-file=${config}`,
+          byOption ? `-encrypt=${key}` : `-keyring-file=${keyring}`,
+          `-bind=${loopback}:${await sandbox.port()}`,
+          `-rpc-addr=${rpcAddress}`,
+          `-plugin-dir=${join(folder, "plugins")}`,
+          "-log-level=trace",
+        ],
+        byOption ? { SERF_ENCRYPT_KEY: key } : {},
+      );
+      expect(agent.output).toContain("Encrypted: true");
+      const command = (name: string, ...args: string[]) =>
+        commandHere([name, `-rpc-addr=${rpcAddress}`, `-rpc-auth=${rpcAuth}`, ...args]);
+      const urls = [
+        { url: "http://127.0.0.1:9/hush-url", secret: "hush-signature", headers: { cookie: "hush-cookie" } },
+      ];
+      const asked = [
+        ["event", "deploy", "v1"],
+        ["info"],
+        ["plugin", "install", "webhook", `urls=${JSON.stringify(urls)}`],
+        ["plugin", "info", "webhook"],
+        ["plugin", "info", "-format=json", "webhook"],
+        ["plugin", "set", "webhook", 'urls=[{"url": "hush-wrong"}]'],
+        ["plugin", "logs", "webhook"],
+        ["plugin", "list"],
+        ["info", "-format=json"],
+        ["info", "-rpc-auth=hush-another"],
+      ] as const;
+      const outputs: string[] = [];
+      for (const [name, ...rest] of byOption ? asked : asked.slice(0, 2)) {
+        const { stdout, stderr } = await command(name, ...rest);
+        outputs.push(stdout + stderr);
+      }
+      const monitor = startCommand("ours", [
+        "monitor",
         `-rpc-addr=${rpcAddress}`,
-        `-plugin-dir=${join(folder, "plugins")}`,
+        `-rpc-auth=${rpcAuth}`,
         "-log-level=trace",
-      ],
-      byOption ? { SERF_ENCRYPT_KEY: key } : {},
-    );
-    expect(agent.output).toContain("Encrypted: true");
-    const command = (name: string, ...args: string[]) =>
-      commandHere([name, `-rpc-addr=${rpcAddress}`, `-rpc-auth=${rpcAuth}`, ...args]);
-    const urls = [{ url: "http://127.0.0.1:9/hush-url", secret: "hush-signature", headers: { cookie: "hush-cookie" } }];
-    const asked = [
-      ["event", "deploy", "v1"],
-      ["info"],
-      ["plugin", "install", "webhook", `urls=${JSON.stringify(urls)}`],
-      ["plugin", "info", "webhook"],
-      ["plugin", "info", "-format=json", "webhook"],
-      ["plugin", "set", "webhook", 'urls=[{"url": "hush-wrong"}]'],
-      ["plugin", "logs", "webhook"],
-      ["plugin", "list"],
-      ["info", "-format=json"],
-      ["info", "-rpc-auth=hush-another"],
-    ] as const;
-    const outputs: string[] = [];
-    for (const [name, ...rest] of byOption ? asked : asked.slice(0, 2)) {
-      const { stdout, stderr } = await command(name, ...rest);
-      outputs.push(stdout + stderr);
-    }
-    const monitor = startCommand("ours", [
-      "monitor",
-      `-rpc-addr=${rpcAddress}`,
-      `-rpc-auth=${rpcAuth}`,
-      "-log-level=trace",
-    ]);
-    started.push(monitor);
-    await waitFor(() => monitor.stdout.includes("deploy"), {
-      what: "the monitor to show the past",
-      witnesses: [monitor],
-    });
-    agent.signal("SIGHUP");
-    await waitFor(() => agent.output.includes("SIGHUP") || agent.output.includes("Reload"), { what: "a reload" });
-    agent.signal("SIGINT");
-    await agent.exited;
-    for (const output of [...outputs, monitor.output, agent.output]) expectSilence(output);
-    // They were there to be told.
-    if (byOption) expect(outputs.slice(3, 5).join()).toMatch(/urls.*"urls"/s);
-  });
+      ]);
+      started.push(monitor);
+      await waitFor(() => monitor.stdout.includes("deploy"), {
+        what: "the monitor to show the past",
+        witnesses: [monitor],
+      });
+      agent.signal("SIGHUP");
+      await waitFor(() => agent.output.includes("SIGHUP") || agent.output.includes("Reload"), { what: "a reload" });
+      agent.signal("SIGINT");
+      await agent.exited;
+      for (const output of [...outputs, monitor.output, agent.output]) expectSilence(output);
+      // They were there to be told.
+      if (byOption) expect(outputs.slice(3, 5).join()).toMatch(/urls.*"urls"/s);
+    },
+  );
 });
 
 describe.concurrent("files of an agent", () => {
-  test("are for its user alone, but for the snapshot, also if the umask allows more", async () => {
+  test("only the owner can read an agent's files, except the snapshot, even with a umask of 000", async () => {
     const folder = await sandbox.folder();
     const at = (name: string) => join(folder, name);
     await writeFile(at("keyring.json"), JSON.stringify([key]), { mode: 0o600 });

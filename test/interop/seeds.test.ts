@@ -13,7 +13,9 @@ const minuteMs = 60_000;
 describe.skipIf((await whyNoNetworks()) !== undefined)("two halves of a cluster that forgot each other", () => {
   const sandbox = useSandbox();
 
-  test("are one again by themselves once the network is whole", { timeout: 6 * minuteMs }, async () => {
+  test("two halves of a cluster that forgot each other reunite through -retry-join after a partition", {
+    timeout: 6 * minuteMs,
+  }, async () => {
     const network = await sandbox.network();
     const hosts = await network.addHosts(4);
     const agents: Agent[] = [];
@@ -45,10 +47,10 @@ describe.skipIf((await whyNoNetworks()) !== undefined)("two halves of a cluster 
 
 const kinds: readonly Kind[] = requirePeer("serf") === undefined ? ["ours"] : ["ours", "debian"];
 
-describe("the first agent, which is given its own address", () => {
+describe("an agent that is given its own address to join", () => {
   const sandbox = useSandbox();
 
-  test.each(kinds)("starts with -join as HashiCorp Serf does, and can be told to join itself (%s)", async (kind) => {
+  test.each(kinds)("an agent accepts its own address in -join and in serf join (%s)", async (kind) => {
     const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
     const self = `${loopback}:${place.bindPort}`;
     const agent = await sandbox.startAgent({ kind, name: "first", place, args: [`-join=${self}`] });
@@ -58,7 +60,7 @@ describe("the first agent, which is given its own address", () => {
     expect([code, stdout]).toEqual([0, `Successfully joined cluster by contacting ${reached} nodes.\n`]);
   });
 
-  test("finds another one behind -join that is started later", async () => {
+  test("an agent whose -join reached only itself finds another -join address that starts later", async () => {
     const [first, second] = [await sandbox.port(), await sandbox.port()];
     const args = [first, second].map((port) => `-join=${loopback}:${port}`);
     const place = { bindPort: first, rpcPort: await sandbox.port() };

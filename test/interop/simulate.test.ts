@@ -16,7 +16,7 @@ async function run(args: readonly string[]): Promise<CommandResult> {
   return { code, stdout: command.stdout, stderr: command.stderr };
 }
 
-test("shows a chart and figures, and the same for the same seed", async () => {
+test("serf simulate prints a chart and statistics, and the same output for the same seed", async () => {
   const { code, stdout, stderr } = await run([...small, "-seed=7"]);
   expect([code, stderr]).toEqual([0, ""]);
   for (const line of ["100 %┤", "Event received by +19 of 19 nodes", "Failures detected by all nodes +2 of 2", "kB/s"])
@@ -24,13 +24,13 @@ test("shows a chart and figures, and the same for the same seed", async () => {
   expect((await run([...small, "-seed=7"])).stdout).toBe(stdout);
 });
 
-test("prints what docs/guides/SIMULATE.md shows", async () => {
+test("serf simulate prints the output that docs/guides/SIMULATE.md shows", async () => {
   const page = readFileSync("docs/guides/SIMULATE.md", "utf8");
   const [, words = "", shown] = /^```\n\$ serf (simulate .*)\n([^`]*)```/m.exec(page) ?? [];
   expect((await run(words.split(" "))).stdout, "copy the output into docs/guides/SIMULATE.md").toBe(shown);
 });
 
-test("prints JSON, and writes a page that needs nothing from elsewhere", async () => {
+test("serf simulate prints JSON, and writes a self-contained HTML report", async () => {
   const path = join(await sandbox.folder(), "report.html");
   const { code, stdout } = await run([...small, "-format=json", "-html", path, "-set=suspicionMult=2"]);
   expect(code).toBe(0);
@@ -42,7 +42,7 @@ test("prints JSON, and writes a page that needs nothing from elsewhere", async (
   expect(page).not.toMatch(/<script|<link|src=|url\(http/);
 });
 
-test("compares two settings over several seeds", async () => {
+test("serf simulate -versus compares two settings over several seeds", async () => {
   const path = join(await sandbox.folder(), "report.html");
   const compared = [...small, "-nodes=12", "-seeds=3", "-versus=-set dissemination=timer", "-html", path];
   const text = await run(compared);
@@ -55,7 +55,7 @@ test("compares two settings over several seeds", async () => {
   expect(last).toMatchObject({ isClear: true, before: { mean: expect.any(Number), deviation: expect.any(Number) } });
 });
 
-test("runs a scenario with its checks, and says how to repeat what fails", async () => {
+test("serf simulate runs a scenario file with its checks, and prints how to repeat a failed run", async () => {
   const path = join(await sandbox.folder(), "scenario.json");
   const steps = [
     { kind: "addNodes", count: 3 },
@@ -77,7 +77,7 @@ test("runs a scenario with its checks, and says how to repeat what fails", async
   expect(failed.stdout).toContain(`To repeat this run: serf simulate -scenario ${path} -seed 3`);
 });
 
-test("ends on Ctrl-C with what there is by then", async () => {
+test("serf simulate prints its partial results on Ctrl-C, and exits with code 130", async () => {
   let code: number | string = "";
   // A Ctrl-C that comes before the command listens ends it at once: then the next one waits longer.
   for (let delayMs = 500; delayMs <= 16_000; delayMs *= 2) {

@@ -60,7 +60,7 @@ describe.skipIf(skip).concurrent.each(passes)(
   ({ writer, reader }) => {
     const sandbox = useSandbox();
 
-    test("brings a killed agent back into its cluster, and there and back again", async () => {
+    test("an agent rejoins from a snapshot that passes between serf-ts and HashiCorp Serf and back", async () => {
       const { seed, node, args, path } = await startPair(sandbox, writer);
       await sendEvent(seed, node, "first");
       await end(node);
@@ -86,7 +86,7 @@ describe.skipIf(skip).concurrent.each(passes)(
       expect(third.log).not.toContain("user-event: second");
     }, 60_000);
 
-    test("lets an agent that left start alone, unless it has -rejoin", async () => {
+    test("an agent whose snapshot records a leave starts alone unless it has -rejoin", async () => {
       const { seed, node, args, path } = await startPair(sandbox, writer);
       await node.leave();
       expect(await readFile(path, "utf8")).toMatch(/^alive: seed (.*\n)*leave$/m);
@@ -104,7 +104,7 @@ describe.skipIf(skip).concurrent.each(passes)(
       expect(alone.log).not.toContain("Attempting re-join");
     }, 60_000);
 
-    test("keeps members that had failed where ours writes it, and the reader minds that not", async () => {
+    test("only serf-ts records failed members in its snapshot, and each implementation reads the other's file", async () => {
       const { seed, node, args, path } = await startPair(sandbox, writer);
       await seed.kill();
       await waitForView([node], { seed: "failed", node: "alive" });

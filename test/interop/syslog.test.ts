@@ -27,7 +27,9 @@ sleep 0.5`;
 describe.skipIf(!isPossible).concurrent.each<Kind>(["debian", "ours"])("syslog of %s", (kind) => {
   const sandbox = useSandbox();
 
-  test("has the log from its first line to its last, under the facility of the configuration", async ({ expect }) => {
+  test("an agent sends its log from startup to shutdown to syslog, with the configured facility", async ({
+    expect,
+  }) => {
     const [bindPort, rpcPort, folder] = [await sandbox.port(), await sandbox.port(), await sandbox.folder()];
     const config = join(folder, "agent.json");
     await writeFile(config, JSON.stringify({ enable_syslog: true, syslog_facility: "local5" }));

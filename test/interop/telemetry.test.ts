@@ -92,11 +92,13 @@ class Statsd {
 }
 
 describe.skipIf(requirePeer("serf") === undefined).concurrent.each<Kind>(["debian", "ours"])(
-  "a statsd, of %s",
+  "statsd metrics of %s",
   (kind) => {
     const sandbox = useSandbox();
 
-    test("hears every name, each with its kind", async ({ expect }) => {
+    test("an agent sends every expected metric to statsd with the right type, and no unknown ones", async ({
+      expect,
+    }) => {
       const statsd = new Statsd();
       const address = await statsd.listen();
       const agent = await startWatched(sandbox, kind, { statsd_addr: address });
@@ -119,7 +121,7 @@ describe.skipIf(requirePeer("serf") === undefined).concurrent.each<Kind>(["debia
 describe.concurrent("SIGUSR1", () => {
   const sandbox = useSandbox();
 
-  test("prints the finished ten seconds to stderr, and the agent goes on", async () => {
+  test("SIGUSR1 prints the metrics of completed 10 s intervals to stderr, and the agent keeps running", async () => {
     const agent = await sandbox.startAgent({ kind: "ours", name: "told", args: ["-event-handler=true"] });
     const shown = /^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d0 [+-]\d{4} [^\]]+\]\[(.)\] '(.+)': (.+)$/;
     const stderr = () => agent.process.stderr.trimEnd().split("\n");

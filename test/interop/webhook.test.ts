@@ -19,7 +19,7 @@ afterAll(() => {
   hook.closeAllConnections();
 });
 
-test("a chat starts an event by HTTP, hears of it and of who leaves, and no secret shows anywhere", async () => {
+test("the webhook plugin takes events and queries by HTTP, posts cluster events, and leaks no secret", async () => {
   const posted: { readonly event: string; readonly body: Record<string, unknown> }[] = [];
   hook.on("request", async (request, response) => {
     let text = "";

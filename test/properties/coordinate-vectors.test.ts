@@ -30,19 +30,22 @@ function payloadsOf({ key, captures }: AgentSession): Uint8Array[] {
   return payloads;
 }
 
-test.each(sessions)("the coordinate of an agent ($name) is read, and written by us byte for byte", (session) => {
-  const payloads = payloadsOf(session);
-  expect(payloads.length).toBeGreaterThan(0);
-  for (const payload of payloads) {
-    const decoded = decodePingPayload(payload);
-    if (isRejected(decoded)) throw new Error(decoded.detail);
-    expect(decoded.supportsPull).toBe(false);
-    expect(coordinateProblem(decoded.coordinate, 8)).toBeUndefined();
-    expect(hexEncode(encodePingPayload(decoded.coordinate))).toBe(hexEncode(payload));
-  }
-});
+test.each(sessions)(
+  "a coordinate captured from HashiCorp Serf ($name) is decoded and re-encoded to the same bytes",
+  (session) => {
+    const payloads = payloadsOf(session);
+    expect(payloads.length).toBeGreaterThan(0);
+    for (const payload of payloads) {
+      const decoded = decodePingPayload(payload);
+      if (isRejected(decoded)) throw new Error(decoded.detail);
+      expect(decoded.supportsPull).toBe(false);
+      expect(coordinateProblem(decoded.coordinate, 8)).toBeUndefined();
+      expect(hexEncode(encodePingPayload(decoded.coordinate))).toBe(hexEncode(payload));
+    }
+  },
+);
 
-test("any coordinate survives the way through its bytes, NaN and infinity too", () => {
+test("any coordinate survives encoding and decoding, including NaN and infinity", () => {
   const coordinate = fc.record({
     vec: fc.array(fc.double(), { maxLength: 20 }),
     error: fc.double(),
@@ -59,7 +62,7 @@ test("any coordinate survives the way through its bytes, NaN and infinity too", 
   );
 });
 
-test("any bytes are a coordinate or a rejection, and never throw", () => {
+test("decoding arbitrary bytes as a coordinate never throws", () => {
   const bytes = fc.uint8Array({ maxLength: 200 }).map((rest) => Uint8Array.of(1, ...rest));
   fc.assert(fc.property(fc.oneof(bytes, fc.uint8Array()), (payload) => void decodePingPayload(payload)));
 });

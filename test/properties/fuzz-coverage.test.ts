@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Coverage } from "../fuzz/coverage.ts";
 import { type FuzzTarget, fuzz } from "../fuzz/fuzz.ts";
 
-test("fuzzing gets further by the code that runs, where results say nothing", () => {
+test("coverage-guided fuzzing finds an exception behind two magic bytes that a shorter unguided run misses", () => {
   const target: FuzzTarget = {
     seeds: [Uint8Array.of(6, 6)],
     inputBytesMax: 100,

@@ -10,20 +10,23 @@ const seed = 1;
 /** Those that write a file for each input, or compile an expression. */
 const slowTargets = ["config", "state-file", "plugin-file", "filter"];
 
-test.each(Object.keys(targets))("a decoder takes any bytes, in little time and memory: %s", (name) => {
-  const corpus = readCorpus(name);
-  const inputs = (slowTargets.includes(name) ? 500 : 5_000) + corpus.length;
-  const { findings, decoded, refused } = fuzz(targets[name]!, { seed, inputs, corpus });
-  const told = findings.map(({ kind, what, input }) => `${kind}: ${what}, input ${hexEncode(input)}`);
-  expect(told, `npm run fuzz -- --target ${name} --seed ${seed} --inputs ${inputs}`).toEqual([]);
-  expect([decoded > 0, refused > 0]).toEqual([true, true]);
-});
+test.each(Object.keys(targets))(
+  "the %s decoder handles fuzzed input without an exception, within its time and memory limits",
+  (name) => {
+    const corpus = readCorpus(name);
+    const inputs = (slowTargets.includes(name) ? 500 : 5_000) + corpus.length;
+    const { findings, decoded, refused } = fuzz(targets[name]!, { seed, inputs, corpus });
+    const told = findings.map(({ kind, what, input }) => `${kind}: ${what}, input ${hexEncode(input)}`);
+    expect(told, `npm run fuzz -- --target ${name} --seed ${seed} --inputs ${inputs}`).toEqual([]);
+    expect([decoded > 0, refused > 0]).toEqual([true, true]);
+  },
+);
 
 test.each<[string, (input: Uint8Array) => unknown]>([
   ["exception", (input) => (input[0] === 7 ? decodeURIComponent("%") : undefined)],
   ["memory", (input) => (input[0] === 7 ? new Uint8Array(100_000) : undefined)],
   ["time", (input) => (input[0] === 7 ? spin(60) : undefined)],
-])("fuzzing finds what is wrong: %s", (kind, decode) => {
+])("the fuzzer detects a planted defect of the kind '%s'", (kind, decode) => {
   const target: FuzzTarget = {
     seeds: [Uint8Array.of(6, 6)],
     inputBytesMax: 100,

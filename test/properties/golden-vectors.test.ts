@@ -117,8 +117,8 @@ const expectedMessages: Readonly<Record<string, PacketMessage>> = {
 /** Forms that the library takes but that neither we nor it writes of its own accord: the shorter form means the same. */
 const otherForms = new Set(["ack, empty payload", "alive, three versions"]);
 
-describe("the library's messages", () => {
-  test("are all expected", () => {
+describe("messages of HashiCorp's memberlist library", () => {
+  test("every golden message vector has an expected value in the test", () => {
     expect(library.messages.map(({ name }) => name)).toEqual([
       ...Object.keys(expectedMessages).slice(0, 8),
       "error",
@@ -126,21 +126,24 @@ describe("the library's messages", () => {
     ]);
   });
 
-  test.each(Object.entries(expectedMessages))("%s", (name, message) => {
-    const encoded = vectorOf(library.messages, name);
-    expect(decodeMessage(encoded)).toEqual(message);
-    if (!otherForms.has(name)) expect(hexEncode(encodeMessage(message))).toBe(hexEncode(encoded));
-  });
+  test.each(Object.entries(expectedMessages))(
+    "the golden vector of the memberlist message '%s' decodes to the expected value",
+    (name, message) => {
+      const encoded = vectorOf(library.messages, name);
+      expect(decodeMessage(encoded)).toEqual(message);
+      if (!otherForms.has(name)) expect(hexEncode(encodeMessage(message))).toBe(hexEncode(encoded));
+    },
+  );
 
-  test("error", () => {
+  test("an error message is encoded and decoded as in HashiCorp's memberlist library", () => {
     const encoded = vectorOf(library.messages, "error");
     expect(encodeMessage({ kind: "error", error: "no thanks" })).toEqual(encoded);
     expect(openStream(encoded)).toEqual({ kind: "error", error: "no thanks" });
   });
 });
 
-describe("the library's envelopes", () => {
-  test("compound", () => {
+describe("envelopes of HashiCorp's memberlist library", () => {
+  test("a compound message is encoded and decoded as in HashiCorp's memberlist library", () => {
     const compound = vectorOf(library.envelopes, "compound");
     const parts: Uint8Array[] = [];
     expect(openCompound(compound, (part) => parts.push(part))).toBeUndefined();
@@ -153,7 +156,7 @@ describe("the library's envelopes", () => {
     ["a", utf8Encode("a")],
     ["0", new Uint8Array(10_000)],
     ["pseudo-random", pseudoRandom(20_000)],
-  ])("compressed: %s", (name, input) => {
+  ])("the input '%s' is compressed and decompressed as in HashiCorp's memberlist library", (name, input) => {
     const message = concatBytes(Uint8Array.of(messageTypes.user), input);
     const compressed = vectorOf(library.envelopes, `compressed: ${name}`);
     expect(decompress(compressed, message.length)).toEqual(message);
@@ -162,11 +165,11 @@ describe("the library's envelopes", () => {
 
   const encrypted = library.envelopes.filter(({ name }) => name.startsWith("encrypted|"));
 
-  test("have every key size, version and kind of padding", () => {
+  test("the golden vectors contain 48 encrypted envelopes", () => {
     expect(encrypted.length).toBe(48);
   });
 
-  test.each(encrypted)("$name", ({ name, hex }) => {
+  test.each(encrypted)("the golden vector $name is decrypted and re-encrypted to the same bytes", ({ name, hex }) => {
     const [, keyBytes, version, label = "", message = ""] = name.split("|");
     const sealed = hexDecode(hex)!;
     const key = keyOf(Number(keyBytes));
@@ -179,7 +182,7 @@ describe("the library's envelopes", () => {
   });
 });
 
-describe("packets and streams of the library's memberlist", () => {
+describe("packets and streams captured from HashiCorp's memberlist library", () => {
   const state = {
     join: true,
     nodes: [
@@ -196,36 +199,39 @@ describe("packets and streams of the library's memberlist", () => {
     userState: utf8Encode("state of a"),
   } as const;
 
-  test.each(library.captures)("$name", ({ name, transport, hex }) => {
-    const captured = hexDecode(hex)!;
-    const key = /key of (\d+)/.exec(name)?.[1];
-    const protocolCurrent = Number(/protocol (\d)/.exec(name)![1]);
-    const keys = key === undefined ? [] : [keyOf(Number(key))];
-    const encryptionVersion = protocolCurrent === 1 ? 0 : 1;
-    const sealing: Sealing = {
-      label: createLabel(""),
-      keys,
-      encryptionVersion,
-      compress: name.includes("compressed"),
-      random: randomOf(captured.subarray(transport === "packet" ? 1 : 6)),
-    };
-    if (transport === "packet") {
-      const message = { kind: "user", payload: utf8Encode("best effort, best effort, best effort") } as const;
-      expect(openAll(captured, keys)).toEqual([message]);
-      expect(hexEncode(sealPacket([encodeMessage(message)], sealing, true))).toBe(hex);
-      return;
-    }
-    const opened = openStream(captured, keys);
-    if (name.endsWith("user stream")) {
-      expect(opened).toEqual({ kind: "user", payload: utf8Encode("reliable") });
-      expect(hexEncode(sealStreamMessage(encodeStreamUserMessage(utf8Encode("reliable")), sealing))).toBe(hex);
-      return;
-    }
-    const nodeVersions = { ...versions, protocolCurrent, delegateMin: 0, delegateMax: 0, delegateCurrent: 0 };
-    const expected = { ...state, nodes: [{ ...state.nodes[0], versions: nodeVersions }] };
-    expect(opened).toEqual({ kind: "push-pull", ...expected });
-    expect(hexEncode(sealStreamMessage(encodeStateExchange(expected), sealing))).toBe(hex);
-  });
+  test.each(library.captures)(
+    "the memberlist capture $name is decoded and re-encoded to the same bytes",
+    ({ name, transport, hex }) => {
+      const captured = hexDecode(hex)!;
+      const key = /key of (\d+)/.exec(name)?.[1];
+      const protocolCurrent = Number(/protocol (\d)/.exec(name)![1]);
+      const keys = key === undefined ? [] : [keyOf(Number(key))];
+      const encryptionVersion = protocolCurrent === 1 ? 0 : 1;
+      const sealing: Sealing = {
+        label: createLabel(""),
+        keys,
+        encryptionVersion,
+        compress: name.includes("compressed"),
+        random: randomOf(captured.subarray(transport === "packet" ? 1 : 6)),
+      };
+      if (transport === "packet") {
+        const message = { kind: "user", payload: utf8Encode("best effort, best effort, best effort") } as const;
+        expect(openAll(captured, keys)).toEqual([message]);
+        expect(hexEncode(sealPacket([encodeMessage(message)], sealing, true))).toBe(hex);
+        return;
+      }
+      const opened = openStream(captured, keys);
+      if (name.endsWith("user stream")) {
+        expect(opened).toEqual({ kind: "user", payload: utf8Encode("reliable") });
+        expect(hexEncode(sealStreamMessage(encodeStreamUserMessage(utf8Encode("reliable")), sealing))).toBe(hex);
+        return;
+      }
+      const nodeVersions = { ...versions, protocolCurrent, delegateMin: 0, delegateMax: 0, delegateCurrent: 0 };
+      const expected = { ...state, nodes: [{ ...state.nodes[0], versions: nodeVersions }] };
+      expect(opened).toEqual({ kind: "push-pull", ...expected });
+      expect(hexEncode(sealStreamMessage(encodeStateExchange(expected), sealing))).toBe(hex);
+    },
+  );
 });
 
 describe("Serf's messages of the library, by schemas", () => {
@@ -286,10 +292,10 @@ describe("Serf's messages of the library, by schemas", () => {
   });
 });
 
-describe.each(agent)("the agent: $name", ({ key, captures, name }) => {
+describe.each(agent)("captures from a HashiCorp Serf agent: $name", ({ key, captures, name }) => {
   const keys = key === "" ? [] : [hexDecode(key)!];
 
-  test("every packet opens, and seals to the same messages", () => {
+  test("every packet captured from HashiCorp Serf is decoded, and its messages survive sealing again", () => {
     const kinds = new Set<string>();
     for (const { transport, hex } of captures) {
       if (transport !== "packet") continue;
@@ -307,7 +313,7 @@ describe.each(agent)("the agent: $name", ({ key, captures, name }) => {
     expect([...kinds].toSorted()).toEqual(["ack", "alive", "dead", "nack", "ping", "suspect", "user"]);
   });
 
-  test("every stream opens", () => {
+  test("every stream captured from HashiCorp Serf is decoded", () => {
     const kinds = captures
       .filter(({ transport }) => transport === "stream")
       .map(({ hex }) => openStream(hexDecode(hex)!, keys))
@@ -315,7 +321,7 @@ describe.each(agent)("the agent: $name", ({ key, captures, name }) => {
     expect([...new Set(kinds)].toSorted()).toEqual(["ping", "push-pull"]);
   });
 
-  test("every plain packet is written by us byte for byte", () => {
+  test("every unencrypted packet captured from HashiCorp Serf is re-encoded to the same bytes", () => {
     if (keys.length > 0) return;
     const random = randomOf(nonce);
     for (const { transport, hex } of captures) {
@@ -337,11 +343,11 @@ describe.each(agent)("the agent: $name", ({ key, captures, name }) => {
   });
 });
 
-describe("the page on the protocol", () => {
+describe("PROTOCOL.md", () => {
   const page = readFileSync(new URL("../../docs/dev/PROTOCOL.md", import.meta.url), "utf8");
   const blocks = [...page.matchAll(/```vectors\n([\s\S]*?)```/g)].flatMap(([, block = ""]) => block.trim().split("\n"));
 
-  test("shows the library's bytes", () => {
+  test("the byte examples in PROTOCOL.md match the golden vectors", () => {
     const vectors = new Map(
       Object.values(library).flatMap((kind: readonly Vector[]) => kind.map((v) => [v.name, v.hex])),
     );
@@ -352,7 +358,7 @@ describe("the page on the protocol", () => {
     }
   });
 
-  test("shows a label as we write it", () => {
+  test("the labelled packet in PROTOCOL.md matches what serf-ts encodes", () => {
     const labelled = hexDecode(/^ {4}(f4 .*)$/m.exec(page)?.[1] ?? "")!;
     const sealing: Sealing = {
       label: createLabel("blue"),

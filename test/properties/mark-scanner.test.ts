@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { MarkScanner } from "../../bench/rpc-socket.ts";
 
-test("finds every mark in a stream, however its bytes are cut into chunks", () => {
+test("the mark scanner finds every mark in a stream, however it is split into chunks", () => {
   const piece = fc.oneof(
     fc.integer({ min: 0, max: 999 }).map((number) => `mark-${String(number).padStart(3, "0")}`),
     fc.constantFrom("m", "mark", "mark-", "-", "noise", "mmark"),

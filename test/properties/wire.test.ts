@@ -43,8 +43,8 @@ function openingOf({ label, keys }: Sealing): Opening {
   return { label, keys: keys.toReversed(), verifyIncoming: true };
 }
 
-describe("every message", () => {
-  test("comes back as it was", () => {
+describe("message round trips", () => {
+  test("every memberlist message survives encoding and decoding", () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message);
@@ -53,7 +53,7 @@ describe("every message", () => {
     );
   });
 
-  test("comes back from a sealed packet", () => {
+  test("any list of messages survives sealing and opening a packet", () => {
     fc.assert(
       fc.property(
         fc.array(anyMessage, { minLength: 1, maxLength: 20 }),
@@ -70,7 +70,7 @@ describe("every message", () => {
     );
   });
 
-  test("comes back from a sealed stream, however it is cut into chunks", () => {
+  test("any push/pull survives a sealed stream, however it is split into chunks", () => {
     fc.assert(
       fc.property(anyExchange, anySealing, fc.array(fc.nat({ max: 3000 })), (exchange, sealing, cuts) => {
         const stream = sealStreamMessage(encodeStateExchange(exchange), sealing);
@@ -80,7 +80,7 @@ describe("every message", () => {
     );
   });
 
-  test("with one bit changed under a cipher does not open", () => {
+  test("an encrypted packet with one flipped bit is rejected", () => {
     fc.assert(
       fc.property(anyMessage, anySealing, fc.nat(), (message, sealing, position) => {
         const sealed = { ...sealing, keys: [keys[0]!], label: createLabel("blue") };
@@ -94,8 +94,8 @@ describe("every message", () => {
   });
 });
 
-describe("any bytes", () => {
-  test("as a message give a value or a refusal, and little memory", () => {
+describe("arbitrary bytes", () => {
+  test("decoding arbitrary bytes as a message never throws, and the result has a bounded size", () => {
     fc.assert(
       fc.property(anyBytes, (bytes) => {
         const message = decodeMessage(bytes);
@@ -106,7 +106,7 @@ describe("any bytes", () => {
   });
 
   test.each([true, false])(
-    "as a packet give messages and a refusal, and little memory (verifying: %s)",
+    "opening arbitrary bytes as a packet never throws, and results have a bounded size (verifying: %s)",
     (verifyIncoming) => {
       fc.assert(
         fc.property(anyBytes, fc.subarray(keys), (bytes, someKeys) => {
@@ -122,7 +122,7 @@ describe("any bytes", () => {
     },
   );
 
-  test("as a stream give a message or a refusal, the same in any chunks, and little memory", () => {
+  test("decoding arbitrary bytes as a stream gives the same outcome in any chunks, with a bounded size", () => {
     fc.assert(
       fc.property(anyBytes, fc.subarray(keys), fc.array(fc.nat({ max: 1500 })), (bytes, someKeys, cuts) => {
         const opening = { label: createLabel(""), keys: someKeys, verifyIncoming: false };
@@ -137,7 +137,7 @@ describe("any bytes", () => {
     );
   });
 
-  test("as MessagePack of any schema give a value or a refusal", () => {
+  test("decoding arbitrary bytes with a MessagePack schema never throws, and the result has a bounded size", () => {
     const schemas = [map(u64), list(nullable(map(looseText))), list(f64), i64, list(list(list(u64)))];
     fc.assert(
       fc.property(anyBytes, fc.constantFrom(...schemas), (bytes, schema) => {
@@ -151,7 +151,7 @@ describe("any bytes", () => {
     );
   });
 
-  test("as ciphertext or compressed bytes give bytes or a refusal", () => {
+  test("arbitrary bytes fail to decrypt, and never decompress beyond the size limit", () => {
     fc.assert(
       fc.property(anyBytes, fc.nat({ max: 5000 }), (bytes, bytesMax) => {
         const plain = decrypt(bytes, keys, new Uint8Array(0));
@@ -164,7 +164,7 @@ describe("any bytes", () => {
     );
   });
 
-  test("come back from compression, and from slices of it", () => {
+  test("any bytes survive compression and decompression, whole or in slices", () => {
     fc.assert(
       fc.property(anyBytes, fc.nat({ max: 200 }), (bytes, sliceBytes) => {
         if (bytes.length > 0) expect(decompress(compress(bytes), bytes.length)).toEqual(bytes);
@@ -176,7 +176,7 @@ describe("any bytes", () => {
     );
   });
 
-  test("of 4 or 16 as an address have one text, which gives them back", () => {
+  test("any 4 or 16 bytes convert to a canonical IP address string that survives a round trip", () => {
     const lengths = fc.constantFrom(4, 16).chain((length) => fc.uint8Array({ minLength: length, maxLength: length }));
     fc.assert(
       fc.property(
@@ -195,7 +195,7 @@ describe("any bytes", () => {
   });
 });
 
-test("any text is as long in UTF-8 as was foretold", () => {
+test("utf8Length predicts the encoded length of any string", () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.nat({ max: 0xffff }).map((unit) => String.fromCharCode(unit)) }), (text) => {
       expect(utf8Length(text)).toBe(utf8Encode(text).length);
@@ -205,7 +205,7 @@ test("any text is as long in UTF-8 as was foretold", () => {
   );
 });
 
-test("any text is not an address, or an address of one canonical text", () => {
+test("canonicalIp rejects a string or returns a form that is itself canonical", () => {
   const parts = fc.array(fc.constantFrom("0", "1", "ff", "ffff", "255", "256", ":", "::", ".", "01", "g", "%1"), {
     maxLength: 16,
   });

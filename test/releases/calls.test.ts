@@ -31,7 +31,7 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version)).each([
     return { server, caller, call };
   }
 
-  test("each call of a burst runs once, and errors have their codes", async () => {
+  test("between two versions of serf-ts, each call of a burst runs once, and errors keep their codes", async () => {
     const { server, call } = await setUp();
     expect(await call("echo")).toBe("NOT_SUPPORTED");
     let runs = 0;
@@ -45,7 +45,7 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version)).each([
     expect([await call("fail"), await call("none")]).toEqual(["CALL_FAILED", "NOT_SUPPORTED"]);
   });
 
-  test("a handler learns that its caller has given up, and a leave finishes running calls", async () => {
+  test("between two versions of serf-ts, an abort reaches the handler, and a leave lets calls finish", async () => {
     const { server, call } = await setUp();
     const signals: AbortSignal[] = [];
     server.serve("hang", ({ signal }) => new Promise<void>(() => signals.push(signal)));
@@ -62,7 +62,7 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version)).each([
     expect([await hanging, await call("leave"), await call("hang")]).toEqual(["mine", "done", "CALL_NOT_SENT"]);
   });
 
-  test("a stream carries a request and its answer", async () => {
+  test("between two versions of serf-ts, a stream carries a request and its answer", async () => {
     const { server, caller } = await setUp();
     server.serveStream("echo", ({ stream }) => pipeline(stream, stream));
     const sent = "x".repeat(1_000_000);

@@ -7,7 +7,7 @@ import { Machine } from "./machine.ts";
 
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
 
-describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`runs beside ${version}`, async () => {
+describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`serf run with release ${version}`, async () => {
   const sandbox = useSandbox();
   const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
   const runsOf = (machine: Machine) => machine.linesOf("ran").length;
@@ -23,7 +23,7 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`runs beside ${version}`, 
     for (const machine of [former, current]) await machine.ask("wait", "-service=web", "-members=2");
   });
 
-  test("a rolling run and its result work with each command and each local agent", async () => {
+  test("a rolling run and -result work with every pairing of released and current command and agent", async () => {
     for (const command of [release, today]) {
       for (const local of [former, current]) {
         const output = await local.attempt(command, "run", "-batch=1", "-wait-healthy", "job", "v2");
@@ -36,7 +36,7 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`runs beside ${version}`, 
   });
 
   test.each(["-drain=1s", "-wait-restart", "-sign=key"])(
-    "%s is refused where a release would ignore it",
+    "serf run refuses %s if the target or the local agent is a release that would ignore it",
     async (flag) => {
       const before = [runsOf(former), runsOf(current)];
       const refusal = `(${flag.split("=")[0]} needs serf-ts 0.4.0`;
@@ -50,7 +50,7 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`runs beside ${version}`, 
     },
   );
 
-  test("the list names the release as a member without one, and as a local agent that cannot ask", async () => {
+  test("serf run -list reports that an old release cannot list runs, as a member and as the local agent", async () => {
     expect(await current.attempt(today, "run", "-list")).toContain("No list from former (not supported");
     expect(await former.attempt(today, "run", "-list")).toMatch(/^exit 1\n.*the local agent is serf-ts 0.3.0/);
   });

@@ -25,7 +25,7 @@ const keys = [1, 2, 3, 4].map((byte) => Buffer.alloc(32, byte).toString("base64"
 const signals = { n1: "SIGINT", n2: "SIGTERM", n3: "SIGKILL", n4: "SIGINT" } as const;
 const names = Object.keys(signals) as (keyof typeof signals)[];
 
-describe(`a cluster of ${version}`, async () => {
+describe(`upgrade and rollback of a ${version} cluster`, async () => {
   const sandbox = useSandbox();
   const machines = await Promise.all(names.map((name) => Machine.create(name, sandbox)));
   const [n1, n2, n3, n4] = machines as [Machine, Machine, Machine, Machine];
@@ -162,7 +162,7 @@ describe(`a cluster of ${version}`, async () => {
         expect(one.linesOf("pools").slice(poolsBefore[index]).join(), "pools during maintenance").not.toContain(name);
   }
 
-  test("starts, and gets its plugins, keys and tags", async () => {
+  test("a cluster of a released version starts, and accepts plugins, keys and tags", async () => {
     for (const machine of machines) {
       if (!hasServices) machine.write("keyring-file", JSON.stringify([wanted.key]));
       await machine.start(release, flagsOf(machine));
@@ -181,20 +181,27 @@ describe(`a cluster of ${version}`, async () => {
     await operate("released", keys[1]!, n4);
   });
 
-  test.each(names.slice(0, 2))("upgrades %s", (name) => replace(name, today));
+  test.each(names.slice(0, 2))("upgrading %s keeps the cluster's keys, tags, plugins and events", (name) =>
+    replace(name, today),
+  );
 
-  test("takes changes while it is mixed", () => operate("mixed", keys[2]!, n3));
+  test("a cluster with mixed versions accepts key and tag changes", () => operate("mixed", keys[2]!, n3));
 
-  test.each(names.slice(2))("upgrades %s", (name) => replace(name, today));
+  test.each(names.slice(2))("upgrading %s keeps the cluster's keys, tags, plugins and events", (name) =>
+    replace(name, today),
+  );
 
-  test("takes changes and a new plugin after the upgrade", async () => {
+  test("an upgraded cluster accepts key and tag changes and a new plugin", async () => {
     await install(n4, "monitoring", `prometheus_file=${n4.pathOf("targets.json")}`);
     await operate("upgraded", keys[3]!, n1);
   });
 
-  test.each(names.toReversed())("rolls back %s", (name) => replace(name, release));
+  test.each(names.toReversed())(
+    "rolling %s back to the release keeps the cluster's keys, tags, plugins and events",
+    (name) => replace(name, release),
+  );
 
-  test("has handled each event once", async () => {
+  test("an upgrade and a rollback deliver each required user event once", async () => {
     await flow.stop();
     await flow.expectDelivered();
     expect(newFailures()).toEqual([]);

@@ -12,37 +12,40 @@ const label = createLabel("blue");
 const ignore = () => {};
 const ignoring = { opened: ignore, ended: ignore, closed: ignore };
 
-test.each([false, true])("a node joins a peer, and answers in that peer's own form (label: %s)", (isLabelled) => {
-  const cluster = new Cluster({ memberlist: { label: "blue", compression: false } });
-  const { memberlist } = cluster.add();
-  const { transport } = cluster.network.createHost({ address: "10.0.0.9" });
-  const self = { ...memberlist.localMember, ...transport.bound, name: "peer" };
-  const state = encodeStateExchange({ join: true, nodes: [self], userState: emptyBytes });
-  const ack = encodeMessage({ kind: "ack", sequence: 1, payload: emptyBytes });
-  transport.listen({
-    receivePacket: ignore,
-    packetFailed: ignore,
-    acceptStream: (stream) => ({
-      ...ignoring,
-      received(bytes) {
-        const answer = bytes[label.header.length] === messageTypes.ping ? ack : state;
-        stream.write(isLabelled ? addLabel(answer, label) : answer);
-        stream.end();
-      },
-    }),
-  });
+test.each([false, true])(
+  "a node joins a peer, and labels its answers only if that peer does (label: %s)",
+  (isLabelled) => {
+    const cluster = new Cluster({ memberlist: { label: "blue", compression: false } });
+    const { memberlist } = cluster.add();
+    const { transport } = cluster.network.createHost({ address: "10.0.0.9" });
+    const self = { ...memberlist.localMember, ...transport.bound, name: "peer" };
+    const state = encodeStateExchange({ join: true, nodes: [self], userState: emptyBytes });
+    const ack = encodeMessage({ kind: "ack", sequence: 1, payload: emptyBytes });
+    transport.listen({
+      receivePacket: ignore,
+      packetFailed: ignore,
+      acceptStream: (stream) => ({
+        ...ignoring,
+        received(bytes) {
+          const answer = bytes[label.header.length] === messageTypes.ping ? ack : state;
+          stream.write(isLabelled ? addLabel(answer, label) : answer);
+          stream.end();
+        },
+      }),
+    });
 
-  const source = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name };
-  const firstBytes: unknown[] = [];
-  for (const request of [encodeMessage({ kind: "ping", sequence: 7, node: "n1", ...source }), state]) {
-    const handler = { ...ignoring, received: (bytes: Uint8Array) => void firstBytes.push(bytes[0]) };
-    transport.openStream(memberlist.localMember, 1_000, handler).write(addLabel(request, label));
+    const source = { sourceAddress: self.address, sourcePort: self.port, sourceNode: self.name };
+    const firstBytes: unknown[] = [];
+    for (const request of [encodeMessage({ kind: "ping", sequence: 7, node: "n1", ...source }), state]) {
+      const handler = { ...ignoring, received: (bytes: Uint8Array) => void firstBytes.push(bytes[0]) };
+      transport.openStream(memberlist.localMember, 1_000, handler).write(addLabel(request, label));
+      cluster.run(20);
+    }
+    expect(firstBytes).toEqual(isLabelled ? [244, 244] : [messageTypes.ack, messageTypes.pushPull]);
+
+    const joins: number[] = [];
+    memberlist.join([self.address], ({ joined }) => joins.push(joined));
     cluster.run(20);
-  }
-  expect(firstBytes).toEqual(isLabelled ? [244, 244] : [messageTypes.ack, messageTypes.pushPull]);
-
-  const joins: number[] = [];
-  memberlist.join([self.address], ({ joined }) => joins.push(joined));
-  cluster.run(20);
-  expect(joins).toEqual([1]);
-});
+    expect(joins).toEqual([1]);
+  },
+);

@@ -23,7 +23,7 @@ function toldOf(node: SimulatedNode, sender: SimulatedNode): number[] {
 
 const range = (to: number) => Array.from({ length: to }, (_, index) => index);
 
-describe("a burst of user events", () => {
+describe("bursts of user events", () => {
   test.each([
     { nodes: 5, loss: 0, senders: 1, each: 3_000 },
     { nodes: 5, loss: 0.05, senders: 1, each: 3_000 },
@@ -31,7 +31,7 @@ describe("a burst of user events", () => {
     { nodes: 5, loss: 0.05, senders: 3, each: 600 },
     { nodes: 20, loss: 0.05, senders: 3, each: 200 },
     { nodes: 66, loss: 0.05, senders: 1, each: 100 },
-  ])("of $each from $senders of $nodes nodes, with a loss of $loss, is told whole and once at all", (given) => {
+  ])("all nodes get every event once when $senders of $nodes nodes send $each events each (loss: $loss)", (given) => {
     const cluster = new SerfCluster(11);
     const nodes = cluster.startJoined(given.nodes, eager);
     cluster.network.run(10_000);
@@ -44,7 +44,7 @@ describe("a burst of user events", () => {
     for (const accepted of outcomes) expect(accepted).toEqual(range(given.each).map(() => undefined));
   });
 
-  test("from one of five nodes is told in the order in which it was sent, though packets are lost", () => {
+  test("a burst of events from one of five nodes is delivered in order despite packet loss", () => {
     for (const seed of [1, 2, 3, 4]) {
       const cluster = new SerfCluster(seed);
       const nodes = cluster.startJoined(5, eager);
@@ -56,7 +56,7 @@ describe("a burst of user events", () => {
     }
   });
 
-  test("reaches HashiCorp agents, which forget events early, though packets are lost", () => {
+  test("a burst of events reaches nodes with HashiCorp Serf's small event buffer despite packet loss", () => {
     const cluster = new SerfCluster(6);
     // Without coordinates a node looks like a HashiCorp agent. It refuses events of more than 512 Lamport times ago, as that does.
     const hashicorp = {
@@ -76,7 +76,7 @@ describe("a burst of user events", () => {
         expect(toldOf(node, sender).toSorted((x, y) => x - y)).toEqual(range(2_000));
   });
 
-  test("does not leave a member behind that hears nothing for seconds, as one that gets no CPU", () => {
+  test("a member that receives no packets for 3 s of a burst still gets every event", () => {
     const cluster = new SerfCluster(3);
     const nodes = cluster.startJoined(4, { ...eager, eventBufferLength: 2_048 });
     const [a, , , deaf] = nodes;
@@ -91,7 +91,7 @@ describe("a burst of user events", () => {
     for (const node of nodes) expect(toldOf(node, a!).toSorted((x, y) => x - y)).toEqual(range(3_000));
   });
 
-  test("waits for the queue where that alone carries it, and is not cut there", () => {
+  test("with timer dissemination, a burst of events waits for the broadcast queue and loses no event", () => {
     const cluster = new SerfCluster(5);
     const timer = { memberlist: { dissemination: "timer" } } as const;
     const [a, ...others] = cluster.startJoined(3, timer);
@@ -104,7 +104,7 @@ describe("a burst of user events", () => {
     for (const other of others) expect(toldOf(other, a!).toSorted((x, y) => x - y)).toEqual(range(2_000));
   });
 
-  test("ends with an error for whatever still waits when its node leaves", () => {
+  test("events that still wait to be sent fail with NOT_RUNNING when their node leaves", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2, eager);
     const outcomes = sendMany(a!, 500);
@@ -115,8 +115,8 @@ describe("a burst of user events", () => {
   });
 });
 
-describe("events that a node missed", () => {
-  test("are pulled once it is back, a thousand too, and told once and in order", () => {
+describe("missed events", () => {
+  test("a node pulls the 1,200 events that it missed in a partition, and delivers them once and in order", () => {
     const cluster = new SerfCluster(2);
     const nodes = cluster.startJoined(4, eager);
     const [a, , , d] = nodes;
@@ -132,7 +132,7 @@ describe("events that a node missed", () => {
     expect(toldOf(d!, a!)).toEqual(range(1_201));
   });
 
-  test("reach it through the one member that reaches both halves of a cluster", () => {
+  test("events cross a partition through the only member that reaches both sides", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(7, eager);
     cluster.network.run(10_000);
@@ -147,7 +147,7 @@ describe("events that a node missed", () => {
     for (const node of nodes) expect(toldOf(node, b!).toSorted((x, y) => x - y)).toEqual(range(200));
   });
 
-  test("are no reason to pull for ever: a time without an event is given up", () => {
+  test("a node stops pulling for Lamport times that have no event", () => {
     const cluster = new SerfCluster(2);
     const [a, b] = cluster.startJoined(2, eager);
     const jump = (lamportTime: number) =>

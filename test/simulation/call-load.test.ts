@@ -30,7 +30,7 @@ function recordMetrics() {
   return { metrics, ofCalls };
 }
 
-test("10,000 calls to one member are under way at once, and each runs once", async () => {
+test("10,000 calls to one member can be in flight at once, and each runs once", async () => {
   const { a, b, sleep } = await setUp();
   let [running, runningMax] = [0, 0];
   b.serve("work", async ({ payload }) => {
@@ -42,7 +42,7 @@ test("10,000 calls to one member are under way at once, and each runs once", asy
   expect([answers, running, runningMax]).toEqual([[...answers.keys()], 10_000, 10_000]);
 });
 
-test("handlers that call each other do not hang", async () => {
+test("call handlers that call each other do not deadlock", async () => {
   const { cluster } = await setUp(3);
   const { nodes } = cluster;
   for (const [at, node] of nodes.entries()) {
@@ -75,21 +75,24 @@ test.each([
   ["servedCallsMax", 10, 0, 10],
   ["callsBytesMax", 100_000, 30_000, 3],
   ["servedBytesMax", 100_000, 30_000, 3],
-])("beyond %s calls fail as not sent, with the limit's name, and later ones work", async (option, limit, size, fit) => {
-  const { a, b, sleep } = await setUp(2, { [option]: limit });
-  let runs = 0;
-  b.serve("work", () => sleep(1_000).then(() => void runs++));
-  const call = () =>
-    a
-      .call("b", "work", new Uint8Array(size))
-      .then(String, ({ code, message }) => `${code} ${message.includes(`${option} is ${limit}`)}`);
-  for (const round of [1, 2]) {
-    expect(countOf(await times(20, call))).toEqual({ "": fit, "CALL_NOT_SENT true": 20 - fit });
-    expect(runs).toBe(round * fit);
-  }
-});
+])(
+  "calls above %s fail as not sent with the name of the limit, and later calls work",
+  async (option, limit, size, fit) => {
+    const { a, b, sleep } = await setUp(2, { [option]: limit });
+    let runs = 0;
+    b.serve("work", () => sleep(1_000).then(() => void runs++));
+    const call = () =>
+      a
+        .call("b", "work", new Uint8Array(size))
+        .then(String, ({ code, message }) => `${code} ${message.includes(`${option} is ${limit}`)}`);
+    for (const round of [1, 2]) {
+      expect(countOf(await times(20, call))).toEqual({ "": fit, "CALL_NOT_SENT true": 20 - fit });
+      expect(runs).toBe(round * fit);
+    }
+  },
+);
 
-test("a handler counts until it returns, also after its caller has given up", async () => {
+test("a handler counts towards servedCallsMax until it returns, even after its caller has aborted", async () => {
   const { cluster, a, b, sleep } = await setUp(2, { servedCallsMax: 1 });
   b.serve("work", ({ payload }) => sleep(Number(payload)).then(() => "done"));
   const stop = new AbortController();
@@ -102,7 +105,7 @@ test("a handler counts until it returns, also after its caller has given up", as
   expect(await outcome(a.call("b", "work", "0"))).toBe("done");
 });
 
-test("a member that hangs, or one that floods, leaves room for the calls of others", async () => {
+test("a member that hangs or floods does not block the calls of other members", async () => {
   const { cluster, a, b } = await setUp(3, { callsMax: 100, servedCallsMax: 64 });
   const other = cluster.nodes[2]!;
   const signals = serveHang(b);
@@ -113,7 +116,7 @@ test("a member that hangs, or one that floods, leaves room for the calls of othe
   expect([signals.length, await toOther, await outcome(other.call("b", "ping"))]).toEqual([60, "pong", "pong"]);
 });
 
-test("handlers do not start faster than their answers leave", async () => {
+test("200 calls with large answers all succeed although their total size exceeds servedBytesMax", async () => {
   const { a, b } = await setUp(2, { servedBytesMax: 3_000_000 });
   const bytes = new Uint8Array(100_000);
   b.serve("read", () => bytes);
@@ -122,7 +125,7 @@ test("handlers do not start faster than their answers leave", async () => {
   });
 });
 
-test("at twice its capacity, a server answers more than 80 % of that capacity in time", async () => {
+test("at twice its capacity, a call server still answers in time at more than 80 % of that capacity", async () => {
   const { a, b, sleep } = await setUp(2, { servedCallsMax: 100 });
   b.serve("work", () => sleep(1_000).then(() => "done"));
   const results = await times(4_000, async (index) => {
@@ -134,7 +137,7 @@ test("at twice its capacity, a server answers more than 80 % of that capacity in
   expect(countOf(results.slice(2_000))["done"]).toBeGreaterThan(800);
 });
 
-test("at twice the capacity of its processor, a queue starts calls whose callers still wait for the answer", () => {
+test("at twice the CPU capacity, the call queue starts calls whose callers are still waiting", () => {
   let nowMs = 0;
   const queue = new CallQueue<number>({ monotonicMs: () => nowMs, wallMs: () => 0 });
   const places = new Map<number, ReturnType<typeof queue.add>>();
@@ -153,7 +156,7 @@ test("at twice the capacity of its processor, a queue starts calls whose callers
   expect(inTime / (30_000 / workMs)).toBeGreaterThan(0.9);
 });
 
-test("more callers than a member has channels all get their turn", async () => {
+test("all callers are served even if they outnumber the channels that a member accepts", async () => {
   const { cluster, b, sleep } = await setUp(6);
   const { channels } = b["serf"].memberlist;
   const roomOf = channels.roomOf.bind(channels);
@@ -170,7 +173,7 @@ test("more callers than a member has channels all get their turn", async () => {
   expect(late).toEqual(["done", "done", "done"]);
 });
 
-test("calls take a new connection soon after the old one has fallen silent", async () => {
+test("calls switch to a new connection soon after the old one stops responding", async () => {
   const { cluster, a, b } = await setUp();
   b.serve("ping", () => "pong");
   await a.call("b", "ping");
@@ -182,7 +185,7 @@ test("calls take a new connection soon after the old one has fallen silent", asy
   expect(await lost).toBe("CALL_RESULT_UNKNOWN");
 });
 
-test("slow handlers need one connection, and large calls a second one", async () => {
+test("slow calls share one connection, and large calls open a second one", async () => {
   const { a, b, sleep } = await setUp();
   b.serve("slow", () => sleep(20_000));
   b.serve("read", () => new Uint8Array(100_000));
@@ -195,7 +198,7 @@ test("slow handlers need one connection, and large calls a second one", async ()
   await slow;
 });
 
-test("handlers that block the process after an await start a few at a time", () => {
+test("call handlers that block the event loop after an await are started in small batches", () => {
   const [due, clock] = [[] as (() => void)[], { nowMs: 0, monotonicMs: () => clock.nowMs, wallMs: () => 0 }];
   const pace = new StartPace(
     { clock, timers: { after: (_, fire) => ({ cancel: () => {}, at: due.push(fire) }) } },
@@ -211,7 +214,7 @@ test("handlers that block the process after an await start a few at a time", () 
   expect([0, 0, 0, 5, 5, 5].map(startsOfTurn)).toEqual([32, 64, 96, 128, 32, 32]);
 });
 
-test("the metrics count each outcome, and nothing stays open", async () => {
+test("the call metrics count each outcome, and their gauges return to zero", async () => {
   const { metrics, ofCalls } = recordMetrics();
   const { cluster, a, b, sleep } = await setUp(2, { metrics, servedCallsMax: 3 });
   b.serve("work", async ({ payload }) => {

@@ -20,7 +20,7 @@ test("a call reaches another member or the node itself, also under the name of a
   }
 });
 
-test("a call carries 16 MiB each way, and not a byte more", async () => {
+test("a call carries up to 16 MiB in each direction, and rejects one byte more", async () => {
   const { a, b } = await setUp();
   const bytes = randomBytes(16 * 1024 * 1024 + 1);
   b.serve("echo", ({ payload }) => (payload.length > 0 ? payload : bytes));
@@ -29,7 +29,7 @@ test("a call carries 16 MiB each way, and not a byte more", async () => {
   await expect(a.call("b", "echo")).rejects.toThrow("the answer has 16777217 bytes");
 });
 
-test("the error of a call says whether its handler can have run", async () => {
+test("the error code of a call shows whether its handler may have run", async () => {
   const { cluster, a, b } = await setUp();
   expect(await outcome(a.call("b", "fail"))).toBe("NOT_SUPPORTED");
   const remove = b.serve("fail", () => Promise.reject(new Error("disk full")));
@@ -50,14 +50,17 @@ test("the error of a call says whether its handler can have run", async () => {
   await cluster.until(() => signals.every(({ aborted }) => aborted), { limitMs: 15_000 });
 });
 
-test.each(["ENOSPC", 11000, undefined])("the caller gets the code %s of a handler's error", async (code) => {
-  const { a, b } = await setUp();
-  b.serve("fail", () => Promise.reject(Object.assign(new Error("disk full"), { code })));
-  const error = await a.call("b", "fail").catch((thrown) => thrown);
-  expect([error.code, error.cause.code, error.cause.message]).toEqual(["CALL_FAILED", code, "disk full"]);
-});
+test.each(["ENOSPC", 11000, undefined])(
+  "the caller gets the code of a handler's error (%s) in the error's cause",
+  async (code) => {
+    const { a, b } = await setUp();
+    b.serve("fail", () => Promise.reject(Object.assign(new Error("disk full"), { code })));
+    const error = await a.call("b", "fail").catch((thrown) => thrown);
+    expect([error.code, error.cause.code, error.cause.message]).toEqual(["CALL_FAILED", code, "disk full"]);
+  },
+);
 
-test("a signal ends running and unsent calls, and a shutdown does too", async () => {
+test("an abort signal or a shutdown ends both running and unsent calls", async () => {
   const { cluster, a, b } = await setUp();
   const signals = serveHang(b);
   const controllers = Array.from({ length: 3 }, () => new AbortController());
@@ -73,7 +76,7 @@ test("a signal ends running and unsent calls, and a shutdown does too", async ()
   expect(await outcome(a.call("b", "hang"))).toBe("NOT_RUNNING");
 });
 
-test("many calls on one signal add one listener to it, and leave none", async () => {
+test("many calls with one abort signal add a single listener to it, and remove it at the end", async () => {
   const { a, b } = await setUp();
   b.serve("ping", () => "pong");
   const { signal } = new AbortController();
@@ -83,7 +86,7 @@ test("many calls on one signal add one listener to it, and leave none", async ()
   expect(getEventListeners(signal, "abort")).toHaveLength(0);
 });
 
-test("no handler or listener sees the store of another request, and callers keep their own", async () => {
+test("no handler or listener sees another request's AsyncLocalStorage store, and callers keep their own", async () => {
   const tenant = new AsyncLocalStorage<string>();
   const { cluster, a, b } = await tenant.run("program", () => setUp());
   const seen = new Set<string>();
@@ -140,7 +143,7 @@ test("members that hang do not hold up a call to another one", async () => {
   expect(await outcome(a.call("b", "ping"))).toBe("pong");
 });
 
-test("under broken connections and a crash no call runs twice, and each result is true", async () => {
+test("with broken connections and a crash, no call runs twice and each reported outcome is accurate", async () => {
   const seen = new Set<string>();
   for (const seed of [1, 2, 3]) {
     const { cluster, a, b, sleep } = await setUp(2, {}, seed);
@@ -168,14 +171,14 @@ test.each(["a", "b"] as const)("when %s leaves, calls from a to b can finish for
   expect(await Promise.all(calls)).toEqual(["done", "CALL_RESULT_UNKNOWN"]);
 });
 
-test("a call right after the start waits for the join", async () => {
+test("a call made right after a node starts waits for the join", async () => {
   const { cluster, b } = await setUp(2, { memberlist: {} });
   b.serve("ping", () => "pong");
   const late = await cluster.createSerf({ join: cluster.addresses });
   expect(await outcome(late.call("b", "ping"))).toBe("pong");
 });
 
-test("a fake node calls the members of the test, and receives their calls", async () => {
+test("a fake node can call its mock members and receive calls from them", async () => {
   const node = createFakeNode({
     members: [{ name: "db" }, { name: "old", status: "failed" }],
     call: (member, name, payload) => `${member} ${name} ${payload}`,
@@ -193,7 +196,7 @@ test("a fake node calls the members of the test, and receives their calls", asyn
   expect(await text(await node.openStream("db", "dump"))).toBe("db dump");
 });
 
-test("a node lists the instances of a service as the command does", () => {
+test("a node lists the instances of a service with their port, health and availability", () => {
   const tags = { "svc.api": "9000:up", "svc.db": "5432" };
   const node = createFakeNode({
     members: [

@@ -18,7 +18,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const result = runSeed({ seed: 1, ticks: 1, twice: true });
 const passed = (seed: number) => ({ ...result, seed });
 
-test("a record goes on where it ended, also where seeds ended in another order than they began", () => {
+test("a campaign resumes at its first unfinished seed, even if seeds finished out of order", () => {
   const path = join(folder, "record.json");
   const first = new CampaignRecord(path, 5, 1);
   first.begin("one", "2020-01-01");
@@ -31,7 +31,7 @@ test("a record goes on where it ended, also where seeds ended in another order t
   expect([second.nextSeed, second.runs.length, sumOf(second.runs).seeds]).toEqual([5, 1, 4]);
 });
 
-test("a new version of the code has an entry of its own", () => {
+test("a campaign record has a separate entry for each version of the code", () => {
   const record = new CampaignRecord(undefined, 5, 1);
   record.begin("one", "2020-01-01");
   record.add(passed(1));
@@ -45,7 +45,7 @@ test("a new version of the code has an entry of its own", () => {
   expect(renderLog(record)).toContain("- Seed 2 with two, found by `bounds`: too much.");
 });
 
-test("the log adds up the required and the excused deliveries", () => {
+test("the campaign log adds up the required and the excused deliveries", () => {
   const record = new CampaignRecord(undefined, 5, 1);
   record.begin("one", "2020-01-01");
   const deliveries = {
@@ -56,7 +56,7 @@ test("the log adds up the required and the excused deliveries", () => {
   expect(renderLog(record)).toContain("| `user-events` | excused: the receiver stopped | 6 | 2 |");
 });
 
-test("the log lists the marked branches that no seed reached", () => {
+test("the campaign log lists the marked branches that no seed reached", () => {
   const record = new CampaignRecord(undefined, 200, 1);
   record.begin("one", "2020-01-01");
   const { marks, ...rest } = runSeed({ seed: 2, ticks: 200, twice: false });
@@ -67,7 +67,7 @@ test("the log lists the marked branches that no seed reached", () => {
   expect([...marks, ...unreached].sort()).toEqual([...new Set(listMarks())].sort());
 });
 
-test("a record of other seeds is not gone on with", () => {
+test("a campaign refuses to resume a record with a different number of ticks per seed", () => {
   const path = join(folder, "record.json");
   const record = new CampaignRecord(path, 5, 1);
   record.save();

@@ -66,7 +66,7 @@ test.each(["encrypted", "plain", "local"])("a channel carries whole messages in 
   expect(a.host.transport.streamCount + b.host.transport.streamCount).toBe(0);
 });
 
-test("a paused reader stops the sender, and gets everything after minutes and a change of keys", () => {
+test("a paused channel reader blocks the sender, and gets everything after minutes and a key rotation", () => {
   const { cluster, connect } = setUp();
   const [opener, acceptor] = connect();
   acceptor.channel.pause();
@@ -86,7 +86,7 @@ test("a paused reader stops the sender, and gets everything after minutes and a 
   expect([opener.drains, acceptor.messages.length, opener.outcomes]).toEqual([1, 9, ["complete"]]);
 });
 
-test("a channel is not complete while the peer has not taken its messages", () => {
+test("a channel does not complete until the peer has read its messages", () => {
   const { cluster, connect } = setUp();
   const [opener, acceptor] = connect();
   acceptor.channel.pause();
@@ -98,7 +98,7 @@ test("a channel is not complete while the peer has not taken its messages", () =
   expect([opener.outcomes, opener.detail, acceptor.outcomes]).toEqual([["aborted"], "disk full", []]);
 });
 
-test("an opener learns why it gets no channel", () => {
+test("a node that cannot open a channel gets the reason", () => {
   const { cluster, b, open, connect } = setUp({ channelsMax: 1 });
   b.memberlist.channels.serve("picky", { channelsMax: 1, accept: ({ peer }) => `not ${peer.name}` });
   connect();
@@ -116,7 +116,7 @@ test("a message above the receiver's limit breaks the channel", () => {
   expect([opener.detail, acceptor.outcomes]).toEqual(["a message exceeds the limit of 2000000 bytes", ["lost"]]);
 });
 
-test("a channel ends when its member fails, after the messages that had arrived", () => {
+test("a channel closes when its member fails, after delivering the messages that had arrived", () => {
   const { cluster, b, connect } = setUp();
   const [opener, acceptor] = connect();
   opener.channel.pause();
@@ -127,7 +127,7 @@ test("a channel ends when its member fails, after the messages that had arrived"
   expect([opener.messages.map(utf8Decode), opener.detail]).toEqual([["last"], "the member was marked as failed"]);
 });
 
-test("a node with all the channels that it accepts can still be joined", () => {
+test("a node that is at its channel limit still accepts joins", () => {
   const { cluster, accepted, open } = setUp({ channelsMax: 1_000 });
   for (let i = 0; i < 600; i++) {
     open();
@@ -139,7 +139,7 @@ test("a node with all the channels that it accepts can still be joined", () => {
   expect([accepted.length, memberlist.aliveCount]).toEqual([448, 3]);
 });
 
-test("on breaking connections each end closes once, and reports only what is true", () => {
+test("when connections break, each end of a channel closes once and reports an accurate outcome", () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 40; seed++) {
     const { cluster, accepted, open } = setUp({ seed });

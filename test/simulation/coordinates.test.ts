@@ -107,8 +107,8 @@ const demands: readonly Demand[] = [
   },
 ];
 
-describe("coordinates", () => {
-  test.each(demands)("come to rest on $network", ({ truth, meanMax, maxMax, seedsRun, seedsMet }) => {
+describe("network coordinates", () => {
+  test.each(demands)("network coordinates converge on $network", ({ truth, meanMax, maxMax, seedsRun, seedsMet }) => {
     const results = seeds.slice(0, seedsRun).map((seed) => {
       const network = createNetwork(truth(seed), seed);
       run(network, cycles);
@@ -123,7 +123,7 @@ describe("coordinates", () => {
     expect(worst).toBeLessThanOrEqual(Math.max(0.01, 1.1 * meanMax));
   });
 
-  test("lift a node that is equally far from all others above them", () => {
+  test("a node that is equally far from all others gets a large height in its coordinate", () => {
     const radius = 0.1;
     const results = seeds.slice(0, 10).map((seed) => {
       const network = createNetwork(circle(25, radius), seed, 2);
@@ -140,7 +140,7 @@ describe("coordinates", () => {
     expect(met.length).toBeGreaterThanOrEqual(1);
   });
 
-  test("drift back to the origin", () => {
+  test("network coordinates drift back towards the origin", () => {
     const side = 0.5;
     const corners = [
       [0, 0],

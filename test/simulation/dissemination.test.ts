@@ -7,7 +7,7 @@ import { countOf, SerfCluster, statusOf, told } from "../support/serf-cluster.ts
 
 const noPayload = new Uint8Array(0);
 
-test("one message reaches a hundred nodes in a trip, with losses in two, at the cost of one copy a node more than HashiCorp's", () => {
+test("eager dissemination reaches 100 nodes within milliseconds, for about one extra copy per node", () => {
   const [none, some, much, timer] = measure({
     nodes: 100,
     runs: [
@@ -26,13 +26,13 @@ test("one message reaches a hundred nodes in a trip, with losses in two, at the 
   for (const { transmissions } of [none!, some!]) expect(transmissions).toBeLessThan(13.2);
 }, 60_000);
 
-test("one message reaches all while the news of many members is still told", () => {
+test("an event reaches all nodes within 60 ms while many member updates are still being gossiped", () => {
   const runs = [{ policy: "eager", loss: 0.05, events: 2 }] as const;
   const [result] = measure({ nodes: 128, announcements: 80, runs });
   expect(result!.lastMs.at(-1)).toBeLessThan(60);
 }, 30_000);
 
-test("it finds its way encrypted, where half relay nothing, and where each node lacks some of the others", () => {
+test("eager dissemination stays fast with encryption, with timer nodes, and with incomplete member lists", () => {
   const runs = [{ policy: "eager", loss: 0, events: 10 }] as const;
   expect(measure({ nodes: 50, encrypted: true, runs })[0]!.p99Ms).toBeLessThan(4);
   // Where it begins at a node that waits for its timer, the others are quick once they know.
@@ -40,7 +40,7 @@ test("it finds its way encrypted, where half relay nothing, and where each node 
   expect(measure({ nodes: 50, unknownShare: 0.05, runs })[0]!.p99Ms).toBeLessThan(60);
 });
 
-test("in clusters of two and of five all know within a trip, or with loss a few milliseconds", () => {
+test("an event reaches clusters of 2 and 5 nodes within 1 ms, or within 12 ms under packet loss", () => {
   for (const nodes of [2, 5]) {
     const [none, some] = measure({
       nodes,
@@ -55,10 +55,10 @@ test("in clusters of two and of five all know within a trip, or with loss a few 
   }
 });
 
-describe("eager nodes", () => {
+describe("eager dissemination", () => {
   const quick = { broadcastTimeoutMs: 1_000, coalescePeriodMs: 0 };
 
-  test("tell of a newcomer, of tags and of a leave within milliseconds", () => {
+  test("eager nodes spread a join and a tag change within 5 ms, and a leave within 1.5 s", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(20, quick);
     // Since it was a crowd that joined.
@@ -73,7 +73,7 @@ describe("eager nodes", () => {
     cluster.expectSoon(() => nodes.every((node) => statusOf(node, "newcomer") === "left"), "its leave is known", 1_500);
   });
 
-  test("hear of a failure within milliseconds of each other", () => {
+  test("eager nodes all learn of a failure within 10 ms of each other", () => {
     const cluster = new SerfCluster(1);
     const [victim, ...others] = cluster.startJoined(20, quick);
     cluster.network.crash(victim!.host);
@@ -81,7 +81,7 @@ describe("eager nodes", () => {
     cluster.expectSoon(() => others.every((node) => countOf(node, "failed") === 1), "all know", 10);
   });
 
-  test("answer a query within milliseconds, and it ends with the last answer", () => {
+  test("eager nodes answer a query within 10 ms, and the query ends with the last answer", () => {
     const cluster = new SerfCluster(1);
     const [asker, ...others] = cluster.startJoined(20, quick);
     cluster.network.run(5_000);
@@ -107,7 +107,7 @@ describe("eager nodes", () => {
     expect([ends, answers.length]).toEqual([["complete"], 19]);
   });
 
-  test("put what is queued in one turn into one packet for each receiver", () => {
+  test("an eager node batches the events of one event loop turn into one packet per receiver", () => {
     const cluster = new SerfCluster(1);
     const [a, ...others] = cluster.startJoined(5, quick);
     cluster.network.run(20_000);
@@ -118,7 +118,7 @@ describe("eager nodes", () => {
     expect(cluster.network.traffic.packets - before).toBeLessThan(20);
   });
 
-  test("send no more packets a second than they may, and lose nothing by it", () => {
+  test("an eager node respects its packet rate limit without losing events", () => {
     const cluster = new SerfCluster(1);
     const memberlist = {
       eagerPacketsPerSecond: 100,
@@ -141,7 +141,7 @@ describe("eager nodes", () => {
     for (const other of others) expect(told(other).filter((line) => line.startsWith("user"))).toHaveLength(500);
   });
 
-  test("can be told to wait for the timer while they run, and to be eager again", () => {
+  test("a running node can switch from eager to timer dissemination and back", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, quick);
     cluster.network.run(5_000);

@@ -5,7 +5,7 @@ import { runCell } from "../../bench/experiments/lifeguard-run.ts";
 import { replaceSection } from "../../bench/experiments/section.ts";
 import { Cluster } from "./cluster.ts";
 
-test("Lifeguard has fifty times fewer false positives than SWIM without it", () => {
+test("Lifeguard has at least 50 times fewer false positives than plain SWIM", () => {
   const cell = { nodes: 64, slow: 8, pauseMs: 16_384, runMs: 64, forMs: 50_000, seed: 3 } as const;
   const swim = runCell({ ...cell, variant: "SWIM" });
   const lifeguard = runCell({ ...cell, variant: "Lifeguard" });
@@ -14,7 +14,7 @@ test("Lifeguard has fifty times fewer false positives than SWIM without it", () 
   expect(swim.falsePositivesAtHealthy).toBeGreaterThanOrEqual(50 * lifeguard.falsePositivesAtHealthy);
 }, 60_000);
 
-test("seventeen nodes that join while a tenth of all packets is lost hold together", () => {
+test("17 nodes that join under 10 % packet loss form a cluster and mark no member as failed", () => {
   const cluster = Cluster.large(17);
   cluster.network.setConditions({ loss: 0.1, streamLoss: 0.1 });
   const heldForDead: string[] = [];
@@ -30,7 +30,7 @@ test("seventeen nodes that join while a tenth of all packets is lost hold togeth
 
 // With each of these seeds news of a newcomer misses somebody: without exchanges soon after a join that takes ten seconds and more to be made good.
 test.each([8, 21, 22, 27])(
-  "sixty nodes that start at one moment and know only the first know all soon (seed %i)",
+  "60 nodes that join the first one simultaneously have complete member lists within 3 s (seed %i)",
   (seed) => {
     const cluster = Cluster.large(seed);
     for (let started = 0; started < 60; started++) {
@@ -41,7 +41,7 @@ test.each([8, 21, 22, 27])(
   },
 );
 
-test("a section of a page is replaced, and must be there", () => {
+test("replaceSection replaces a marked section of a page, and throws if the section is missing", () => {
   const page = "a\n<!-- x -->\nold\n<!-- end of x -->\nb";
   expect(replaceSection(page, "x", "new")).toBe("a\n<!-- x -->\n\nnew\n\n<!-- end of x -->\nb");
   expect(() => replaceSection(page, "y", "new")).toThrow("no section y");

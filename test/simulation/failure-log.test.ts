@@ -18,18 +18,21 @@ function explanationsAfter(count: number, fault: (victim: ClusterNode) => void) 
   return found;
 }
 
-test.each([2, 3, 12])("all of %i nodes explain a crash as a refusal, also those that only heard of it", (count) => {
-  for (const failure of explanationsAfter(count, ({ host }) => host.crash())) {
-    expect(failure!.cause).toBe("refused");
-    expect(failure!.accusers.length).toBeGreaterThanOrEqual(Math.min(2, count - 1));
-    for (const { sinceMs } of failure!.accusers) expect(Math.abs(failure!.atMs - sinceMs)).toBeLessThan(30_000);
-  }
-});
+test.each([2, 3, 12])(
+  "in a cluster of %i, every node gives refused connections as the cause of a crashed member's failure",
+  (count) => {
+    for (const failure of explanationsAfter(count, ({ host }) => host.crash())) {
+      expect(failure!.cause).toBe("refused");
+      expect(failure!.accusers.length).toBeGreaterThanOrEqual(Math.min(2, count - 1));
+      for (const { sinceMs } of failure!.accusers) expect(Math.abs(failure!.atMs - sinceMs)).toBeLessThan(30_000);
+    }
+  },
+);
 
-test("a stopped process is explained as no answer", () => {
+test("nodes give no-answer as the cause of a paused member's failure", () => {
   for (const failure of explanationsAfter(5, ({ host }) => host.pause())) expect(failure!.cause).toBe("no-answer");
 });
 
-test("a member that has left has no failure", () => {
+test("a member that has left has no failure to explain", () => {
   expect(explanationsAfter(2, ({ memberlist }) => memberlist.leave(5_000, () => undefined))).toEqual([undefined]);
 });

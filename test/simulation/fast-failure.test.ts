@@ -38,8 +38,8 @@ function killAndMeasure(cluster: Cluster): { readonly firstMs: number; readonly 
 /** The shortest suspicion: 4 x 1 s in so small a cluster. */
 const suspicionMsMin = 4_000;
 
-describe("a process that is gone while its host lives", () => {
-  it.each([3, 4, 5, 20])("is known to all of %i in about a second", (count) => {
+describe("fast detection of a crashed process", () => {
+  it.each([3, 4, 5, 20])("all members of a cluster of %i detect a crashed process within 2.5 s", (count) => {
     const times = seeds.map((seed) => killAndMeasure(grown(count, seed)));
     const firsts = times.map(({ firstMs }) => firstMs).sort((a, b) => a - b);
     expect(firsts[0]).toBeGreaterThan(1_000);
@@ -48,7 +48,7 @@ describe("a process that is gone while its host lives", () => {
     expect(Math.max(...times.map(({ allMs }) => allMs))).toBeLessThan(2_500);
   });
 
-  it("is said to be so, and the usual way is never gone", () => {
+  it("the log gives refused connections as the reason for marking a crashed process as failed", () => {
     const cluster = grown(5);
     killAndMeasure(cluster);
     const declaring = cluster.nodes.flatMap((node) => linesWith(node, "memberlist: Marking n5 as failed"));
@@ -56,35 +56,35 @@ describe("a process that is gone while its host lives", () => {
     expect(cluster.nodes.flatMap((node) => linesWith(node, "Suspect n5 has failed, its host refuses"))).not.toEqual([]);
   });
 
-  it("takes the usual time where the fast path is off, or was switched off", () => {
+  it("a crash is detected only after the suspicion timeout if fast failure detection is off", () => {
     expect(killAndMeasure(grown(5, 1, { fastFailure: false })).firstMs).toBeGreaterThan(suspicionMsMin);
     const cluster = grown(5);
     for (const { memberlist } of cluster.nodes) memberlist.setFastFailure(false);
     expect(killAndMeasure(cluster).firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("is found fast once the fast path is switched on", () => {
+  it("a crash is detected within 2 s after fast failure detection is turned on at run time", () => {
     const cluster = grown(5, 1, { fastFailure: false });
     for (const { memberlist } of cluster.nodes) memberlist.setFastFailure(true);
     cluster.run(2_000);
     expect(killAndMeasure(cluster).firstMs).toBeLessThan(1_900);
   });
 
-  it("takes the usual time in a cluster of two, where nobody could confirm it", () => {
+  it("in a cluster of two, a crash takes the suspicion timeout because no member can confirm it", () => {
     expect(killAndMeasure(grown(2)).firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("takes the usual time where streams are not to be trusted", () => {
+  it("a crash is detected only after the suspicion timeout if stream pings are off", () => {
     expect(killAndMeasure(grown(5, 1, { streamPings: false })).firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("is found by the refusal that an ordinary probe meets, where nobody watches closely", () => {
+  it("without watchers, an ordinary probe that is refused still detects a crash early", () => {
     const { firstMs } = killAndMeasure(grown(8, 1, { fastFailureWatchers: 0 }));
     expect(firstMs).toBeGreaterThan(1_400);
     expect(firstMs).toBeLessThan(suspicionMsMin);
   });
 
-  it("is not even missed if it is started again within the dwell time", () => {
+  it("a process that restarts within the dwell time is not marked as failed", () => {
     for (const seed of seeds) {
       const cluster = grown(5, seed, { fastFailureDwellMs: 3_000 });
       const { host } = cluster.nodes[4]!;
@@ -100,14 +100,14 @@ describe("a process that is gone while its host lives", () => {
   });
 });
 
-describe("what is no crash takes the usual time:", () => {
-  it("a machine without power, which refuses nothing", () => {
+describe("faults that are not crashes", () => {
+  it("a machine that loses power is marked as failed only after the suspicion timeout", () => {
     const cluster = grown(5);
     cluster.nodes[4]!.host.losePower();
     expect(detectionMs(cluster, "n5").firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("a process that is stopped, whose kernel goes on accepting streams", () => {
+  it("a paused process whose kernel accepts connections fails only after the suspicion timeout", () => {
     for (const seed of seeds) {
       const cluster = grown(5, seed);
       cluster.nodes[4]!.host.pause();
@@ -115,7 +115,7 @@ describe("what is no crash takes the usual time:", () => {
     }
   });
 
-  it("a proxy that accepts streams for a process that is gone, and resets them", () => {
+  it("a crashed process behind a proxy that resets connections fails only after the suspicion timeout", () => {
     const cluster = grown(5);
     const { host } = cluster.nodes[4]!;
     host.crash();
@@ -127,7 +127,7 @@ describe("what is no crash takes the usual time:", () => {
     expect(detectionMs(cluster, "n5").firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("a firewall that rejects what two of eight send, while the others get through", () => {
+  it("a member is not marked as failed when a firewall rejects traffic from two of eight nodes", () => {
     for (const seed of seeds) {
       const cluster = grown(8, seed);
       cluster.network.reject(
@@ -142,7 +142,7 @@ describe("what is no crash takes the usual time:", () => {
   });
 });
 
-it("a firewall that rejects what all others but one send to a member takes nobody in: the one reaches it", () => {
+it("a member is not marked as failed when a firewall rejects traffic from all other nodes but one", () => {
   for (const seed of seeds) {
     const cluster = grown(5, seed);
     const others = cluster.nodes.slice(0, 3).map(({ host }) => host);
@@ -154,7 +154,7 @@ it("a firewall that rejects what all others but one send to a member takes nobod
   }
 });
 
-describe("a member that was declared failed on the fast path and lives", () => {
+describe("a live member that fast failure detection marked as failed", () => {
   /** It is stopped, and a firewall rejects what anybody sends to it: nobody can tell that from a crash. */
   function wronged(options: Partial<MemberlistOptions> = {}): Cluster {
     const cluster = grown(5, 1, options);
@@ -173,11 +173,11 @@ describe("a member that was declared failed on the fast path and lives", () => {
     return cluster;
   }
 
-  it("is left to the timers for the time of a truce", () => {
+  it("a member that refuted a fast failure is exempt from fast failure detection during the truce", () => {
     expect(killAndMeasure(wronged()).firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("is watched again when the truce is over", () => {
+  it("fast failure detection applies to a falsely accused member again when its truce ends", () => {
     const cluster = wronged({ fastFailureTruceMs: 60_000 });
     cluster.run(61_000);
     expect(killAndMeasure(cluster).firstMs).toBeLessThan(1_900);
@@ -208,23 +208,23 @@ function complaints(scenario: Scenario): string[] {
   return [...found];
 }
 
-describe("the simulator's checker of early deaths", () => {
+describe("the simulator's early-deaths checker", () => {
   afterEach(() => {
     vi.restoreAllMocks();
   });
 
   it.each([
     ["a process that is stopped", stopped],
-    ["a process whose messages stand still", stalled],
-    ["a firewall that rejects the messages of two", rejected],
-  ])("has nothing to say to %s", (_, scenario) => {
+    ["a process whose messages are stalled", stalled],
+    ["a firewall that rejects the messages of two nodes", rejected],
+  ])("the simulator's checkers report no violation for %s", (_, scenario) => {
     expect(complaints(scenario)).toEqual([]);
   });
 
   // biome-ignore lint/suspicious/noExplicitAny: private methods are broken here
   type Anything = any;
 
-  it("finds out when silence is taken for refusal", () => {
+  it("the early-deaths checker finds a planted bug that treats silence as a refused connection", () => {
     vi.spyOn(Prober.prototype as Anything, "seekOtherWays").mockImplementation(function (this: Anything, probe) {
       this.deps.crashes.noteRefused((probe as Anything).target.name);
     });
@@ -236,7 +236,7 @@ describe("the simulator's checker of early deaths", () => {
     expect(complaints(stalled)).toContain("early-deaths");
   });
 
-  it("finds out when one observer's word is enough, and the member has no say", () => {
+  it("the early-deaths checker finds a planted bug that lets one observer alone mark a member as failed", () => {
     vi.spyOn(CrashProbe.prototype as Anything, "askRelays").mockImplementation(function (this: Anything) {
       this.learn({ kind: "confirmed", by: "somebody" });
       this.learn({ kind: "confirmed", by: "somebody else" });

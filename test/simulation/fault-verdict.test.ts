@@ -14,17 +14,17 @@ function verdict(sender: string, reporters: readonly string[], hit: readonly str
   return judge({ machines: [], ledger, hit: new Set(hit) });
 }
 
-test("a trial fails if an event is lost between sound serf-ts agents", () => {
+test("a fault trial fails if an event is lost between healthy serf-ts agents", () => {
   expect(verdict("a", ["a", "b", "h"])).toEqual([]);
   expect(verdict("a", ["a", "h"])).toEqual(["1 deliveries between sound serf-ts agents are missing"]);
 });
 
-test("a loss does not fail a trial if one side is a HashiCorp agent, or was hit by the fault", () => {
+test("a lost event does not fail a trial if one side is HashiCorp Serf or was hit by the fault", () => {
   expect(verdict("a", ["a", "b"])).toEqual([]);
   expect(verdict("h", ["h"])).toEqual([]);
   expect(verdict("a", ["a"], ["b"])).toEqual([]);
 });
 
-test("a trial fails if a serf-ts agent reports an event twice", () => {
+test("a fault trial fails if a serf-ts agent reports an event twice", () => {
   expect(verdict("a", ["a", "b", "b"])).toEqual(["serf-ts agents reported 1 events twice"]);
 });

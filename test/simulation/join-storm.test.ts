@@ -3,7 +3,7 @@
 import { expect, it } from "vitest";
 import { Cluster } from "./cluster.ts";
 
-it.each([20, 100])("%i nodes that join one within a tenth of a second know all at once", (nodes) => {
+it.each([20, 100])("%i nodes that join one seed within 100 ms have complete member lists 200 ms later", (nodes) => {
   const cluster = Cluster.large(5);
   for (let started = 0; started < nodes; started++) {
     cluster.addJoining();
@@ -14,7 +14,7 @@ it.each([20, 100])("%i nodes that join one within a tenth of a second know all a
   expect(cluster.network.traffic.packets / nodes).toBeLessThan(nodes + 50);
 });
 
-it("tells at once of one that joins where it is calm", () => {
+it("a join in a quiet cluster reaches all members within 30 ms", () => {
   const cluster = new Cluster();
   cluster.grow(20);
   cluster.run(10_000);
@@ -28,7 +28,7 @@ it("tells at once of one that joins where it is calm", () => {
   expect(cluster.network.nowMs - startedMs).toBeLessThan(30);
 });
 
-it("passes on nothing of what a node hears that knew nobody, as it joins", () => {
+it("a node's first join queues only one broadcast, not one for each member that it learns of", () => {
   const cluster = new Cluster();
   cluster.grow(10);
   cluster.run(30_000);

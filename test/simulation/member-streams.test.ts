@@ -12,7 +12,7 @@ import { collectGarbage } from "../../src/host/process-limits.ts";
 import type { MemberStream } from "../../src/index.ts";
 import { outcome, setUp } from "./call-cluster.ts";
 
-test("later changes to a buffer do not change what a call or a stream carries", async () => {
+test("changing a buffer after it is sent does not change the data of a call or a stream", async () => {
   const { a, b } = await setUp();
   const bytes = Buffer.from("aa");
   b.serve("echo", ({ payload }) => payload);
@@ -28,7 +28,7 @@ test("later changes to a buffer do not change what a call or a stream carries", 
   expect([`${await answer}`, await text(stream)]).toEqual(["aa", "bbccdd"]);
 });
 
-test("a pipeline waits for a slow reader, and ends when the reader has everything", async () => {
+test("a pipeline into a member stream waits for a slow reader, and ends when the reader has everything", async () => {
   const { cluster, a, b } = await setUp();
   const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
   const chunks: Buffer[] = [];
@@ -43,7 +43,7 @@ test("a pipeline waits for a slow reader, and ends when the reader has everythin
   expect(chunks.length).toBe(60);
 });
 
-test("an upload fails if its handler fails after the last byte", async () => {
+test("an upload fails if its handler throws after reading the last byte", async () => {
   const { a, b, sleep } = await setUp();
   b.serveStream("file", async ({ stream }) => {
     await text(stream);
@@ -55,7 +55,7 @@ test("an upload fails if its handler fails after the last byte", async () => {
   );
 });
 
-test("the opener gets the error that a handler throws while it reads", async () => {
+test("the opener of a stream gets the error that the handler throws while reading", async () => {
   const { a, b } = await setUp();
   b.serveStream("file", async ({ stream }) => {
     for await (const chunk of stream) throw new Error(`cannot store ${chunk}`);
@@ -63,7 +63,7 @@ test("the opener gets the error that a handler throws while it reads", async () 
   await expect(pipeline(["x"], await a.openStream("b", "file"))).rejects.toThrow("cannot store x");
 });
 
-test("uploads, downloads and answers close both ends without an error", async () => {
+test("upload, download and request-response streams close at both ends without an error", async () => {
   const { a, b } = await setUp();
   const closed: Promise<unknown>[] = [];
   const watch = (stream: MemberStream) => {
@@ -82,7 +82,7 @@ test("uploads, downloads and answers close both ends without an error", async ()
   await Promise.all(closed);
 });
 
-test("a stream that is cut off fails, and does not seem to end", async () => {
+test("a stream that is aborted or cut off by a crash fails instead of ending normally", async () => {
   const { cluster, a, b } = await setUp();
   expect(await outcome(a.openStream("b", "half"))).toBe("NOT_SUPPORTED");
   b.serveStream("half", ({ stream }) => stream.write("half"));
@@ -96,7 +96,7 @@ test("a stream that is cut off fails, and does not seem to end", async () => {
 });
 
 test.each([10, 100_000, 3_000_000])(
-  "%i bytes that were written and ended outlast the writer's destroy",
+  "the reader gets all %i bytes of a stream that the writer ends and then destroys",
   async (size) => {
     const { cluster, a, b } = await setUp();
     b.serveStream("file", ({ stream }) => {
@@ -114,7 +114,7 @@ test.each([10, 100_000, 3_000_000])(
   },
 );
 
-test("a signal ends an upload although it was ended, and the reader sees no end", async () => {
+test("an abort signal cancels an upload even after end(), and the reader gets an error", async () => {
   const { cluster, a, b } = await setUp();
   const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
   const stop = new AbortController();
@@ -125,7 +125,7 @@ test("a signal ends an upload although it was ended, and the reader sees no end"
   expect(await read).toBe("CALL_FAILED");
 });
 
-test("early answers leak no stream, also if they are read late", async () => {
+test("streams that a handler answers early do not leak, even if the answers are read late", async () => {
   const { cluster, a, b } = await setUp();
   b.serveStream("file", ({ stream }) => void stream.end("quota exceeded"));
   const streams: MemberStream[] = [];
@@ -144,18 +144,21 @@ test.each([1, 3_000_000])("an upload of %i bytes fails if its handler answers wi
   });
 });
 
-test.each([1, 128])("%i handlers that have answered and returned can begin to read 25 s later", async (count) => {
-  const { a, b, sleep } = await setUp();
-  const stored: Promise<string>[] = [];
-  b.serveStream("file", ({ stream }) => {
-    stream.end("go on");
-    stored.push(sleep(25_000).then(() => text(stream)));
-  });
-  const uploads: Promise<void>[] = [];
-  while (uploads.length < count) uploads.push(pipeline(["the file"], await a.openStream("b", "file")));
-  await Promise.all(uploads);
-  expect(await Promise.all(stored)).toEqual(Array(count).fill("the file"));
-});
+test.each([1, 128])(
+  "%i stream handlers that have answered and returned can still start reading 25 s later",
+  async (count) => {
+    const { a, b, sleep } = await setUp();
+    const stored: Promise<string>[] = [];
+    b.serveStream("file", ({ stream }) => {
+      stream.end("go on");
+      stored.push(sleep(25_000).then(() => text(stream)));
+    });
+    const uploads: Promise<void>[] = [];
+    while (uploads.length < count) uploads.push(pipeline(["the file"], await a.openStream("b", "file")));
+    await Promise.all(uploads);
+    expect(await Promise.all(stored)).toEqual(Array(count).fill("the file"));
+  },
+);
 
 test("small uploads that were acknowledged can be read after minutes, also beyond the limit", async () => {
   const { cluster, a, b } = await setUp();
@@ -189,14 +192,14 @@ test("a stream that its handler has read in part and dropped is collected", asyn
   expect(dropped.map((stream) => stream.deref() === undefined)).toEqual([true]);
 });
 
-test("a node with 128 streams in use refuses another as not sent", async () => {
+test("a node with 128 open streams refuses another one with CALL_NOT_SENT", async () => {
   const { a, b } = await setUp();
   b.serveStream("feed", () => {});
   for (let count = 0; count < 128; count++) await a.openStream("b", "feed");
   expect(await outcome(a.openStream("b", "feed"))).toBe("CALL_NOT_SENT");
 });
 
-test("bytes that were written before a destroy are read, and then the stream fails", async () => {
+test("a destroyed stream delivers the bytes already written, and then fails", async () => {
   const { cluster, a, b } = await setUp();
   b.serveStream("file", ({ stream }) => void stream.write(Buffer.alloc(400_000), () => stream.destroy()));
   let bytes = 0;
@@ -206,7 +209,7 @@ test("bytes that were written before a destroy are read, and then the stream fai
   expect([bytes, error.code]).toEqual([400_000, "CALL_FAILED"]);
 });
 
-test("an echo ends although its writes can never leave", async () => {
+test("an echo handler with blocked writes fails when the opener destroys the stream", async () => {
   const { cluster, a, b } = await setUp();
   const echoed = new Promise((resolve) =>
     b.serveStream("echo", ({ stream }) => resolve(outcome(pipeline(stream, stream)))),
@@ -240,21 +243,24 @@ test.each([
   ["end", "writes", 2_000],
   ["write", "is idle", 2_000],
   ["end", "is idle", 70_000],
-] as const)("after the opener's %s and destroy, a feed that reads nothing and %s closes", async (method, feed, ms) => {
-  const { cluster, a, b, sleep } = await setUp();
-  const accepted = new Promise<MemberStream>((resolve) => b.serveStream("feed", ({ stream }) => resolve(stream)));
-  const opened = await a.openStream("b", "feed");
-  opened[method]("subscribe");
-  await sleep(100);
-  opened.destroy();
-  const stream = (await accepted).on("error", () => {});
-  await sleep(100);
-  if (feed === "writes") stream.write("news");
-  await cluster.advance(ms);
-  expect(stream.destroyed).toBe(true);
-});
+] as const)(
+  "after the opener calls %s and destroy, a stream closes whose handler reads nothing and %s",
+  async (method, feed, ms) => {
+    const { cluster, a, b, sleep } = await setUp();
+    const accepted = new Promise<MemberStream>((resolve) => b.serveStream("feed", ({ stream }) => resolve(stream)));
+    const opened = await a.openStream("b", "feed");
+    opened[method]("subscribe");
+    await sleep(100);
+    opened.destroy();
+    const stream = (await accepted).on("error", () => {});
+    await sleep(100);
+    if (feed === "writes") stream.write("news");
+    await cluster.advance(ms);
+    expect(stream.destroyed).toBe(true);
+  },
+);
 
-test("an aborted upload to a destination that is stuck fails within two minutes", async () => {
+test("an aborted upload to a stuck destination fails within about two minutes", async () => {
   const { cluster, a, b } = await setUp();
   let result = "open";
   b.serveStream("file", async ({ stream }) => {
@@ -266,7 +272,7 @@ test("an aborted upload to a destination that is stuck fails within two minutes"
   expect(result).toBe("CALL_FAILED");
 });
 
-test("a handler that pauses for minutes gets all bytes that were written and ended", async () => {
+test("a stream handler that pauses for minutes still gets all bytes of an ended upload", async () => {
   const { a, b, sleep } = await setUp();
   const accepted = new Promise<MemberStream>((resolve) => b.serveStream("file", ({ stream }) => resolve(stream)));
   const opened = (await a.openStream("b", "file")).end(Buffer.alloc(200_000));

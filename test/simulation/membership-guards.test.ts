@@ -34,13 +34,13 @@ function rejections(node: ClusterNode, reason: string): number {
   return node.host.metrics.counters.get(`memberlist.rejected.${reason}`) ?? 0;
 }
 
-describe("a cluster with", () => {
+describe("clusters with keys and labels", () => {
   it.each([
     ["a key", { keys: [keyA] }],
     ["a key and protocol 1", { keys: [keyA], protocolVersion: 1 }],
     ["a label", { label: "blue" }],
     ["a label and a key, without compression", { label: "blue", keys: [keyB], compression: false }],
-  ])("%s works as one without", (_, options) => {
+  ])("a cluster with %s forms and detects a crash without warnings", (_, options) => {
     const cluster = new Cluster({ memberlist: options });
     cluster.grow(5);
     cluster.run(20_000);
@@ -49,7 +49,7 @@ describe("a cluster with", () => {
     expect(cluster.nodes.flatMap(complaints)).toEqual([]);
   });
 
-  it("several keys hears all of them, and changes its key without a break", () => {
+  it("nodes with several keys accept all of them, and change the primary key without interruption", () => {
     const { cluster, result, host, joiner } = tryToJoin({ keys: [keyA, keyB] }, { keys: [keyB, keyA] });
     expect(result?.joined).toBe(1);
     for (const { memberlist } of [host, joiner]) {
@@ -61,7 +61,7 @@ describe("a cluster with", () => {
     expect([...complaints(host), ...complaints(joiner)]).toEqual([]);
   });
 
-  it("encryption being turned on still hears and is heard by those without", () => {
+  it("a node that is phasing in encryption stays in a cluster with an unencrypted node", () => {
     const between = { keys: [keyA], verifyIncoming: false, verifyOutgoing: false };
     const { cluster, result } = tryToJoin(between, {});
     expect(result?.joined).toBe(1);
@@ -70,16 +70,16 @@ describe("a cluster with", () => {
   });
 });
 
-describe("a stranger is kept out:", () => {
+describe("rejected senders", () => {
   const cases: readonly [string, Partial<MemberlistOptions>, Partial<MemberlistOptions>, string][] = [
     ["another key", { keys: [keyA] }, { keys: [keyB] }, "undecryptable"],
     ["no key where one is needed", { keys: [keyA] }, {}, "not-encrypted"],
-    ["a key where nobody has one", {}, { keys: [keyA] }, "undecryptable"],
+    ["a key to an unencrypted cluster", {}, { keys: [keyA] }, "undecryptable"],
     ["another label", { label: "blue" }, { label: "red" }, "wrong-label"],
     ["a label where none is set", {}, { label: "red" }, "wrong-label"],
     ["no label where one is set", { label: "blue" }, {}, "wrong-label"],
   ];
-  it.each(cases)("%s, with one log line", (_, first, second, reason) => {
+  it.each(cases)("a join with %s is rejected with one log line", (_, first, second, reason) => {
     const { host, joiner, result } = tryToJoin(first, second);
     expect(result?.joined).toBe(0);
     expect(host.memberlist.aliveCount).toBe(1);
@@ -88,7 +88,7 @@ describe("a stranger is kept out:", () => {
     expect(rejections(host, reason)).toBe(1);
   });
 
-  it("a key mismatch costs one log line a minute, however many packets come", () => {
+  it("a key mismatch is logged once a minute, however many packets arrive", () => {
     const cluster = new Cluster();
     const node = cluster.add({ keys: [keyA] });
     const puppet = new Puppet(cluster.network, "10.0.1.1", { keys: [keyB] });
@@ -106,7 +106,7 @@ describe("a stranger is kept out:", () => {
     expect(node.memberlist.allMembers()).toHaveLength(1);
   });
 
-  it("bytes that are no message are counted, and logged once", () => {
+  it("messages of an unknown type are counted, and logged once", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -117,7 +117,7 @@ describe("a stranger is kept out:", () => {
     expect(complaints(node)).toHaveLength(1);
   });
 
-  it("told over a stream why, in so far as it can read it", () => {
+  it("a node answers a stream message of an unknown type with an error that names the type", () => {
     const cluster = new Cluster();
     cluster.add();
     const stream = new Puppet(cluster.network, "10.0.1.1").openRaw("10.0.0.1", Uint8Array.of(98, 1, 2, 3));
@@ -126,7 +126,7 @@ describe("a stranger is kept out:", () => {
   });
 });
 
-describe("a failed join says what to do", () => {
+describe("advice after a failed join", () => {
   const silence = "the member closed the connection without an answer. Check that both have the same label";
   it.each<[what: string, first: Partial<MemberlistOptions>, second: Partial<MemberlistOptions>, why: string]>([
     ["with another key", { keys: [keyA] }, { keys: [keyB] }, "the member uses a different encryption key"],
@@ -137,18 +137,18 @@ describe("a failed join says what to do", () => {
       "the cluster is encrypted. Start this agent with -encrypt or -keyring-file",
     ],
     [
-      "with a key that nobody has",
+      "with a key to an unencrypted cluster",
       {},
       { keys: [keyA] },
       "the cluster is not encrypted. Start this agent without -encrypt and -keyring-file",
     ],
     ["with another label", { label: "blue" }, { label: "red" }, silence],
-  ])("%s", (_, first, second, why) => {
+  ])("the error of a join %s explains what to check or change", (_, first, second, why) => {
     const { result } = tryToJoin(first, second);
     expect(result?.failures).toEqual([{ address: "10.0.0.1", reason: `Failed to join 10.0.0.1: ${why}` }]);
   });
 
-  it("and the member logs an unencrypted connection as such", () => {
+  it("an encrypted member logs that it rejected an unencrypted connection", () => {
     const { host } = tryToJoin({ keys: [keyA] }, {});
     expect(complaints(host)).toEqual([
       expect.stringMatching(/^memberlist: rejected an unencrypted connection from=10\.0\.0\.2:\d+$/),
@@ -156,8 +156,8 @@ describe("a failed join says what to do", () => {
   });
 });
 
-describe("an error told over a stream", () => {
-  it("is the reason why a join failed", () => {
+describe("remote errors", () => {
+  it("a failed join reports the error that the remote node sent", () => {
     const { result } = tryToJoin({}, { keys: [keyA], verifyIncoming: false });
     expect(result).toEqual({
       joined: 0,
@@ -167,7 +167,7 @@ describe("an error told over a stream", () => {
     });
   });
 
-  it("is the reason why a push/pull failed, in the log", () => {
+  it("a failed push/pull logs the error that the remote node sent", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -183,7 +183,7 @@ describe("an error told over a stream", () => {
 describe("allowed networks", () => {
   const options = { allowedNetworks: ["10.0.0.0/24"] };
 
-  it("keep out who sends from elsewhere, and who is said to be elsewhere", () => {
+  it("a node ignores senders and members whose addresses are outside the allowed networks", () => {
     const cluster = new Cluster({ memberlist: options });
     const node = cluster.add();
     const outside = new Puppet(cluster.network, "10.0.1.1");
@@ -199,7 +199,7 @@ describe("allowed networks", () => {
 });
 
 describe("delegates", () => {
-  it("can veto a merge, and then nobody is merged", () => {
+  it("a merge delegate can veto a join, and then no member is merged", () => {
     const refused: string[][] = [];
     const merge = {
       refuseMerge: (peers: readonly { name: string }[]) => {
@@ -219,7 +219,7 @@ describe("delegates", () => {
     expect(stream.received).toHaveLength(1);
   });
 
-  it("are not asked about a merge that is no join", () => {
+  it("the merge delegate cannot veto a push/pull that is not a join", () => {
     const cluster = new Cluster();
     const node = cluster.add({}, { merge: { refuseMerge: () => "never" } });
     const nodes = [aliveRecord("a", "10.0.1.1")];
@@ -228,7 +228,7 @@ describe("delegates", () => {
     expect(node.memberlist.member("a")?.state).toBe("alive");
   });
 
-  it("can ignore an alive message, and one of a node that tells no versions then is ignored too", () => {
+  it("a node with an alive delegate ignores vetoed alive messages and those without versions", () => {
     const cluster = new Cluster();
     const alive = { refuseAlive: ({ name }: { name: string }) => (name === "bad" ? "bad name" : undefined) };
     const node = cluster.add({}, { alive });
@@ -241,7 +241,7 @@ describe("delegates", () => {
     expect(linesWith(node, "memberlist: ignoring alive message for 'bad': bad name")).toHaveLength(1);
   });
 
-  it("hear of a name conflict each time, and the log once a minute", () => {
+  it("the conflict delegate is notified of every name conflict, but a repeat is not logged", () => {
     const conflicts: string[] = [];
     const cluster = new Cluster();
     const conflict = {
@@ -262,7 +262,7 @@ describe("delegates", () => {
     expect(node.memberlist.member("n2")).toMatchObject({ address: "10.0.1.1", incarnation: 1 });
   });
 
-  it("fill the room that membership leaves in packets, and hear what others' put there", () => {
+  it("a delegate's broadcasts fill the spare space in packets and reach the delegate of another node", () => {
     const heard: string[] = [];
     const delegate = (pending: Uint8Array[]): Delegates => ({
       userData: {
@@ -288,7 +288,7 @@ describe("delegates", () => {
     expect(heard.slice(2).sort()).toEqual(["hello", "world"]);
   });
 
-  it("get messages sent to one node, by packet and by stream, of a size no packet could carry", () => {
+  it("a delegate receives direct messages by packet, and by stream if they are too large for a packet", () => {
     const heard: number[] = [];
     const cluster = new Cluster();
     const receiveUserMessage = (message: Uint8Array) => heard.push(message.length);
@@ -306,8 +306,8 @@ describe("delegates", () => {
   });
 });
 
-describe("versions", () => {
-  it("1 to 5 live in one cluster", () => {
+describe("protocol versions", () => {
+  it("nodes with protocol versions 1 to 5 form one cluster and detect a crash", () => {
     const cluster = new Cluster();
     for (const protocolVersion of [1, 2, 3, 4, 5]) {
       cluster.add({ protocolVersion, keys: [keyA] }).memberlist.join(["10.0.0.1"], () => {});
@@ -323,17 +323,20 @@ describe("versions", () => {
   it.each([
     [5, true],
     [4, false],
-  ])("decide whether gossip has a checksum: with protocol %i %s", (protocolMax, hasChecksum) => {
-    const cluster = new Cluster();
-    cluster.add({ probeIntervalMs: 0, compression: false });
-    const puppet = new Puppet(cluster.network, "10.0.1.1");
-    puppet.send("10.0.0.1", aliveMessage("p", "10.0.1.1", { versions: { ...versions5, protocolMax } }));
-    cluster.run(1_000);
-    const checked = puppet.packets.map((packet) => packet[0] === messageTypes.crc);
-    expect(new Set(checked)).toEqual(new Set([hasChecksum]));
-  });
+  ])(
+    "a peer's highest protocol version (%i) decides whether gossip to it has a checksum (%s)",
+    (protocolMax, hasChecksum) => {
+      const cluster = new Cluster();
+      cluster.add({ probeIntervalMs: 0, compression: false });
+      const puppet = new Puppet(cluster.network, "10.0.1.1");
+      puppet.send("10.0.0.1", aliveMessage("p", "10.0.1.1", { versions: { ...versions5, protocolMax } }));
+      cluster.run(1_000);
+      const checked = puppet.packets.map((packet) => packet[0] === messageTypes.crc);
+      expect(new Set(checked)).toEqual(new Set([hasChecksum]));
+    },
+  );
 
-  it("that one node does not understand refuse the whole merge", () => {
+  it("one member with an incompatible protocol version makes the whole merge fail", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -347,7 +350,7 @@ describe("versions", () => {
     expect(linesWith(node, line)).toHaveLength(1);
   });
 
-  it("out of order make an alive message void", () => {
+  it("an alive message with an inconsistent protocol version range is ignored", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -357,7 +360,7 @@ describe("versions", () => {
     expect(linesWith(node, "because protocol version(s) are wrong: 6 <= 2 <= 5 should be >0")).toHaveLength(1);
   });
 
-  it("missing, with the port of a node of protocol 1, leave the member at this node's own port", () => {
+  it("a member that announces no versions and no port is listed with the local node's port", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -367,8 +370,8 @@ describe("versions", () => {
   });
 });
 
-describe("a state exchange", () => {
-  it("takes another's dead and suspects for suspects of its own, and its left for left", () => {
+describe("push/pull", () => {
+  it("a push/pull merges dead and suspect members as suspect, and left members as left", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -382,7 +385,7 @@ describe("a state exchange", () => {
     expect(names.map((name) => node.memberlist.member(name)?.state)).toEqual(["suspect", "suspect", "left"]);
   });
 
-  it("that is empty changes nothing and harms nobody", () => {
+  it("an empty push/pull is answered, changes nothing and causes no warning", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const stream = new Puppet(cluster.network, "10.0.1.1").exchange("10.0.0.1");
@@ -392,7 +395,7 @@ describe("a state exchange", () => {
     expect(complaints(node)).toEqual([]);
   });
 
-  it("too many at once: one beyond 128 is closed without a reply", () => {
+  it("a push/pull above the limit of 128 concurrent ones is closed without a reply", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -412,7 +415,7 @@ describe("a state exchange", () => {
 });
 
 describe("streams", () => {
-  it("that bring nothing are dropped after the stream timeout, and are limited in number", () => {
+  it("a node accepts at most 512 idle streams, and drops them after the stream timeout", () => {
     const cluster = new Cluster();
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -424,7 +427,7 @@ describe("streams", () => {
     expect(streams.filter((stream) => stream.closed === undefined)).toHaveLength(0);
   });
 
-  it("with a label of another cluster are dropped without a word", () => {
+  it("a stream with another cluster's label is closed without a reply", () => {
     const cluster = new Cluster();
     cluster.add({ label: "blue" });
     const stream = new Puppet(cluster.network, "10.0.1.1", { label: createLabel("red") }).exchange("10.0.0.1");
@@ -434,7 +437,7 @@ describe("streams", () => {
 });
 
 describe("the inbox", () => {
-  it("drops what comes beyond its length, counts it, and says so once", () => {
+  it("a full inbox drops further messages, counts them, and logs this once", () => {
     const cluster = new Cluster({ memberlist: { inboxLengthMax: 10 } });
     const node = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -459,11 +462,11 @@ describe("a dead member's name", () => {
     return cluster.nodes[0]!.memberlist.member("n3");
   };
 
-  it("is not free for another address, as long as it is remembered", () => {
+  it("without name takeover, a dead member's name cannot move to another address while it is listed", () => {
     expect(restart({})).toMatchObject({ state: "dead", address: "10.0.0.3" });
   });
 
-  it("is free after the reclaim time", () => {
+  it("a dead member's name can move to another address after deadNodeReclaimMs", () => {
     expect(restart({ deadNodeReclaimMs: 5_000 })).toMatchObject({ state: "alive", address: "10.0.0.33" });
   });
 });
@@ -483,30 +486,30 @@ function withSlanderer(options: Partial<MemberlistOptions>) {
   return { cluster, call, seen };
 }
 
-describe("one member's word that another is dead", () => {
-  it("is believed at once, and refuted", () => {
+describe("dead messages from a single member", () => {
+  it("a false dead message is accepted at once, and then refuted", () => {
     const { cluster, call, seen } = withSlanderer({});
     call(1);
     cluster.run(5_000);
     expect([...seen, cluster.seen(0, "n2")]).toEqual(["dead", "alive"]);
   });
 
-  it("is a suspicion where deaths are to be confirmed, and refuted before anybody is told", () => {
+  it("with confirmDeaths, a false dead message only starts a suspicion, which is refuted", () => {
     const { cluster, call, seen } = withSlanderer({ confirmDeaths: true });
     call(1);
     expect(cluster.runUntil(() => cluster.seen(0, "n2") === "alive", 3_000)).toBe(true);
     expect(seen).toEqual(["suspect"]);
   });
 
-  it("does not keep a true death from being known", () => {
+  it("with confirmDeaths, a crashed member is still marked as dead", () => {
     const { cluster } = withSlanderer({ confirmDeaths: true });
     cluster.network.crash(cluster.nodes[1]!.host);
     expect(cluster.runUntil(() => [0, 2].every((at) => cluster.seen(at, "n2") === "dead"), 60_000)).toBe(true);
   });
 });
 
-describe("a member that comes and goes", () => {
-  it("is taken back each time", () => {
+describe("flapping members", () => {
+  it("a flapping member is marked as alive again each time", () => {
     const { cluster, call, seen } = withSlanderer({});
     for (const incarnation of [1, 2, 3]) {
       call(incarnation);
@@ -516,7 +519,7 @@ describe("a member that comes and goes", () => {
     expect(seen).toEqual(["dead", "alive", "dead", "alive", "dead", "alive"]);
   });
 
-  it("is held out from its second death on where flaps are damped, and let in once that is long ago", () => {
+  it("flap damping keeps a member out after its second failure, and readmits it later", () => {
     const { cluster, call, seen } = withSlanderer({ flapDampingMs: 120_000 });
     for (const incarnation of [1, 2]) {
       call(incarnation);

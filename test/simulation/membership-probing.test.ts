@@ -17,8 +17,8 @@ function nodeAndPuppet(options: Partial<MemberlistOptions> = {}, delegates: Dele
 
 const noSource = { sourceAddress: "", sourcePort: 0, sourceNode: "" };
 
-describe("a ping", () => {
-  it("is answered with its sequence number and the delegate's payload", () => {
+describe("pings", () => {
+  it("a ping is answered with its sequence number and the delegate's payload", () => {
     const delegate = { ackPayload: () => utf8Encode("here"), pingCompleted: () => {} };
     const { cluster, puppet } = nodeAndPuppet({}, { ping: delegate });
     puppet.send("10.0.0.1", { kind: "ping", sequence: 42, node: "n1", ...noSource });
@@ -26,14 +26,14 @@ describe("a ping", () => {
     expect(puppet.heardOf("ack").map((ack) => [ack.sequence, utf8Decode(ack.payload)])).toEqual([[42, "here"]]);
   });
 
-  it("without a name is for whoever gets it", () => {
+  it("a ping without a node name is answered", () => {
     const { cluster, puppet } = nodeAndPuppet();
     puppet.send("10.0.0.1", { kind: "ping", sequence: 1, node: "", ...noSource });
     cluster.run(10);
     expect(puppet.heardOf("ack")).toHaveLength(1);
   });
 
-  it("for a node of another name is ignored with a warning a minute", () => {
+  it("pings for another node name are ignored with a single warning", () => {
     const { cluster, node, puppet } = nodeAndPuppet();
     for (const name of ["n2", "n3"]) puppet.send("10.0.0.1", { kind: "ping", sequence: 1, node: name, ...noSource });
     cluster.run(10);
@@ -42,7 +42,7 @@ describe("a ping", () => {
     expect(node.host.logger.lines.filter(({ level }) => level === "WARN")).toMatchObject([{ message: line }]);
   });
 
-  it("is answered where it says, not where it comes from", () => {
+  it("an ack goes to the source address in the ping, not to the sender of the packet", () => {
     const { cluster, puppet } = nodeAndPuppet();
     const other = new Puppet(cluster.network, "10.0.1.2");
     const source = { sourceAddress: "10.0.1.2", sourcePort: 7946, sourceNode: "other" };
@@ -52,7 +52,7 @@ describe("a ping", () => {
     expect(other.heardOf("ack").map((ack) => ack.sequence)).toEqual([5]);
   });
 
-  it("carries pending broadcasts, its ack too, and neither has a checksum", () => {
+  it("an ack carries pending broadcasts and has no checksum", () => {
     const { cluster, puppet } = nodeAndPuppet();
     puppet.send("10.0.0.1", { kind: "ping", sequence: 5, node: "n1", ...noSource });
     cluster.run(10);
@@ -61,12 +61,12 @@ describe("a ping", () => {
   });
 });
 
-describe("an indirect ping", () => {
+describe("indirect pings", () => {
   const request = (sequence: number, targetAddress: string, nack: boolean): IndirectPing => {
     return { kind: "indirect-ping", sequence, targetAddress, targetPort: 7946, node: "target", nack, ...noSource };
   };
 
-  it("is relayed, and its ack comes back under the asker's sequence number without the payload", () => {
+  it("an indirect ping is relayed, and its ack returns with the original sequence number and no payload", () => {
     const { cluster, puppet } = nodeAndPuppet();
     const target = new Puppet(cluster.network, "10.0.1.2");
     puppet.send("10.0.0.1", request(77, "10.0.1.2", true));
@@ -80,7 +80,7 @@ describe("an indirect ping", () => {
     expect(puppet.heardOf("nack")).toEqual([]);
   });
 
-  it("without an ack in time gives a nack, if one was asked for", () => {
+  it("an indirect ping that times out gets a nack only if it asked for one", () => {
     const { cluster, puppet } = nodeAndPuppet();
     puppet.send("10.0.0.1", request(77, "10.0.1.2", true));
     puppet.send("10.0.0.1", request(78, "10.0.1.2", false));
@@ -90,7 +90,7 @@ describe("an indirect ping", () => {
     expect(puppet.heardOf("nack").map((nack) => nack.sequence)).toEqual([77]);
   });
 
-  it("too many at once are dropped and counted", () => {
+  it("indirect pings above the limit of 1,024 concurrent ones are dropped and counted", () => {
     const { cluster, node, puppet } = nodeAndPuppet();
     for (let sequence = 0; sequence < 1_030; sequence += 1)
       puppet.send("10.0.0.1", request(sequence, "10.0.1.2", true));
@@ -121,8 +121,8 @@ function probing(options: Partial<MemberlistOptions> = {}, delegates: Delegates 
   return { cluster, node, target: puppets[0]!, relays: puppets.slice(1), ping };
 }
 
-describe("a probe", () => {
-  it("tells the delegate of the round trip and the payload of a direct ack", () => {
+describe("probes", () => {
+  it("a probe reports the round-trip time and the payload of a direct ack to the ping delegate", () => {
     const completed: unknown[] = [];
     const pingCompleted = (member: { name: string }, rttMs: number, payload: Uint8Array) =>
       completed.push([member.name, rttMs, utf8Decode(payload)]);
@@ -136,7 +136,7 @@ describe("a probe", () => {
     expect(completed).toContainEqual(["target", expect.closeTo(8, 5), "at home"]);
   });
 
-  it("asks relays when the ping timeout has passed, and takes a relayed ack", () => {
+  it("a probe sends indirect pings after the ping timeout, and accepts a relayed ack", () => {
     const { cluster, node, target, relays, ping } = probing();
     ping();
     cluster.run(198);
@@ -152,7 +152,7 @@ describe("a probe", () => {
     expect(node.memberlist.healthScore).toBe(0);
   });
 
-  it("that failed costs no health when every relay sent a nack", () => {
+  it("a failed probe leaves the health score unchanged if every relay sent a nack", () => {
     const { cluster, node, target, relays, ping } = probing();
     ping();
     cluster.run(250);
@@ -163,7 +163,7 @@ describe("a probe", () => {
     expect(node.memberlist.healthScore).toBe(0);
   });
 
-  it("that failed costs one point of health for each nack that did not come", () => {
+  it("a failed probe adds one to the health score for each missing nack", () => {
     const { cluster, node, target, relays, ping } = probing();
     ping();
     cluster.run(250);
@@ -172,7 +172,7 @@ describe("a probe", () => {
     expect(node.memberlist.healthScore).toBe(1);
   });
 
-  it("asks nodes below protocol 4 for no nack, and a failure then costs one point", () => {
+  it("a probe requests no nack from relays below protocol 4, and its failure adds one to the health score", () => {
     const { cluster, node, relays, ping } = probing({}, {}, 3);
     ping();
     cluster.runUntil(() => cluster.seen(0, "target") === "suspect", 1_100);
@@ -180,7 +180,7 @@ describe("a probe", () => {
     expect(node.memberlist.healthScore).toBe(1);
   });
 
-  it("takes as long as its health says, while the ping timeout stays", () => {
+  it("the probe duration grows with the health score, but the ping timeout does not", () => {
     const { cluster, node, relays, ping } = probing();
     ping();
     cluster.runUntil(() => cluster.seen(0, "target") === "suspect", 1_100);
@@ -196,7 +196,7 @@ describe("a probe", () => {
     expect(node.host.metrics.counters.get("memberlist.degraded.probe")).toBeGreaterThan(0);
   });
 
-  it("tells a suspect of the suspicion along with the ping, and with a checksum for those who check it", () => {
+  it("a ping to a suspect member carries the suspect message, in a packet with a checksum", () => {
     const { cluster, target, ping } = probing();
     ping();
     cluster.runUntil(() => target.heardOf("ping").length > 1, 30_000);
@@ -205,7 +205,7 @@ describe("a probe", () => {
     expect(target.packets.at(-1)?.[0]).toBe(messageTypes.crc);
   });
 
-  it("tries a stream only with nodes of protocol 3 and above", () => {
+  it("a probe falls back to a TCP ping only for members with protocol 3 or later", () => {
     const young = probing({ streamPings: true }, {}, 3);
     young.ping();
     young.cluster.run(300);
@@ -216,7 +216,7 @@ describe("a probe", () => {
     expect(old.target.acceptedStreams).toBe(0);
   });
 
-  it("says so when a stream was opened and nothing came over it", () => {
+  it("a probe logs a TCP fallback ping that gets no answer", () => {
     const { cluster, node, ping } = probing({ streamPings: true });
     ping();
     cluster.run(1_100);
@@ -224,7 +224,7 @@ describe("a probe", () => {
     expect(linesWith(node, "memberlist: Suspect target has failed, no acks received")).toHaveLength(1);
   });
 
-  it("ignores acks for pings it never sent", () => {
+  it("a probe ignores acks with unknown sequence numbers", () => {
     const { cluster, node, target, ping } = probing();
     ping();
     for (let sequence = 100; sequence < 200; sequence += 1) {
@@ -236,7 +236,7 @@ describe("a probe", () => {
   });
 });
 
-describe("a suspicion", () => {
+describe("suspicions", () => {
   const suspecting = () => {
     const { cluster, node, puppet } = nodeAndPuppet({ probeIntervalMs: 1_000 });
     for (let index = 2; index <= 8; index += 1) {
@@ -253,7 +253,7 @@ describe("a suspicion", () => {
     [0, 24_000],
     [1, 11_381],
     [2, 4_000],
-  ])("with %i confirmations lasts %i ms in a cluster of up to ten", (confirmations, lastsMs) => {
+  ])("a suspicion with %i confirmations lasts %i ms in a small cluster", (confirmations, lastsMs) => {
     const { cluster, suspect } = suspecting();
     suspect("p3");
     for (let count = 0; count < confirmations; count += 1) suspect(`p${4 + count}`);
@@ -263,7 +263,7 @@ describe("a suspicion", () => {
     expect(cluster.seen(0, "p2")).toBe("dead");
   });
 
-  it("ends when somebody else declares the member dead", () => {
+  it("a suspicion ends when another node declares the member dead", () => {
     const { cluster, node, puppet, suspect } = suspecting();
     suspect("p3");
     cluster.run(1_000);
@@ -274,7 +274,7 @@ describe("a suspicion", () => {
     expect(linesWith(node, "memberlist: Marking p2 as failed")).toEqual([]);
   });
 
-  it("about this node is refuted above the accused incarnation, and costs health", () => {
+  it("a node refutes a suspicion about itself with a higher incarnation, and its health score worsens", () => {
     const { cluster, node, puppet } = nodeAndPuppet();
     puppet.send("10.0.0.1", { kind: "suspect", incarnation: 9, node: "n1", from: "p3" });
     cluster.run(5);

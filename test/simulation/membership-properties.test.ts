@@ -38,8 +38,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.integer({ min: 1, max: 40_000 }).map((ms) => ({ kind: "wait" as const, ms })),
 );
 
-describe("whatever others say", () => {
-  it("a node never throws, never holds itself for anything but alive, and its incarnation never falls", () => {
+describe("arbitrary incoming messages", () => {
+  it("no incoming message makes a node throw, stop listing itself as alive, or lower its incarnation", () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 30 }), (steps) => {
         const cluster = new Cluster();

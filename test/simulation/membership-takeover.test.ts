@@ -25,8 +25,8 @@ function restartElsewhere(
   return { cluster, newcomer, hasName, sinceMs: () => cluster.network.nowMs - startMs };
 }
 
-describe("a node that restarts at another address while its old self still counts as alive", () => {
-  it("has its name back within seconds, where the old host refuses", () => {
+describe("a restart at a new address while the old instance is listed as alive", () => {
+  it("a node at a new address takes over its name within 3 s if the old host refuses connections", () => {
     const { cluster, hasName, newcomer, sinceMs } = restartElsewhere(true, ({ network, nodes }) => {
       network.crash(nodes[4]!.host);
     });
@@ -39,13 +39,13 @@ describe("a node that restarts at another address while its old self still count
     expect(newcomer.memberlist.healthScore).toBe(0);
   });
 
-  it("has to wait for its old self to be forgotten with the takeover turned off", () => {
+  it("without name takeover, a node at a new address waits until its old instance is forgotten", () => {
     const { cluster, hasName } = restartElsewhere(false, ({ network, nodes }) => network.crash(nodes[4]!.host));
     expect(cluster.runUntil(hasName, 20_000)).toBe(false);
     expect(cluster.runUntil(hasName, 120_000)).toBe(true);
   });
 
-  it("does not take the name from a node that answers, and the conflict is told", () => {
+  it("a new node does not take over the name of a member that answers, and reports the conflict", () => {
     const conflicts: string[] = [];
     const conflict = { nameConflict: (_: unknown, other: { address: string }) => conflicts.push(other.address) };
     const { cluster, newcomer } = restartElsewhere(true, () => {}, { conflict });
@@ -55,7 +55,7 @@ describe("a node that restarts at another address while its old self still count
     expect(cluster.nodes[0]!.memberlist.member("n5")).toMatchObject({ address: "10.0.0.5", state: "alive" });
   });
 
-  it("does not take the name from a node that it cannot reach, which may be a partition", () => {
+  it("a new node does not take over the name of a member that only it cannot reach", () => {
     const conflicts: string[] = [];
     const conflict = { nameConflict: (_: unknown, other: { address: string }) => conflicts.push(other.address) };
     const { cluster, newcomer } = restartElsewhere(
@@ -86,30 +86,33 @@ function restartLate(
   return restartElsewhere(memberlist.nameTakeover ?? true, before, {}, memberlist);
 }
 
-describe("a node that restarts at another address once its old self has failed", () => {
-  it.each([{ fastFailure: true }, { fastFailure: false }])("has its name back within seconds, with %j", (options) => {
-    const { cluster, hasName, newcomer, sinceMs } = restartLate("dead", "crash", options);
-    expect(cluster.runUntil(hasName, 10_000)).toBe(true);
-    expect(sinceMs()).toBeLessThan(3_000);
-    const line = "memberlist: Updating address for left or failed node n5 from 10.0.0.5:7946 to 10.0.0.55:7946";
-    expect(linesWith(cluster.nodes[0]!, line)).toHaveLength(1);
-    cluster.run(60_000);
-    expect(hasName()).toBe(true);
-    expect(newcomer.memberlist.member("n5")).toMatchObject({ address: "10.0.0.55", state: "alive" });
-  });
+describe("a restart at a new address after the old instance has failed", () => {
+  it.each([{ fastFailure: true }, { fastFailure: false }])(
+    "a failed node that restarts at a new address gets its name back within 3 s, with %j",
+    (options) => {
+      const { cluster, hasName, newcomer, sinceMs } = restartLate("dead", "crash", options);
+      expect(cluster.runUntil(hasName, 10_000)).toBe(true);
+      expect(sinceMs()).toBeLessThan(3_000);
+      const line = "memberlist: Updating address for left or failed node n5 from 10.0.0.5:7946 to 10.0.0.55:7946";
+      expect(linesWith(cluster.nodes[0]!, line)).toHaveLength(1);
+      cluster.run(60_000);
+      expect(hasName()).toBe(true);
+      expect(newcomer.memberlist.member("n5")).toMatchObject({ address: "10.0.0.55", state: "alive" });
+    },
+  );
 
-  it("has its name back within seconds if its old host does not answer", () => {
+  it("a failed node at a new address gets its name back within 3 s if its old host does not answer", () => {
     const { cluster, hasName } = restartLate("dead", "partition");
     expect(cluster.runUntil(hasName, 3_000)).toBe(true);
   });
 
-  it("waits until it is forgotten with the takeover turned off", () => {
+  it("without name takeover, a failed node at a new address waits until its old entry is forgotten", () => {
     const { cluster, hasName } = restartLate("dead", "crash", { nameTakeover: false });
     expect(cluster.runUntil(hasName, 20_000)).toBe(false);
     expect(cluster.runUntil(hasName, 120_000)).toBe(true);
   });
 
-  it("has its name back within seconds while others only suspect it", () => {
+  it("a suspected node that restarts at a new address gets its name back within 3 s", () => {
     const { cluster, hasName, newcomer, sinceMs } = restartLate("suspect", "crash");
     expect(cluster.runUntil(hasName, 10_000)).toBe(true);
     expect(sinceMs()).toBeLessThan(3_000);
@@ -119,8 +122,8 @@ describe("a node that restarts at another address once its old self has failed",
   });
 });
 
-describe("a name whose holder is dead", () => {
-  it("stays taken while the holder's host lets streams in, though it answers to no ping", () => {
+describe("the name of a dead member", () => {
+  it("a dead member's name stays taken while its host accepts connections but answers no ping", () => {
     const { cluster, hasName } = restartElsewhere(true, (given) => {
       const { nodes } = given;
       nodes[4]!.host.pause();

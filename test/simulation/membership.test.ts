@@ -35,7 +35,7 @@ function withMeta(meta: { text: string }): Delegates {
 
 describe("joining", () => {
   for (const size of [2, 3, 10, 30]) {
-    it(`${size} nodes see each other a second after all have joined the first`, () => {
+    it(`${size} nodes have complete member lists 2 s after all have joined the first one`, () => {
       const cluster = new Cluster();
       for (let count = 0; count < size; count += 1) cluster.add().memberlist.join(["10.0.0.1"], () => {});
       cluster.run(2_000);
@@ -43,7 +43,7 @@ describe("joining", () => {
     });
   }
 
-  it("counts the nodes it reached and says of each address why not", () => {
+  it("a join counts the nodes that it reached, and gives a reason for each address that failed", () => {
     const cluster = new Cluster();
     cluster.add();
     cluster.network.crash(cluster.add().host);
@@ -64,7 +64,7 @@ describe("joining", () => {
     ]);
   });
 
-  it("contacts every address of a host name, anew each time", () => {
+  it("each join resolves a host name again and contacts all of its addresses", () => {
     const cluster = new Cluster();
     for (let count = 0; count < 3; count += 1) cluster.add();
     const joiner = cluster.add();
@@ -78,7 +78,7 @@ describe("joining", () => {
     expect(joined).toEqual([1, 3]);
   });
 
-  it("contacts what the SRV records of a service list, each at its port", () => {
+  it("a join contacts each target of a service's SRV records at its own port", () => {
     const cluster = new Cluster();
     for (let count = 0; count < 3; count += 1) cluster.add();
     const joiner = cluster.add();
@@ -105,7 +105,7 @@ describe("joining", () => {
     expect(joiner.memberlist.aliveCount).toBe(3);
   });
 
-  it("is told about by memberlist's log lines", () => {
+  it("a join logs its push/pull and its stream connections on the two nodes", () => {
     const cluster = new Cluster();
     cluster.add();
     const joiner = cluster.add();
@@ -116,7 +116,7 @@ describe("joining", () => {
     expect(linesWith(cluster.nodes[0]!, "memberlist: Stream connection from=10.0.0.2")).toHaveLength(2);
   });
 
-  it("without node names fails where they are required", () => {
+  it("with requireNodeNames, a join fails for an address without a node name", () => {
     const cluster = new Cluster({ memberlist: { requireNodeNames: true } });
     cluster.add();
     const joined: number[] = [];
@@ -128,7 +128,7 @@ describe("joining", () => {
     expect(everybodySees(cluster, "n2", "alive")).toBe(true);
   });
 
-  it("ends with failures when the node is shut down meanwhile", () => {
+  it("a join in progress fails for every address when the node shuts down", () => {
     const cluster = new Cluster();
     const joiner = cluster.add();
     let result: JoinResult | undefined;
@@ -149,7 +149,7 @@ describe("joining", () => {
 });
 
 describe("failure detection", () => {
-  it("notices a kill within the bound of the constants, by the profile lan", () => {
+  it("with the lan profile and no fast failure detection, a crash is detected in 4 to 14 s", () => {
     for (let seed = 1; seed <= 20; seed += 1) {
       const cluster = new Cluster({ seed, memberlist: { fastFailure: false } });
       cluster.grow(10);
@@ -164,7 +164,7 @@ describe("failure detection", () => {
     }
   });
 
-  it("says so as memberlist does, and tells the delegate once", () => {
+  it("a detected failure is logged in HashiCorp memberlist's words, and reported to the delegate once", () => {
     const events: string[] = [];
     const cluster = new Cluster({ memberlist: { fastFailure: false } });
     const first = cluster.add({}, recordEvents(events));
@@ -182,7 +182,7 @@ describe("failure detection", () => {
     expect(first.host.metrics.counters.get("memberlist.msg.dead")).toBe(1);
   });
 
-  it("of a cluster of two takes the shortest suspicion, since nobody can confirm it", () => {
+  it("a cluster of two detects a crash after the minimum suspicion timeout", () => {
     const cluster = new Cluster();
     cluster.grow(2);
     cluster.run(3_000);
@@ -192,7 +192,7 @@ describe("failure detection", () => {
     expect(cluster.network.nowMs - startMs).toBeLessThan(1_000 + 1_000 + 4_000 + 100);
   });
 
-  it("of a cluster of one has nothing to do", () => {
+  it("a node that is alone sends no packets and stays healthy", () => {
     const cluster = new Cluster();
     const only = cluster.add();
     cluster.run(120_000);
@@ -201,7 +201,7 @@ describe("failure detection", () => {
     expect(only.host.metrics.counters.get("memberlist.udp.sent")).toBeUndefined();
   });
 
-  it("probes the other of two in every interval", () => {
+  it("in a cluster of two, a node probes the other one in every probe interval", () => {
     const cluster = new Cluster({ memberlist: { pushPullIntervalMs: 0 } });
     cluster.grow(2);
     cluster.run(60_000);
@@ -209,7 +209,7 @@ describe("failure detection", () => {
     expect(probes).toBeGreaterThanOrEqual(59);
   });
 
-  it("forgets the dead when they have been dead for gossipToTheDeadMs, at the turn of a round", () => {
+  it("a dead member is forgotten soon after gossipToTheDeadMs has passed", () => {
     const cluster = new Cluster();
     cluster.grow(3);
     cluster.network.crash(cluster.nodes[2]!.host);
@@ -221,7 +221,7 @@ describe("failure detection", () => {
     expect(cluster.nodes[0]!.memberlist.estimatedSize).toBe(2);
   });
 
-  it("makes no mistake in ten minutes at 10 percent loss", () => {
+  it("no member is falsely marked as failed in ten minutes at 10 % packet loss", () => {
     const events: string[] = [];
     const cluster = new Cluster({ seed: 7, loss: 0.1 });
     cluster.add({}, recordEvents(events));
@@ -231,7 +231,7 @@ describe("failure detection", () => {
     expect(cluster.nodes.map((node) => node.memberlist.aliveCount)).toEqual(new Array(20).fill(20));
   });
 
-  it("spares a node whose direct link to the prober is cut: others reach it", () => {
+  it("a node does not suspect a member that it can reach only through indirect pings", () => {
     const cluster = new Cluster();
     cluster.grow(5);
     const [n1, n2] = cluster.nodes;
@@ -243,7 +243,7 @@ describe("failure detection", () => {
     expect(n1!.memberlist.healthScore).toBe(0);
   });
 
-  it("spares a node that only streams reach, and says that the network is odd", () => {
+  it("a member that only TCP reaches stays alive, and the log warns of a misconfigured network", () => {
     const cluster = new Cluster({ memberlist: { fallbackStreamsMax: 0, pushPullIntervalMs: 5_000 } });
     cluster.grow(3);
     cluster.network.setLoss(1);
@@ -253,7 +253,7 @@ describe("failure detection", () => {
     expect(linesWith(cluster.nodes[0]!, warning)).not.toHaveLength(0);
   });
 
-  it("does not spare it with stream pings turned off", () => {
+  it("a member that only TCP reaches is marked as failed if stream pings are off", () => {
     const cluster = new Cluster({ memberlist: { streamPings: false, pushPullIntervalMs: 0 } });
     cluster.grow(3);
     cluster.network.setLoss(1);
@@ -262,8 +262,8 @@ describe("failure detection", () => {
   });
 });
 
-describe("a false suspicion", () => {
-  it("is refuted with a higher incarnation", () => {
+describe("false suspicions", () => {
+  it("a falsely suspected member refutes the suspicion with a higher incarnation", () => {
     const cluster = new Cluster();
     cluster.grow(4);
     const [n1, n2] = cluster.nodes;
@@ -278,7 +278,7 @@ describe("a false suspicion", () => {
     expect(linesWith(n2!, "memberlist: Refuting a suspect message (from: ")).not.toHaveLength(0);
   });
 
-  it("told while both sides held each other for dead ends after the partition by push/pull", () => {
+  it("two sides of a partition that marked each other as dead reunite after one join", () => {
     const cluster = new Cluster();
     cluster.grow(6);
     const [left, right] = [cluster.nodes.slice(0, 3), cluster.nodes.slice(3)];
@@ -295,7 +295,7 @@ describe("a false suspicion", () => {
 });
 
 describe("leaving", () => {
-  it("is not failing: the others see it at once, and as left", () => {
+  it("other members see a leaving node as left within 2 s, and never as failed", () => {
     const events: string[] = [];
     const cluster = new Cluster();
     cluster.add({}, recordEvents(events));
@@ -315,7 +315,7 @@ describe("leaving", () => {
     expect(events.filter((event) => event.includes("n5"))).toEqual(["joined n5", "left n5 left"]);
   });
 
-  it("is no cluster to join, where nobody else was known", () => {
+  it("a join fails if its target has left and knows no live member", () => {
     const cluster = new Cluster();
     cluster.add().memberlist.leave(0, () => {});
     const results: JoinResult[] = [];
@@ -325,7 +325,7 @@ describe("leaving", () => {
     expect(results).toEqual([{ joined: 0, failures: [{ address: "10.0.0.1", reason }] }]);
   });
 
-  it("alone in the world is done at once, and a second time too", () => {
+  it("a node that is alone leaves at once, and a second leave succeeds too", () => {
     const cluster = new Cluster();
     const only = cluster.add();
     let done = 0;
@@ -341,7 +341,7 @@ describe("leaving", () => {
     expect(only.memberlist.localMember.state).toBe("left");
   });
 
-  it("fails with TIMEOUT where nobody can be told in time", () => {
+  it("a leave fails with TIMEOUT if it cannot be broadcast in time", () => {
     const cluster = new Cluster({ memberlist: { gossipIntervalMs: 0, probeIntervalMs: 0 } });
     cluster.grow(2);
     let code: string | undefined;
@@ -352,7 +352,7 @@ describe("leaving", () => {
     expect(code).toBe("TIMEOUT");
   });
 
-  it("frees the name for a node at another address", () => {
+  it("a member that leaves frees its name for a node at another address", () => {
     const cluster = new Cluster();
     cluster.grow(3);
     const leaver = cluster.nodes[2]!;
@@ -367,8 +367,8 @@ describe("leaving", () => {
   });
 });
 
-describe("node meta", () => {
-  it("reaches everybody, and so does a change of it", () => {
+describe("node metadata", () => {
+  it("a change of a node's metadata reaches another member as an update", () => {
     const events: string[] = [];
     const cluster = new Cluster();
     cluster.add({}, recordEvents(events));
@@ -387,7 +387,7 @@ describe("node meta", () => {
     expect(events).toEqual(["joined n1", "joined n2", "updated n2 v2"]);
   });
 
-  it("of a node that restarts with another is corrected by the node itself", () => {
+  it("a node that restarts with different metadata refutes its old metadata", () => {
     const cluster = new Cluster();
     cluster.grow(3);
     cluster.network.crash(cluster.nodes[2]!.host);
@@ -401,7 +401,7 @@ describe("node meta", () => {
 });
 
 describe("push/pull", () => {
-  it("alone makes everybody see everybody and notice deaths, with every packet lost", () => {
+  it("a cluster converges and detects a crash even if every UDP packet is lost", () => {
     const cluster = new Cluster({ loss: 1, memberlist: { pushPullIntervalMs: 5_000 } });
     for (let count = 0; count < 8; count += 1) cluster.add().memberlist.join(["10.0.0.1"], () => {});
     const converged = (): boolean => cluster.nodes.every((node) => node.memberlist.aliveCount === 8);
@@ -410,7 +410,7 @@ describe("push/pull", () => {
     expect(cluster.runUntil(() => everybodySees(cluster, "n8", "dead", ["n8"]), 120_000)).toBe(true);
   });
 
-  it("measures what was exchanged, and counts members by state", () => {
+  it("a push/pull records the sizes of both states and the member count per state", () => {
     const cluster = new Cluster();
     cluster.grow(3);
     const { gauges, samples } = cluster.nodes[2]!.host.metrics;
@@ -420,7 +420,7 @@ describe("push/pull", () => {
     expect(samples.get("memberlist.size.remote")?.max).toBeGreaterThan(gauges.get("memberlist.size.local")!);
   });
 
-  it("works with streams that deliver byte by byte", () => {
+  it("a push/pull works over streams that deliver one byte at a time", () => {
     const cluster = new Cluster({ streamChunkBytesMax: 1 });
     cluster.grow(3);
     expect(cluster.nodes[2]!.memberlist.aliveCount).toBe(3);
@@ -428,7 +428,7 @@ describe("push/pull", () => {
 });
 
 describe("shutting down", () => {
-  it("tells whoever waits, and leaves no timer that does anything", () => {
+  it("a shutdown fails pending operations with NOT_RUNNING, and the node sends no more packets", () => {
     const cluster = new Cluster({ memberlist: { gossipIntervalMs: 0 } });
     cluster.grow(3);
     const { memberlist } = cluster.nodes[2]!;
@@ -453,12 +453,12 @@ describe("starting", () => {
     ["8.8.8.8", {}, 1],
     ["2a00:1450::1", {}, 1],
     ["8.8.8.8", { keys: [new Uint8Array(16)] }, 0],
-  ])("at %s with %o warns %i times of a public address without encryption", (address, options, times) => {
+  ])("a node at %s with %o warns %i times about a public address without encryption", (address, options, times) => {
     const node = new Cluster().add(options, {}, address);
     expect(linesWith(node, "memberlist: Binding to public address without encryption!")).toHaveLength(times);
   });
 
-  it("tells others the address that it was given to advertise", () => {
+  it("a node uses the configured advertise address and port in its own member record", () => {
     const cluster = new Cluster();
     const node = cluster.add({ advertise: { address: "192.0.2.7", port: 9000 } });
     expect(node.memberlist.localMember).toMatchObject({ address: "192.0.2.7", port: 9000, state: "alive" });
@@ -467,7 +467,7 @@ describe("starting", () => {
 
 describe("the profiles", () => {
   for (const [name, profile] of Object.entries(memberlistProfiles)) {
-    it(`${name} detects a kill`, () => {
+    it(`a cluster with the ${name} profile detects a crash`, () => {
       const cluster = new Cluster({ memberlist: profile });
       cluster.grow(5);
       cluster.network.crash(cluster.nodes[4]!.host);
@@ -476,8 +476,8 @@ describe("the profiles", () => {
   }
 });
 
-describe("a run", () => {
-  it("is the same, line for line, with the same seed, and another with another", () => {
+describe("determinism", () => {
+  it("a simulation writes the same log for the same seed, and a different log for another seed", () => {
     const trace = (seed: number): string => {
       const cluster = new Cluster({ seed, loss: 0.2 });
       cluster.grow(8);

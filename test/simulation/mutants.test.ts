@@ -120,19 +120,19 @@ function mutate(prototype: object, method: string, mutation: Mutation): void {
   });
 }
 
-test("a sound protocol gives no checker cause to complain", () => {
+test("the checkers report no violation if no bug is planted", () => {
   expect(complaints()).toEqual([]);
 });
 
-describe("a planted bug is found:", () => {
-  test("an incarnation taken over though it is lower", () => {
+describe("planted bugs", () => {
+  test("the checkers detect a node that stores a lower incarnation", () => {
     mutate(MemberTable.prototype, "setIncarnation", (real, _, [row, incarnation]) =>
       real(row, incarnation > 2 ? incarnation - 2 : incarnation),
     );
     expect(complaints()).toContain("incarnations");
   });
 
-  test("a dead member that comes back to life with every old rumour", () => {
+  test("the checkers detect a dead member that is revived by a stale alive message", () => {
     mutate(Membership.prototype, "receiveAlive", (real, self, [alive]) => {
       const row = self.deps.table.find(alive.node);
       const isGone = row >= 0 && ["dead", "left"].includes(self.deps.table.stateOf(row));
@@ -142,7 +142,7 @@ describe("a planted bug is found:", () => {
     expect(complaints()).toContain("transitions");
   });
 
-  test("tags that change without a new incarnation", () => {
+  test("the checkers detect tags that change without a new incarnation", () => {
     mutate(Membership.prototype, "announceSelf", (real, self, [told]) => {
       const { table, options } = self.deps;
       const before = table.find(options.nodeName) < 0 ? 0 : table.incarnationOf(table.find(options.nodeName));
@@ -152,7 +152,7 @@ describe("a planted bug is found:", () => {
     expect(complaints()).toContain("announcements");
   });
 
-  test("a node that believes what others say of it", () => {
+  test("the checkers detect a node that accepts its own death instead of refuting it", () => {
     mutate(Membership.prototype, "refute", (_, self, [accused]) => {
       const { table, options } = self.deps;
       table.setIncarnation(table.find(options.nodeName), accused);
@@ -161,12 +161,12 @@ describe("a planted bug is found:", () => {
     expect(complaints()).toContain("own-life");
   });
 
-  test("a suspicion that is not ended by a refutation", () => {
+  test("the checkers detect a suspicion that continues after its refutation", () => {
     mutate(Suspicions.prototype, "end", () => undefined);
     expect(complaints()).toContain("bounds");
   });
 
-  test("news of a member that does not replace older news", () => {
+  test("the checkers detect a member broadcast that does not replace the older one in the queue", () => {
     mutate(BroadcastQueue.prototype, "queue", (real, _, [{ message, finished }]) => real({ message, finished }));
     const busy: Step[] = Array.from({ length: 12 }, (_, index) => ({
       kind: "setTags",
@@ -180,14 +180,14 @@ describe("a planted bug is found:", () => {
     ).toContain("bounds");
   });
 
-  test("a clock that takes over the time of whoever spoke last", () => {
+  test("the checkers detect a Lamport clock that follows the latest message even backwards", () => {
     mutate(LamportClock.prototype, "witness", (_, self, [time]) => {
       self.now = time + 1;
     });
     expect(complaints()).toContain("lamport-clocks");
   });
 
-  test("duplicates of user events that are not known again", () => {
+  test("the checkers detect user events that are not deduplicated", () => {
     mutate(LamportBuffer.prototype, "judge", (real, _, args) => {
       const admission = real(...args);
       // Of queries the buffer keeps numbers.
@@ -196,12 +196,12 @@ describe("a planted bug is found:", () => {
     expect(complaints()).toContain("user-events");
   });
 
-  test("user events that a push/pull does not carry", () => {
+  test("the checkers detect a push/pull that omits user events", () => {
     mutate(ReceivedEvents.prototype, "recent", () => []);
     expect(complaints()).toContain("user-events");
   });
 
-  test("user events of a push/pull in any order", () => {
+  test("the checkers detect user events from a push/pull that are delivered out of order", () => {
     mutate(EventOrder.prototype, "takeAll", (_, self, [events]) => {
       for (const [, event] of events.toReversed()) self.deliver(event);
     });
@@ -220,7 +220,7 @@ describe("a planted bug is found:", () => {
     expect(complaints(late)).toContain("event-order");
   });
 
-  test("a query that is told again each time it is heard", () => {
+  test("the checkers detect a query that is delivered again each time it is received", () => {
     mutate(ReceivedQueries.prototype, "receive", (real, self, [query]) => {
       const isNews = real(query);
       if (!isNews) self.receiver.take(query);
@@ -229,7 +229,7 @@ describe("a planted bug is found:", () => {
     expect(complaints()).toContain("query-answers");
   });
 
-  test("an answer that counts twice", () => {
+  test("the checkers detect a query response that is counted twice", () => {
     mutate(OpenQuery.prototype, "receive", (real, self, [response]) => {
       real(response);
       self.responses.delete(response.from);
@@ -238,12 +238,12 @@ describe("a planted bug is found:", () => {
     expect(complaints()).toContain("query-answers");
   });
 
-  test("a snapshot that forgets what it was told", () => {
+  test("the checkers detect a snapshot that does not record the event clock", () => {
     mutate(Snapshot.prototype, "recordEventTime", () => undefined);
     expect(complaints()).toContain("snapshots");
   });
 
-  test("a snapshot that waits half a second with what a killed process was told", () => {
+  test("the checkers detect a snapshot that delays its writes by half a second before a kill", () => {
     mutate(SnapshotWriter.prototype, "plan", (real, self) => void self.host.timers.after(500, real));
     const killed: Scenario = {
       snapshots: true,
@@ -259,12 +259,12 @@ describe("a planted bug is found:", () => {
     expectOnlyWithBug("snapshots", killed);
   });
 
-  test("a restart that does not take up its clocks", () => {
+  test("the checkers detect a restarted node that does not restore its event clock", () => {
     mutate(ReceivedEvents.prototype, "resumeAfter", () => undefined);
     expect(complaints()).toContain("snapshots");
   });
 
-  test("a member that failed and is never looked for again", () => {
+  test("the checkers detect nodes that never reconnect to failed members", () => {
     mutate(SerfMembership.prototype, "withStatus", (real, _, [status]) => (status === "failed" ? [] : real(status)));
     const split: Step[] = [
       { kind: "addNodes", count: 4 },
@@ -276,7 +276,7 @@ describe("a planted bug is found:", () => {
     expect(complaints({ steps: split })).toContain("agreement");
   });
 
-  test("dead members that nobody hears of", () => {
+  test("the checkers detect failures that are never noticed or announced", () => {
     mutate(Inbox.prototype, "push", (real, _, [from, message]) => {
       if (message.kind !== "dead") real(from, message);
     });
@@ -284,24 +284,24 @@ describe("a planted bug is found:", () => {
     expect(complaints().length).toBeGreaterThan(0);
   });
 
-  test("a reconnect that accepts any name", () => {
+  test("the checkers detect a reconnect that accepts any node name", () => {
     mutate(PushPull.prototype, "checkName", (_, __, [, , done]) => done(undefined));
     expect(complaints(regression("address-taken-by-another-cluster"))).toContain("separation");
   });
 
-  test("a restarted node that takes old events for new", () => {
+  test("the checkers detect a restarted node that delivers old events as new", () => {
     mutate(ReceivedEvents.prototype, "merge", (real, _, [remote, meeting, slice]) =>
       real(remote, { ...meeting, replay: true }, slice),
     );
     expect(complaints(regression("restart-without-seeds"))).toContain("old-events");
   });
 
-  test("a shutdown that drops an accepted event", () => {
+  test("the checkers detect a shutdown that drops an accepted event", () => {
     mutate(Dissemination.prototype, "stop", (_, self) => self.use("none"));
     expect(complaints(regression("event-just-before-a-shutdown"))).toContain("user-events");
   });
 
-  test("a seed that sends its kept events to no member", () => {
+  test("the checkers detect a seed that never sends its held events", () => {
     mutate(HeldEvents.prototype, "sendHeld", (_, self) => {
       for (const event of self.held) self.takeCaller(event)?.();
       self.held.clear();
@@ -312,12 +312,12 @@ describe("a planted bug is found:", () => {
     });
   });
 
-  test("members that do not look for their restarted seed", () => {
+  test("the checkers detect members that do not look for their restarted seed", () => {
     mutate(SeedKnocks.prototype, "handleTurn", () => undefined);
     expectOnlyWithBug("seeds", { keepSeeds: true, steps: [...restartedSeed, { kind: "wait", ms: 5_000 }] });
   });
 
-  test("an event that goes to the address of a failed member", () => {
+  test("the checkers detect an event that is sent to the address of a failed member", () => {
     mutate(PacketSender.prototype, "takeBroadcasts", (real, _, [bytesMax]) => real(bytesMax, true));
     const reused: Step[] = [
       { kind: "crash", nodes: ["n3"] },
@@ -329,20 +329,20 @@ describe("a planted bug is found:", () => {
     expectOnlyWithBug("separation", { steps: [...formed, ...reused] });
   });
 
-  test("a node that does not announce its new address", () => {
+  test("the checkers detect a node that does not announce its new address", () => {
     mutate(OwnName.prototype, "move", () => undefined);
     const calm: Step = { kind: "calm", withinMs: 60_000 };
     expectOnlyWithBug("agreement", { steps: [...formed, { kind: "move", nodes: ["n2"] }, calm] });
   });
 
-  test("a member that accepts no call", () => {
+  test("the checkers detect a member that accepts no call", () => {
     mutate(Channels.prototype, "roomOf", () => 0);
     expectOnlyWithBug("calls", {
       steps: [...formed, { kind: "calm" }, { kind: "call", to: ["n2"] }, { kind: "calm" }],
     });
   });
 
-  test("a call that has run, and is reported as not sent", () => {
+  test("the checkers detect a call that ran but is reported as not sent", () => {
     mutate(CallLink.prototype, "fail", (real, _, [failure]) => real({ ...failure, code: "CALL_NOT_SENT" }));
     const call: Step = { kind: "call", node: "n1", to: ["n2"], count: 3, handlerMs: 5_000 };
     const crash: Step[] = [
@@ -352,12 +352,12 @@ describe("a planted bug is found:", () => {
     expectOnlyWithBug("calls", { steps: [...formed, call, ...crash, { kind: "calm" }] });
   });
 
-  test("a timer that outlives its node", () => {
+  test("the checkers detect a timer that outlives its node", () => {
     mutate(Upkeep.prototype, "stop", () => undefined);
     expect(complaints()).toContain("timers");
   });
 
-  test("an exception", () => {
+  test("the checkers detect an unexpected exception in the protocol code", () => {
     mutate(Membership.prototype, "receiveSuspect", () => {
       throw new Error("what nobody expected");
     });
@@ -365,8 +365,8 @@ describe("a planted bug is found:", () => {
   });
 });
 
-describe("the fixed seeds of the swarm find a planted bug:", () => {
-  test("a restored node that drops every event", () => {
+describe("planted bugs in the swarm's fixed seeds", () => {
+  test("the swarm's fixed seeds detect a restored node that drops every event", () => {
     mutate(ReceivedEvents.prototype, "resumeAfter", (real, self, [lamportTime]) => {
       real(lamportTime);
       if (lamportTime > 0) self.horizon = { ...self.horizon, restoredTime: Number.POSITIVE_INFINITY };
@@ -374,12 +374,12 @@ describe("the fixed seeds of the swarm find a planted bug:", () => {
     expect(firstComplaintOfSwarm("restart")).toBe("user-events");
   });
 
-  test("nodes that ignore all queries except name votes", () => {
+  test("the swarm's fixed seeds detect nodes that ignore all queries except name conflict votes", () => {
     mutate(ReceivedQueries.prototype, "isForUs", (real, _, [query]) => query.name === "_serf_conflict" && real(query));
     expect(firstComplaintOfSwarm("query")).toBe("query-answers");
   });
 
-  test("a node that discards the events from before its first push/pull", () => {
+  test("the swarm's fixed seeds detect a node that discards events from before its first push/pull", () => {
     mutate(GossipDelegate.prototype, "receiveUserMessage", (real, self, [bytes]) => {
       real(bytes);
       self.earlyEvents.length = 0;

@@ -27,7 +27,7 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test("a process handles the next packet when it has paid for the last one", () => {
+test("a simulated process handles a packet only after the CPU time of its earlier work has passed", () => {
   const network = new SimulatedNetwork({ seed: 1, latencyMs: 1, processor: { packetMs: 10, connectionMs: 100 } });
   const [from, to] = ["10.0.0.1", "10.0.0.2"].map((address) => network.createHost({ address }));
   const handledMs: number[] = [];
@@ -42,13 +42,13 @@ test("a process handles the next packet when it has paid for the last one", () =
   expect(handledMs).toEqual([100, 110, 120]);
 });
 
-test.each([1, 2])("a cluster that was short of processor time for a minute becomes idle again (seed %i)", (seed) => {
+test.each([1, 2])("a cluster that was short of CPU time for a minute becomes idle again (seed %i)", (seed) => {
   const { violations, settledAfterMs } = runScenario(slowMinute, { seed });
   expect(violations).toEqual([]);
   expect(settledAfterMs).toBeLessThan(30_000);
 });
 
-test("the checker finds nodes that take late acks for a firewall", () => {
+test("the idle checker detects nodes that mistake late acks for blocked UDP", () => {
   vi.spyOn(Strain.prototype, "factor", "get").mockReturnValue(1);
   vi.spyOn(TcpFallback.prototype, "noteUdpAck").mockReturnValue();
   const { receiveAck } = AckWaiters.prototype;
@@ -58,7 +58,7 @@ test("the checker finds nodes that take late acks for a firewall", () => {
   expect(runScenario(slowMinute).violations[0]?.checker).toBe("idle");
 });
 
-test("a burst of events that needs minutes to leave counts as a command until its last event has left", () => {
+test("the checkers accept traffic from a burst of events for as long as it takes to send the burst", () => {
   const serf = { memberlist: { dissemination: "timer", compression: false, gossipNodes: 1 } } as const;
   const bursts = ["n1", "n2", "n3"].map((node): Step => ({ kind: "event", node, count: 2_400 }));
   const steps: Step[] = [{ kind: "addNodes", count: 3 }, { kind: "wait", ms: 5_000 }, ...bursts, { kind: "calm" }];
@@ -67,7 +67,7 @@ test("a burst of events that needs minutes to leave counts as a command until it
   expect(settledAfterMs).toBeGreaterThan(90_000);
 });
 
-test("while two nodes join a second, a member sends hardly more packets than on a timer, and events do not wait", () => {
+test("at two joins a second, eager dissemination adds under 25 % more packets and does not delay events", () => {
   const [eager, timer] = (["eager", "timer"] as const).map((dissemination) => {
     const cluster = new SerfCluster(1);
     const options = { coalescePeriodMs: 0, memberlist: { dissemination } };

@@ -72,7 +72,7 @@ function setUp(seed: number) {
   return { cluster, nodes, started, succeeded, serve, run };
 }
 
-test("under faults, no target runs twice, none is ok without success, and none runs unreported", async () => {
+test("under faults, a run starts no script twice, reports no false success, and reports every start", async () => {
   const fault = fc.record({
     kind: fc.constantFrom("crash", "restart", "cut"),
     atMs: fc.nat(900),
@@ -114,7 +114,7 @@ test("under faults, no target runs twice, none is ok without success, and none r
   expect([...seen].sort()).toEqual(["failed", "ok", "skipped", "unknown", "unreachable"]);
 });
 
-test("a member refuses a run whose ID it has seen", async () => {
+test("a member refuses a run whose ID it has already seen", async () => {
   const { run, started } = setUp(1);
   await run({});
   expect((await run({})).map(({ status }) => status)).toEqual(Array(6).fill("refused"));

@@ -16,8 +16,8 @@ function failing(steps: readonly Step[], more: Partial<Scenario> = {}) {
   return runScenario({ ...more, steps: [...steps] }, { seed: 1 }).violations[0]?.problem;
 }
 
-describe("a scenario", () => {
-  test("goes the same way each time, and another way with another seed", () => {
+describe("scenarios", () => {
+  test("a scenario gives the same result for the same seed, and a different trace for another seed", () => {
     const hashes = new Set<string>();
     for (const seed of [1, 6, 10]) {
       const [first, second] = [0, 1].map(() => runScenario(drawScenario(seed, { ticks: 100 }), { seed }));
@@ -38,11 +38,11 @@ describe("a scenario", () => {
     [{ network: { loss: "much" }, steps: [] }, "network.loss: "],
     [{}, "steps: "],
     [7, "the scenario: "],
-  ])("that makes no sense is refused with its place: %j", (given, place) => {
+  ])("the invalid scenario %j is rejected with the path of the wrong field", (given, place) => {
     expect(() => runScenario(given as Scenario)).toThrow(place);
   });
 
-  test("tells what was expected and did not come", () => {
+  test("a scenario reports the actual and the expected status when an expect step fails", () => {
     const start: Step[] = [
       { kind: "addNodes", count: 4 },
       { kind: "wait", ms: 5_000 },
@@ -57,7 +57,7 @@ describe("a scenario", () => {
     );
   });
 
-  test("does to a cluster what its steps say", () => {
+  test("the partition, leave, restart and pause steps of a scenario have their expected effects", () => {
     expect(
       failing(
         [
@@ -94,7 +94,7 @@ describe("nodes that share hosts", () => {
     { kind: "wait", ms: 10_000 },
   ];
 
-  test("have ports of their own, and links between the hosts", () => {
+  test("simulated nodes on a shared host get separate ports, and stay alive in a partition of two hosts", () => {
     const run = new ScenarioRun({
       hosts: 3,
       steps: [...start, { kind: "partition", groups: [["n1"], ["n2"]] }, { kind: "wait", ms: 60_000 }],
@@ -112,7 +112,7 @@ describe("nodes that share hosts", () => {
     expect(serf.memberlist.localMember.port).toBe(7947);
   });
 
-  test("lose power together, and crash alone", () => {
+  test("simulated nodes on a shared host lose power together, but crash individually", () => {
     const failed = (power: boolean, status: "alive" | "failed") =>
       failing(
         [
@@ -129,7 +129,7 @@ describe("nodes that share hosts", () => {
     expect(failed(true, "alive")).toBeUndefined();
   });
 
-  test("on one host find each other again at other ports, under names in dispute, and after all was cut off", () => {
+  test("simulated nodes on one host recover from a port change, a name conflict and a partition", () => {
     for (const seed of [1, 2]) {
       const { violations } = runScenario(
         {
@@ -156,7 +156,7 @@ describe("nodes that share hosts", () => {
 });
 
 describe("shrinking", () => {
-  test("leaves what is needed to fail, and no more", () => {
+  test("shrinking reduces a scenario to the minimum that still fails", () => {
     const scenario: Scenario = {
       encrypted: true,
       network: { latency: 5 },
@@ -178,8 +178,8 @@ describe("shrinking", () => {
   });
 });
 
-describe("what the simulator once found stays mended:", () => {
-  test.each(readdirSync(regressions))("%s", (file) => {
+describe("regression scenarios", () => {
+  test.each(readdirSync(regressions))("the regression scenario %s causes no violation", (file) => {
     const scenario = JSON.parse(readFileSync(join(regressions, file), "utf8")) as Scenario;
     expect(runScenario(scenario).violations).toEqual([]);
   });

@@ -9,7 +9,7 @@ function roundTripMs(of: SimulatedNode, one: string, other: string): number | un
 }
 
 describe("network coordinates", () => {
-  test("tell each node the round trip time between any two", () => {
+  test("network coordinates let each node estimate the round-trip time between any two members", () => {
     // Of a dozen seeds, four need more than these ten minutes: five nodes that start at one point part slowly, as the reference's do.
     const cluster = new SerfCluster(3, 20);
     const nodes = cluster.startJoined(5);
@@ -21,7 +21,7 @@ describe("network coordinates", () => {
     expect(nodes[0]!.serf.stats()["coordinate_resets"]).toBe("0");
   });
 
-  test("of a member that was forgotten are forgotten", () => {
+  test("the coordinate of a pruned member is deleted", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2);
     cluster.expectSoon(() => a!.serf.coordinate(b!.name) !== undefined, "a probe");
@@ -33,7 +33,7 @@ describe("network coordinates", () => {
     expect(a!.serf.coordinate(b!.name)).toBeUndefined();
   });
 
-  test("are neither sent nor kept by a node where they are off", () => {
+  test("a node with coordinates disabled neither sends nor stores them", () => {
     const cluster = new SerfCluster(1);
     const a = cluster.start("a");
     const off = cluster.start("off", { disableCoordinates: true });

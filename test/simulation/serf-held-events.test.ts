@@ -41,7 +41,7 @@ function clusterWithHistory() {
   return { cluster, seed: seed!, members };
 }
 
-test("a searching node reports its events at once, warns, and sends them once and in order when it joins", () => {
+test("a node that has not joined delivers its events locally, warns, and sends them in order on joining", () => {
   const { cluster, seed, members } = clusterWithHistory();
   const node = cluster.start("node", { snapshotPath });
   cluster.network.partition([node.host], [seed.host]);
@@ -64,21 +64,24 @@ test.each([
   ["is its own seed and has stopped waiting", true, 20_000, "a member"],
   ["has no seed", false, 0, "a member"],
   ["has no seed", false, 20_000, "the seed"],
-])("the event of a restarted seed that %s reaches all once (%s, %i ms, %s joins)", (_, isOwnSeed, afterMs, joiner) => {
-  const { cluster, seed, members } = clusterWithHistory();
-  cluster.settle((done) => seed.serf.leave(done));
-  const again = restart(cluster, seed);
-  if (isOwnSeed) keep(again, again.host.address);
-  cluster.network.run(afterMs);
-  expect(send(cluster, again, "v4")).toBe("sent");
-  cluster.network.run(10_000);
-  if (joiner === "the seed") cluster.join(again, members[0]!, false);
-  else cluster.join(members[0]!, again, false);
-  cluster.network.run(300_000);
-  expect([again, ...members].map(userEvents)).toEqual([["v4"], ["v4"], ["v4"]]);
-});
+])(
+  "the event of a restarted seed that %s reaches all members once (%s, %i ms, %s joins)",
+  (_, isOwnSeed, afterMs, joiner) => {
+    const { cluster, seed, members } = clusterWithHistory();
+    cluster.settle((done) => seed.serf.leave(done));
+    const again = restart(cluster, seed);
+    if (isOwnSeed) keep(again, again.host.address);
+    cluster.network.run(afterMs);
+    expect(send(cluster, again, "v4")).toBe("sent");
+    cluster.network.run(10_000);
+    if (joiner === "the seed") cluster.join(again, members[0]!, false);
+    else cluster.join(members[0]!, again, false);
+    cluster.network.run(300_000);
+    expect([again, ...members].map(userEvents)).toEqual([["v4"], ["v4"], ["v4"]]);
+  },
+);
 
-test("the event of a seed whose restart went unnoticed does not leave with its acks under the old time", () => {
+test("an event from a seed whose restart went unnoticed reaches every member once", () => {
   const { cluster, seed, members } = clusterWithHistory();
   const again = restart(cluster, seed);
   send(cluster, again, "v4");
@@ -100,7 +103,7 @@ test("the events of a cluster's first node reach later members only with replay"
   expect(warnings(first)).toEqual([]);
 });
 
-test("a node that shuts down right after its join, while another seed is silent, still sends its events", () => {
+test("a node that shuts down right after its join still sends its events, even if one seed is silent", () => {
   const cluster = new SerfCluster(1);
   const [seed, node] = [cluster.start("seed"), cluster.start("node")];
   node.serf.join([seed.host.address, nobody], false, () => undefined);
@@ -111,7 +114,7 @@ test("a node that shuts down right after its join, while another seed is silent,
   expect(userEvents(seed)).toEqual(["done"]);
 });
 
-test("a full queue refuses an event, and the log names those that are dropped for their age or at a shutdown", () => {
+test("a full queue of held events refuses more, and the log names those dropped by age or at shutdown", () => {
   const cluster = new SerfCluster(1);
   const node = cluster.start("node", { eventsWaitingMax: 2 });
   keep(node, nobody);

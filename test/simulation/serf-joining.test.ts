@@ -56,20 +56,23 @@ function speakProtocol2({ serf: { memberlist } }: SimulatedNode): void {
 const userEvents = (node: SimulatedNode) => told(node).filter((line) => line.startsWith("user "));
 const stateOf = ({ serf }: SimulatedNode) => serf.joining.status.state;
 
-test.each([500, 1_000, 2_500, 4_000])("a node joins within 2 s after a seed that starts %i ms late", (lateMs) => {
-  const cluster = new SerfCluster(1);
-  const node = cluster.start("node");
-  const states = new Set([stateOf(node)]);
-  node.serf.joining.watch(() => states.add(stateOf(node)));
-  keep(node, [closedPort(cluster, "10.0.1.1")]);
-  cluster.network.run(lateMs);
-  expect(node.serf.joining.status.lastFailure).toMatch(/^10\.0\.1\.1: .*refused/);
-  cluster.start("seed", {}, "10.0.1.1");
-  cluster.network.run(2_000);
-  expect([...states]).toEqual(["standalone", "joining", "searching", "joined"]);
-});
+test.each([500, 1_000, 2_500, 4_000])(
+  "a node joins within 2 s of the start of a seed that starts %i ms late",
+  (lateMs) => {
+    const cluster = new SerfCluster(1);
+    const node = cluster.start("node");
+    const states = new Set([stateOf(node)]);
+    node.serf.joining.watch(() => states.add(stateOf(node)));
+    keep(node, [closedPort(cluster, "10.0.1.1")]);
+    cluster.network.run(lateMs);
+    expect(node.serf.joining.status.lastFailure).toMatch(/^10\.0\.1\.1: .*refused/);
+    cluster.start("seed", {}, "10.0.1.1");
+    cluster.network.run(2_000);
+    expect([...states]).toEqual(["standalone", "joining", "searching", "joined"]);
+  },
+);
 
-test("seeds whose machines are off delay the next one by half a second each", () => {
+test("each powered-off seed delays the attempt on the next seed by about half a second", () => {
   const cluster = new SerfCluster(1);
   const [seed, node] = [cluster.start("seed"), cluster.start("node")];
   keep(node, [nobody, "10.0.9.8", seed.host.address]);
@@ -77,7 +80,7 @@ test("seeds whose machines are off delay the next one by half a second each", ()
   expect(cluster.network.nowMs).toBeLessThan(2_100);
 });
 
-test("the waits grow to the interval, and a node gives up only after retriesMax whole intervals", () => {
+test("join retries back off up to the interval, and a node gives up only after retriesMax full intervals", () => {
   const cluster = new SerfCluster(1);
   const node = cluster.start("node");
   const waits: number[] = [];
@@ -90,7 +93,7 @@ test("the waits grow to the interval, and a node gives up only after retriesMax 
   expect(Math.max(...waits)).toBe(30_000);
 });
 
-test("a new plan is tried at once if it has a new address, or differs from one without an answer", () => {
+test("new seed settings are tried at once if they add an address, or change while no seed has answered", () => {
   const cluster = new SerfCluster(1);
   const [seed, node] = [cluster.start("seed").host.address, cluster.start("node")];
   const isTried = (addresses: string[], intervalMs = 30_000) => {
@@ -106,7 +109,7 @@ test("a new plan is tried at once if it has a new address, or differs from one w
   expect([isTried([seed]), isTried([seed], 1), isTried([seed, nobody])]).toEqual([true, false, true]);
 });
 
-test("a seed with a wrong key is searching, and logs the reason once", () => {
+test("a seed with the wrong key stays in the searching state, and logs the reason once", () => {
   const cluster = new SerfCluster(1);
   const [a, b] = [1, 2].map((key) =>
     cluster.start(`n${key}`, { memberlist: { keys: [new Uint8Array(16).fill(key)] } }),
@@ -133,7 +136,7 @@ test("an event and a query during the first join reach every member", () => {
   expect(userEvents(b)).toEqual(["user hello"]);
 });
 
-test("while no seed answers, a forced leave succeeds and a query is never complete", () => {
+test("while no seed answers, a force-leave succeeds and a query ends by timeout", () => {
   const cluster = new SerfCluster(1);
   const node = cluster.start("node");
   keep(node, [nobody]);
@@ -141,7 +144,7 @@ test("while no seed answers, a forced leave succeeds and a query is never comple
   expect(ping(cluster, node)).toEqual(["node", "timeout"]);
 });
 
-test("a node that has rejoined by its snapshot does not give up on its seeds", () => {
+test("a node that has rejoined from its snapshot does not give up on its seeds", () => {
   const cluster = new SerfCluster(1);
   const [, b] = cluster.startJoined(2, { snapshotPath: "/snapshot" });
   cluster.network.run(1_000);
@@ -158,7 +161,7 @@ test("a node that has rejoined by its snapshot does not give up on its seeds", (
   expect([hasGivenUp, countOf(seed, "alive")]).toEqual([false, 3]);
 });
 
-test("a node whose former members are down is searching, can send, and finds one soon after its return", () => {
+test("a node whose former members are down accepts events, and rejoins within 2 s when one returns", () => {
   const cluster = new SerfCluster(1);
   const [a, b] = cluster.startJoined(2, { snapshotPath: "/snapshot" });
   cluster.network.run(1_000);
@@ -169,7 +172,7 @@ test("a node whose former members are down is searching, can send, and finds one
   cluster.expectSoon(() => stateOf(again) === "joined", "it joins", 2_000);
 });
 
-test("a shutdown ends the messages that wait for the join", () => {
+test("a shutdown ends the events, queries and requests that are waiting for the join", () => {
   const node = new SerfCluster(1).start("node");
   const ends: unknown[] = [];
   keep(node, [nobody]);
@@ -182,7 +185,7 @@ test("a shutdown ends the messages that wait for the join", () => {
 });
 
 test.each(["web", "prod/web-1", "/a/", "srv:_a._tcp.b", "a b:1"])(
-  "a join by the name %s merges only with that node",
+  "a join that names the node %s merges only with that node",
   (name) => {
     const cluster = new SerfCluster(1);
     const [target, other, node] = [cluster.start(name), cluster.start("other"), cluster.start("node")];
@@ -206,19 +209,22 @@ test("a member that joins again gets the event that it missed", () => {
   expect(userEvents(b)).toEqual(["user missed"]);
 });
 
-test.each([2, 60_000])("a node without seeds that restarts %i ms after an event reports only later ones", (afterMs) => {
-  const cluster = new SerfCluster(1);
-  const [a, b] = cluster.startJoined(3);
-  send(cluster, b!, "reboot");
-  cluster.network.run(afterMs);
-  const again = restart(cluster, a!);
-  cluster.network.run(100);
-  send(cluster, b!, "later");
-  cluster.network.run(300_000);
-  expect(userEvents(again)).toEqual(["user later"]);
-});
+test.each([2, 60_000])(
+  "a node without seeds that restarts %i ms after an event delivers only later events",
+  (afterMs) => {
+    const cluster = new SerfCluster(1);
+    const [a, b] = cluster.startJoined(3);
+    send(cluster, b!, "reboot");
+    cluster.network.run(afterMs);
+    const again = restart(cluster, a!);
+    cluster.network.run(100);
+    send(cluster, b!, "later");
+    cluster.network.run(300_000);
+    expect(userEvents(again)).toEqual(["user later"]);
+  },
+);
 
-test("a restarted node whose first join fails reports an event that was sent to it meanwhile", () => {
+test("a restarted node whose first join fails still delivers an event sent to it in the meantime", () => {
   const cluster = new SerfCluster(1);
   const [a, b] = cluster.startJoined(2);
   const again = restart(cluster, b!);
@@ -230,7 +236,7 @@ test("a restarted node whose first join fails reports an event that was sent to 
   expect(userEvents(again)).toEqual(["user deploy"]);
 });
 
-test("among members that send no ages, a restarted node reports new gossip, and no repeat", () => {
+test("among members that send no event ages, a restarted node delivers new events but no old ones", () => {
   const cluster = new SerfCluster(1);
   const [a, b] = cluster.startJoined(2, {
     memberlist: { dissemination: "timer", probeIntervalMs: 600_000, pushPullIntervalMs: 600_000 },
@@ -249,7 +255,7 @@ test("among members that send no ages, a restarted node reports new gossip, and 
   expect(userEvents(again)).toEqual(["user new"]);
 });
 
-test.each([3, 700])("a member that joins another cluster reports none of its %i old events", (count) => {
+test.each([3, 700])("a member that joins another cluster delivers none of that cluster's %i old events", (count) => {
   const cluster = new SerfCluster(1);
   const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => cluster.start(name));
   cluster.join(b!, a!, false);
@@ -262,7 +268,7 @@ test.each([3, 700])("a member that joins another cluster reports none of its %i 
   expect(userEvents(a!)).toEqual(["user new"]);
 });
 
-test("a reconnect reaches a member that answers no ping over a stream", () => {
+test("a join by node name reaches a protocol 2 member that does not answer TCP pings", () => {
   const cluster = new SerfCluster(1);
   const [old, node] = [cluster.start("old"), cluster.start("node")];
   speakProtocol2(old);
@@ -285,7 +291,7 @@ test("events and queries do not go to the address of a failed member", () => {
   expect([b!, first, heir].map(messagesOf)).toEqual([["user deploy", "query load"], [], []]);
 });
 
-test("two restarted seeds that meet before the cluster finds them report no old event", () => {
+test("two restarted seeds that join each other before the cluster finds them deliver no old event", () => {
   const cluster = new SerfCluster(1);
   const [a, b, c] = cluster.startJoined(3);
   send(cluster, c!, "reboot");
@@ -336,7 +342,7 @@ test.each([0, 100, 700, 12_000])(
   },
 );
 
-test("an event is kept while the node discovers its members, and a node that finds none works alone", () => {
+test("a node holds its events during discovery, and runs standalone if it finds no member", () => {
   const cluster = new SerfCluster(1);
   const [seed, node, lone] = [cluster.start("seed"), cluster.start("node"), cluster.start("lone")];
   for (const { serf } of [node, lone]) serf.joining.awaitDiscovery();

@@ -30,8 +30,8 @@ function rotate(cluster: SerfCluster, node: SimulatedNode): (string | undefined)
   return steps.map(([operation, key]) => request(cluster, node, operation, key).problem);
 }
 
-describe("the keys of a cluster", () => {
-  test("are rotated on every node without a failure, and listed", () => {
+describe("cluster keys", () => {
+  test("a key rotation succeeds on every node, and the key list then shows only the new key", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(5, encrypted());
     expect(rotate(cluster, nodes[2]!)).toEqual([undefined, undefined, undefined]);
@@ -50,7 +50,7 @@ describe("the keys of a cluster", () => {
     for (const node of nodes) expect(countOf(node, "alive")).toBe(5);
   });
 
-  test.each([1, 2, 3])("are rotated on every node, though a tenth of all packets is lost (%i)", (seed) => {
+  test.each([1, 2, 3])("a key rotation succeeds on every node despite 10 % packet loss (seed %i)", (seed) => {
     const cluster = new SerfCluster(seed);
     const nodes = cluster.startJoined(12, encrypted());
     cluster.network.setConditions({ loss: 0.1 });
@@ -58,7 +58,7 @@ describe("the keys of a cluster", () => {
     for (const node of nodes) expect(keysOf(node)).toEqual([new64]);
   });
 
-  test("are changed in the order of asking", () => {
+  test("key requests run in the order in which they were made", () => {
     const cluster = new SerfCluster(2);
     const [a, b] = cluster.startJoined(3, encrypted());
     const problems: (string | undefined)[] = [];
@@ -69,7 +69,7 @@ describe("the keys of a cluster", () => {
     expect(keysOf(b!)).toEqual([new64, old64]);
   });
 
-  test("are reported node by node where a change fails", () => {
+  test("a failed key change reports the error of each node", () => {
     const cluster = new SerfCluster(3);
     const [a, b] = cluster.startJoined(3, encrypted());
     b!.serf.memberlist.keyring!.add(newKey);
@@ -85,7 +85,7 @@ describe("the keys of a cluster", () => {
     expect(request(cluster, a!, "install", "YWJj").messages.get("node-3")).toBe("key size must be 16, 24 or 32 bytes");
   });
 
-  test("come into use once those that lack them know them, and not while somebody does not say", () => {
+  test("a key becomes primary only when every member has it and responds", () => {
     const cluster = new SerfCluster(3);
     const [a, b, c] = cluster.startJoined(3, encrypted());
     for (const node of [a!, b!]) node.serf.memberlist.keyring!.add(newKey);
@@ -101,7 +101,7 @@ describe("the keys of a cluster", () => {
     for (const node of [a!, b!, c!]) expect(keysOf(node)).toEqual([new64, old64]);
   });
 
-  test("are not there without encryption, as every node says", () => {
+  test("without encryption, key requests fail on every node with the reason", () => {
     const cluster = new SerfCluster(4);
     const [a] = cluster.startJoined(2);
     const listed = request(cluster, a!, "list");
@@ -111,14 +111,14 @@ describe("the keys of a cluster", () => {
     expect(changed.messages.get("node-2")).toBe("No keyring to modify (encryption not enabled)");
   });
 
-  test("are not asked for with something that is no base64", () => {
+  test("a key that is not valid base64 is rejected before any node is asked", () => {
     const cluster = new SerfCluster(5);
     const a = cluster.start("a", encrypted());
     const report = request(cluster, a, "install", "no key");
     expect(report).toMatchObject({ nodeCount: 0, problem: "illegal base64 data at input byte 2" });
   });
 
-  test("name who did not answer, and warn of those that are down", () => {
+  test("a key request names the members that did not respond, and warns about failed members", () => {
     const cluster = new SerfCluster(6);
     const [a, b, c, d] = cluster.startJoined(4, encrypted());
     cluster.network.crash(d!.host);
@@ -133,7 +133,7 @@ describe("the keys of a cluster", () => {
     expect(Object.fromEntries(report.messages)).toEqual({ "node-3": "no response" });
   });
 
-  test("are kept by whoever wants to, the primary one first; the asker is told where that failed", () => {
+  test("a key change listener gets the keys with the primary first, and its error reaches the requester", () => {
     const cluster = new SerfCluster(7);
     const [a, b] = cluster.startJoined(2, encrypted());
     const kept: string[][] = [];
@@ -152,7 +152,7 @@ describe("the keys of a cluster", () => {
     expect(report.messages.get("node-2")).toBe("Failed to write keyring file: disk full");
   });
 
-  test("that do not all fit an answer are listed from the first, with a word that there are more", () => {
+  test("a key list that is too long for one response is truncated, with a message that gives the count", () => {
     const cluster = new SerfCluster(8);
     const keys = Array.from({ length: 60 }, (_, index) => new Uint8Array(32).fill(index));
     const [a] = cluster.startJoined(2, encrypted(keys));
@@ -164,7 +164,7 @@ describe("the keys of a cluster", () => {
     expect(report.problem).toBeUndefined();
   });
 
-  test("are asked for no more when the node shuts down", () => {
+  test("a shutdown ends pending key requests and refuses new ones", () => {
     const cluster = new SerfCluster(9);
     const [a, b] = cluster.startJoined(2, encrypted());
     cluster.network.crash(b!.host);
@@ -177,7 +177,7 @@ describe("the keys of a cluster", () => {
   });
 });
 
-test("an answer about keys has the reference's bytes", () => {
+test("a key response is encoded with the same bytes as in HashiCorp Serf", () => {
   const answer = encodeKeyResponse({ succeeded: true, message: "", keys: undefined, primaryKey: "" });
   const text = Buffer.from(answer).toString("latin1");
   expect(text).toBe("\u0008\u0084\u00a4Keys\u00c0\u00a7Message\u00a0\u00aaPrimaryKey\u00a0\u00a6Result\u00c3");

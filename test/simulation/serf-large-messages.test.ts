@@ -51,9 +51,9 @@ function payloadFilling(node: SimulatedNode): number {
   return node.serf.memberlist.broadcastBytesMax - frame;
 }
 
-describe("a user event", () => {
+describe("large user events", () => {
   describe.each(envelopes)("%s", (_title, options) => {
-    test("as long as a packet can take goes by gossip, in packets within the limit", () => {
+    test("a user event that just fits in a packet is gossiped, in packets within the size limit", () => {
       const cluster = new SerfCluster(1);
       // Without other news and push/pulls, which would take room or deliver by themselves.
       const nodes = cluster.startJoined(4, { ...large, ...withoutPushPull(options) });
@@ -70,7 +70,7 @@ describe("a user event", () => {
       expect(longestPacket()).toBeGreaterThan(1400 - 8);
     });
 
-    test("one byte longer goes over a stream to each other member, and to nobody twice", () => {
+    test("a user event one byte too large for a packet goes to each other member once over TCP", () => {
       const cluster = new SerfCluster(1);
       const nodes = cluster.startJoined(4, { ...large, ...withoutPushPull(options) });
       cluster.network.run(10_000);
@@ -90,7 +90,7 @@ describe("a user event", () => {
     });
   });
 
-  test("that a member misses comes to it by push/pull, and the miss is told once a minute", () => {
+  test("large events that a member misses arrive by push/pull, and the failed delivery is logged once", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, large);
     cluster.network.partition([a!.host], [b!.host]);
@@ -105,14 +105,14 @@ describe("a user event", () => {
     expect(lines[0]!.message).toMatch(/^serf: a message of 50\d\d bytes, too large for gossip, did not reach node-2: /);
   });
 
-  test("of the largest size reaches all of fifty", () => {
+  test("a user event of 9,000 bytes reaches all 50 nodes within 2 s", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(50, large);
     nodes[7]!.serf.userEvent("e", noise(9000), false);
     cluster.expectSoon(() => nodes.every((node) => eventsOf(node, "user").length === 1), "everybody has it", 2000);
   });
 
-  test("waits while 64 large messages are under way, and a large query is refused", () => {
+  test("while 64 large messages are in flight, large events wait and a large query is refused", () => {
     // So slow that none of the 64 has arrived when the next event has its turn.
     const cluster = new SerfCluster(1, 5);
     const nodes = cluster.startJoined(4, withoutPushPull(large));
@@ -127,7 +127,7 @@ describe("a user event", () => {
     expect(errors).toEqual(Array(200).fill(undefined));
   });
 
-  test("reaches a member at once while another member does not answer", () => {
+  test("a large event reaches a member at once while another member does not answer", () => {
     const cluster = new SerfCluster(1);
     const [a, b, hung] = cluster.startJoined(3, large);
     cluster.network.partition([a!.host, b!.host], [hung!.host]);
@@ -137,7 +137,7 @@ describe("a user event", () => {
     }
   });
 
-  test("does nothing more once the node is shut down", () => {
+  test("a node opens no more streams for large events after its shutdown", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(20, large);
     for (let count = 0; count < 10; count++) a!.serf.userEvent("e", noise(5000), false);
@@ -148,39 +148,42 @@ describe("a user event", () => {
   });
 });
 
-describe("a query", () => {
-  test.each(envelopes)("too large for a packet is asked and answered over streams, %s", (_title, options) => {
-    const cluster = new SerfCluster(1);
-    const nodes = cluster.startJoined(4, { ...large, ...withoutPushPull(options) });
-    const longestPacket = watchPackets(nodes);
-    const answers = new Map<string, number>();
-    const ended: string[] = [];
-    nodes[0]!.serf.query(
-      "q",
-      noise(20_000),
-      { requestAck: true, relayFactor: 2 },
-      { responded: (from, answer) => answers.set(from, answer.length), ended: (why) => void ended.push(why) },
-    );
-    cluster.expectSoon(() => nodes.every((node) => eventsOf(node, "query").length === 1), "everybody has it", 1000);
-    for (const node of nodes) {
-      const [query] = eventsOf(node, "query");
-      if (query?.kind === "query") query.respond(noise(30_000));
-    }
-    cluster.expectSoon(() => ended.length > 0, "it ends");
-    expect(ended).toEqual(["complete"]);
-    expect([...answers]).toHaveLength(4);
-    expect(new Set(answers.values())).toEqual(new Set([30_000]));
-    expect(longestPacket()).toBeLessThanOrEqual(1400);
-  });
+describe("large queries", () => {
+  test.each(envelopes)(
+    "a query and its responses travel over TCP if they are too large for a packet (%s)",
+    (_title, options) => {
+      const cluster = new SerfCluster(1);
+      const nodes = cluster.startJoined(4, { ...large, ...withoutPushPull(options) });
+      const longestPacket = watchPackets(nodes);
+      const answers = new Map<string, number>();
+      const ended: string[] = [];
+      nodes[0]!.serf.query(
+        "q",
+        noise(20_000),
+        { requestAck: true, relayFactor: 2 },
+        { responded: (from, answer) => answers.set(from, answer.length), ended: (why) => void ended.push(why) },
+      );
+      cluster.expectSoon(() => nodes.every((node) => eventsOf(node, "query").length === 1), "everybody has it", 1000);
+      for (const node of nodes) {
+        const [query] = eventsOf(node, "query");
+        if (query?.kind === "query") query.respond(noise(30_000));
+      }
+      cluster.expectSoon(() => ended.length > 0, "it ends");
+      expect(ended).toEqual(["complete"]);
+      expect([...answers]).toHaveLength(4);
+      expect(new Set(answers.values())).toEqual(new Set([30_000]));
+      expect(longestPacket()).toBeLessThanOrEqual(1400);
+    },
+  );
 
-  test("too large for the limit is refused with the limit named", () => {
+  test("a query above the size limit is refused with an error that names the limit", () => {
     const cluster = new SerfCluster(1);
     const node = cluster.start("a", { queryBytesMax: 2000 });
     const ask = (): unknown => node.serf.query("q", noise(2000), {}, {});
     expect(ask).toThrow(new SerfError("QUERY_TOO_LARGE", "query exceeds limit of 2000 bytes"));
   });
 
-  test("whose large answer cannot be delivered is a warning where it was given", () => {
+  test("a node logs a warning if it cannot deliver a large query response", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, large);
     a!.serf.query("q", noPayload, {}, {});

@@ -5,8 +5,8 @@ import { serfVersions } from "../support/members.ts";
 import { countOf, SerfCluster, statusOf, told } from "../support/serf-cluster.ts";
 import { aliveMessage, Puppet } from "./puppet.ts";
 
-describe("a cluster of Serf nodes", () => {
-  test.each([2, 3, 5, 10])("of %i sees everybody join, once", (count) => {
+describe("cluster membership", () => {
+  test.each([2, 3, 5, 10])("in a cluster of %i, each node reports the join of every member exactly once", (count) => {
     const cluster = new SerfCluster(count);
     const nodes = cluster.startJoined(count);
     cluster.network.run(60_000);
@@ -16,7 +16,7 @@ describe("a cluster of Serf nodes", () => {
     }
   });
 
-  test("tells tags on joining and when they change", () => {
+  test("a node's tags reach another member at the join and when they change", () => {
     const cluster = new SerfCluster(1);
     const a = cluster.start("a", { tags: { role: "web" } });
     const b = cluster.start("b");
@@ -28,7 +28,7 @@ describe("a cluster of Serf nodes", () => {
     expect(told(b).at(-1)).toBe("member-update a");
   });
 
-  test("refuses tags beyond 512 bytes and keeps those it has", () => {
+  test("a node refuses tags above 512 bytes and keeps its current tags", () => {
     const a = new SerfCluster(1).start("a", { tags: { role: "web" } });
     expect(() => a.serf.setTags({ role: "x".repeat(512) }, () => undefined)).toThrow(
       expect.objectContaining({
@@ -39,7 +39,7 @@ describe("a cluster of Serf nodes", () => {
     expect(a.serf.localMember.tags).toEqual({ role: "web" });
   });
 
-  test("with a node of protocol 2 shares the role alone", () => {
+  test("a node with protocol 2 shares only its role tag", () => {
     const cluster = new SerfCluster(1);
     const old = cluster.start("old", { protocolVersion: 2, tags: { role: "web", dc: "east" } });
     const young = cluster.start("young", { tags: { role: "db", dc: "west" } });
@@ -56,7 +56,7 @@ describe("a cluster of Serf nodes", () => {
     });
   });
 
-  test("sees a graceful leave as left, at every node", () => {
+  test("every member sees a graceful leave as left, not as failed", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     const startMs = cluster.network.nowMs;
@@ -72,7 +72,7 @@ describe("a cluster of Serf nodes", () => {
     }
   });
 
-  test("lets one that is alone leave without waiting for anybody", () => {
+  test("a node that is alone leaves without waiting for a broadcast", () => {
     const cluster = new SerfCluster(1);
     const a = cluster.start("a");
     const startMs = cluster.network.nowMs;
@@ -81,7 +81,7 @@ describe("a cluster of Serf nodes", () => {
     expect(told(a)).toEqual(["member-join a", "member-leave a"]);
   });
 
-  test("refuses to leave twice at once, to join after leaving, and to do anything once shut down", () => {
+  test("a node refuses a concurrent leave, a join after a leave, and an event or leave after a shutdown", () => {
     const cluster = new SerfCluster(1);
     const a = cluster.start("a");
     let second: Error | undefined;
@@ -106,7 +106,7 @@ describe("a cluster of Serf nodes", () => {
     expect(afterwards?.message).toBe("Leave called after Shutdown");
   });
 
-  test("is not rejoined by a join that was under way when the leave began", () => {
+  test("a join in progress does not bring back a node that has begun to leave", () => {
     const cluster = new SerfCluster(1, 50);
     const [a, b] = cluster.startJoined(2);
     const late = cluster.start("late");
@@ -121,7 +121,7 @@ describe("a cluster of Serf nodes", () => {
     for (const node of [a!, b!]) expect(statusOf(node, "late")).not.toBe("alive");
   });
 
-  test("is left, not failed, though a join ended after the leave began", () => {
+  test("a node is listed as left, not failed, even if a join completes after its leave began", () => {
     const cluster = new SerfCluster(1, 50);
     const [a, b, c] = cluster.startJoined(3);
     c!.serf.join([b!.host.address], true, () => undefined);
@@ -131,7 +131,7 @@ describe("a cluster of Serf nodes", () => {
     for (const node of [a!, b!]) expect(statusOf(node, "node-3")).toBe("left");
   });
 
-  test("leaves though nobody hears of it in time, and says so", () => {
+  test("a leave completes with warnings if its broadcasts time out", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2, { broadcastTimeoutMs: 100, memberlist: { dissemination: "timer" } });
     const startMs = cluster.network.nowMs;
@@ -142,7 +142,7 @@ describe("a cluster of Serf nodes", () => {
     expect(warnings[1]).toMatch(/^serf: timeout waiting for leave broadcast: /);
   });
 
-  test("fails the joins that a shutdown leaves waiting", () => {
+  test("a shutdown fails the joins that are still pending", () => {
     const cluster = new SerfCluster(1);
     const a = cluster.start("a");
     const results: number[] = [];
@@ -153,7 +153,7 @@ describe("a cluster of Serf nodes", () => {
     expect(results).toEqual([0, 1, 0, 1, 0, 1]);
   });
 
-  test("sees a crash as failed, and the restart as alive again", () => {
+  test("members see a crashed node as failed, and as alive again after its restart", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     cluster.network.crash(c!.host);
@@ -169,7 +169,7 @@ describe("a cluster of Serf nodes", () => {
     expect(b!.serf.members().find(({ name }) => name === "node-3")?.tags).toEqual({ life: "second" });
   });
 
-  test("takes back a member that left and rejoins", () => {
+  test("a member that has left can rejoin and stays alive", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     cluster.settle((done) => c!.serf.leave(done));
@@ -182,7 +182,7 @@ describe("a cluster of Serf nodes", () => {
     for (const node of [a!, b!, again]) expect(countOf(node, "alive")).toBe(3);
   });
 
-  test("tries to reach failed members again, and finds them when the partition heals", () => {
+  test("nodes keep reconnecting to failed members, and find them when a partition heals", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(4);
     const [left, right] = [nodes.slice(0, 2), nodes.slice(2)];
@@ -198,7 +198,7 @@ describe("a cluster of Serf nodes", () => {
     expect(log.some((line) => /^serf: attempting reconnect to node-\d 10\.0\.0\.\d:7946$/.test(line))).toBe(true);
   });
 
-  test("forgets failed members after their time", () => {
+  test("a failed member is reaped after the reconnect timeout", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { reconnectTimeoutMs: 60_000 });
     cluster.network.crash(b!.host);
@@ -209,7 +209,7 @@ describe("a cluster of Serf nodes", () => {
 });
 
 describe("force-leave", () => {
-  test("makes a failed member left, at every node", () => {
+  test("a force-leave marks a failed member as left on every node", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     cluster.network.crash(c!.host);
@@ -221,7 +221,7 @@ describe("force-leave", () => {
     expect(statusOf(b!, "node-3")).toBe("left");
   });
 
-  test("with prune forgets it, at every node", () => {
+  test("a force-leave with prune removes a failed member from every node", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     cluster.network.crash(c!.host);
@@ -234,7 +234,7 @@ describe("force-leave", () => {
     expect(told(b!).slice(-3)).toEqual(["member-failed node-3", "member-leave node-3", "member-reap node-3"]);
   });
 
-  test("of a member that is alive is refuted by it, prune or not", () => {
+  test("a live member refutes a force-leave with prune, and stays alive on every node", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(3);
     cluster.settle((done) => nodes[0]!.serf.forceLeave("node-3", true, done));
@@ -244,13 +244,13 @@ describe("force-leave", () => {
     expect(log).toContain("DEBUG serf: Refuting an older leave intent");
   });
 
-  test("of a name nobody knows is no error", () => {
+  test("a force-leave of an unknown name is not an error", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2);
     expect(cluster.settle((done) => a!.serf.forceLeave("nobody", false, done))).toBeUndefined();
   });
 
-  test("that nobody can hear of in time says so", () => {
+  test("a force-leave fails with TIMEOUT if it cannot be broadcast in time", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2, { broadcastTimeoutMs: 100, memberlist: { dissemination: "timer" } });
     expect(cluster.settle((done) => a!.serf.forceLeave("nobody", false, done))).toMatchObject({
@@ -260,17 +260,17 @@ describe("force-leave", () => {
   });
 });
 
-describe("a coordinate in an ack", () => {
+describe("coordinates in acks", () => {
   const good = { vec: [0, 0, 0, 0, 0, 0, 0, 0], error: 1.5, adjustment: 0, height: 0.000_01 };
   const acceptable = ackOf(good);
   test.each<[string, Uint8Array]>([
-    ["that is well", acceptable],
+    ["that is valid", acceptable],
     ["with NaN", ackOf({ ...good, vec: [Number.NaN, 0, 0, 0, 0, 0, 0, 0] })],
     ["with infinity", ackOf({ ...good, height: Number.POSITIVE_INFINITY })],
     ["of another dimension", ackOf({ ...good, vec: [1, 2, 3] })],
-    ["cut off", ackOf(good).subarray(0, 20)],
+    ["that is truncated", ackOf(good).subarray(0, 20)],
     ["of an unknown version", Uint8Array.of(2, 0x80)],
-  ])("%s does no harm", (_, payload) => {
+  ])("an ack with a coordinate %s leaves its sender alive and the local coordinate finite", (_, payload) => {
     const cluster = new SerfCluster(1);
     const node = cluster.start("node-1");
     const puppet = new Puppet(cluster.network, "10.0.1.1");
@@ -289,7 +289,7 @@ describe("a coordinate in an ack", () => {
 });
 
 describe("intents and states", () => {
-  test("a push/pull alone brings statuses to a node that missed them", () => {
+  test("a node that missed a force-leave in a partition learns of it after the partition heals", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     cluster.network.partition([c!.host], [a!.host, b!.host]);
@@ -301,7 +301,7 @@ describe("intents and states", () => {
     cluster.expectSoon(() => statusOf(c!, "node-2") === "left", "the leave arrives", 180_000);
   });
 
-  test("leave intents about one member do not go round for ever", () => {
+  test("repeated leave intents for one member do not circulate forever", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(5);
     cluster.network.crash(nodes[4]!.host);
@@ -322,7 +322,7 @@ describe("intents and states", () => {
     expect(countReceived()).toEqual(receivedBefore);
   });
 
-  test("stats can be asked for from within an event", () => {
+  test("an event listener can read the node's stats", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2);
     // Until the join intent has spread, it is in the queue.

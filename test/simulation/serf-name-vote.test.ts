@@ -23,8 +23,8 @@ function linesWith(node: SimulatedNode, text: string): string[] {
   );
 }
 
-describe("two nodes of one name", () => {
-  test("have the members vote, and the one that few know shuts down", () => {
+describe("name conflicts", () => {
+  test("a name conflict starts a vote, and the node in the minority shuts down", () => {
     const { cluster, nodes, twin, shutdowns } = withTwin();
     cluster.expectSoon(() => twin.serf.state === "shutdown", "the newcomer gives up", 20_000);
     cluster.network.run(30_000);
@@ -38,7 +38,7 @@ describe("two nodes of one name", () => {
     expect(nodes[0]!.serf.members().find(({ name }) => name === "node-3")?.address).toBe(nodes[2]!.host.address);
   });
 
-  test.each([1, 2, 3])("have every member vote, though a quarter of all packets is lost (%i)", (seed) => {
+  test.each([1, 2, 3])("every member votes on a name conflict despite 25 % packet loss (seed %i)", (seed) => {
     const { cluster, twin } = withTwin({}, seed);
     cluster.network.setConditions({ loss: 0.25 });
     cluster.expectSoon(() => twin.serf.state === "shutdown", "the newcomer gives up", 20_000);
@@ -47,14 +47,14 @@ describe("two nodes of one name", () => {
     ]);
   });
 
-  test("stay as they are where that is not wanted", () => {
+  test("a node with a conflicting name keeps running if conflict resolution is off", () => {
     const { cluster, twin } = withTwin({ resolveNameConflicts: false });
     cluster.network.run(60_000);
     expect(twin.serf.state).toBe("alive");
     expect(linesWith(twin, "name conflict resolution")).toEqual([]);
   });
 
-  test("do not disturb the one that the majority knows", () => {
+  test("the node that the majority knows keeps running during a name conflict", () => {
     const { cluster, nodes } = withTwin({ resolveNameConflicts: false });
     const holder = nodes[2]!;
     cluster.network.run(60_000);
@@ -63,7 +63,7 @@ describe("two nodes of one name", () => {
   });
 });
 
-describe("a clone that meets a lone node of its name", () => {
+describe("a name conflict with a lone node", () => {
   function meet(seed: number, laterMs: number, joiners: readonly ("original" | "clone")[]): string[] {
     const cluster = new SerfCluster(seed);
     const original = cluster.start("web");
@@ -77,18 +77,21 @@ describe("a clone that meets a lone node of its name", () => {
     return [original.serf.state, clone.serf.state];
   }
 
-  test.each([1, 2, 3, 4])("shuts down, and the original stays (seed %i)", (seed) => {
-    for (const laterMs of [500, 60_000]) expect(meet(seed, laterMs, ["clone"])).toEqual(["alive", "shutdown"]);
-    expect(meet(seed, 60_000, ["original", "clone"])).toEqual(["alive", "shutdown"]);
-  });
+  test.each([1, 2, 3, 4])(
+    "a clone that joins a lone node of the same name shuts down, and the older node stays (seed %i)",
+    (seed) => {
+      for (const laterMs of [500, 60_000]) expect(meet(seed, laterMs, ["clone"])).toEqual(["alive", "shutdown"]);
+      expect(meet(seed, 60_000, ["original", "clone"])).toEqual(["alive", "shutdown"]);
+    },
+  );
 
-  test("does not end an original that has begun the join", () => {
+  test("a lone node that joins a newer clone of itself keeps running, and so does the clone", () => {
     expect(meet(1, 60_000, ["original"])).toEqual(["alive", "alive"]);
   });
 });
 
-describe("the answer to a vote", () => {
-  test("is the member as the reference writes it, or nil", () => {
+describe("name conflict responses", () => {
+  test("a name conflict response encodes the member as HashiCorp Serf does, or nil if it is unknown", () => {
     const cluster = new SerfCluster(1);
     const node = cluster.start("a", { tags: { role: "web" } });
     // Written by go-msgpack from Serf's Member; nil is what is said of a name that is not known.

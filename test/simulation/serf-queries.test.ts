@@ -54,24 +54,27 @@ function queriesOf(node: SimulatedNode): QueryEvent[] {
   return node.events.filter((event) => event.kind === "query");
 }
 
-describe("a query", () => {
-  test.each([1, 2, 5, 12])("is told once at each of %i nodes, acked and answered, and ends when all have", (count) => {
-    const cluster = new SerfCluster(count);
-    const nodes = answering(cluster, count);
-    const asked = ask(cluster, nodes.at(-1)!, "load", { requestAck: true });
-    expect(asked.lines).toEqual([]);
-    cluster.network.run(30_000);
-    const names = nodes.map(({ name }) => name);
-    expect(asked.lines.slice(0, -1).toSorted()).toEqual(
-      [...names.map((name) => `ack ${name}`), ...names.map((name) => `${name}: ${name}`)].toSorted(),
-    );
-    expect(asked.lines.at(-1)).toBe("ended complete");
-    expect(asked.endedAfterMs).toBeLessThan(asked.timeoutMs);
-    for (const node of nodes)
-      expect(queriesOf(node)).toMatchObject([{ name: "load", lamportTime: 1, sourceNode: nodes.at(-1)!.name }]);
-  });
+describe("queries", () => {
+  test.each([1, 2, 5, 12])(
+    "a query is delivered once to each of %i nodes, and ends when all have acked and responded",
+    (count) => {
+      const cluster = new SerfCluster(count);
+      const nodes = answering(cluster, count);
+      const asked = ask(cluster, nodes.at(-1)!, "load", { requestAck: true });
+      expect(asked.lines).toEqual([]);
+      cluster.network.run(30_000);
+      const names = nodes.map(({ name }) => name);
+      expect(asked.lines.slice(0, -1).toSorted()).toEqual(
+        [...names.map((name) => `ack ${name}`), ...names.map((name) => `${name}: ${name}`)].toSorted(),
+      );
+      expect(asked.lines.at(-1)).toBe("ended complete");
+      expect(asked.endedAfterMs).toBeLessThan(asked.timeoutMs);
+      for (const node of nodes)
+        expect(queriesOf(node)).toMatchObject([{ name: "load", lamportTime: 1, sourceNode: nodes.at(-1)!.name }]);
+    },
+  );
 
-  test("ends when its time is up if somebody does not answer, by default after 3.2 s in a small cluster", () => {
+  test("a query times out after 3.2 s by default in a small cluster if a member does not respond", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3);
     answer(b!, () => "b");
@@ -83,7 +86,7 @@ describe("a query", () => {
     expect(queriesOf(c!)).toHaveLength(1);
   });
 
-  test("ends only with its time where that is asked for", () => {
+  test("a query runs until its timeout if endQueriesEarly is off", () => {
     const cluster = new SerfCluster(1);
     const nodes = answering(cluster, 3, { endQueriesEarly: false });
     const asked = ask(cluster, nodes[0]!, "load", { timeoutMs: 1500 });
@@ -92,7 +95,7 @@ describe("a query", () => {
     expect(asked.endedAfterMs).toBe(1500);
   });
 
-  test("is told only to those that the filters let through, and waits only for them", () => {
+  test("a filtered query is delivered only to matching members, and waits only for them", () => {
     const cluster = new SerfCluster(4);
     const first = cluster.start("a", { tags: { role: "web" } });
     const others = [
@@ -113,7 +116,7 @@ describe("a query", () => {
     expect(queriesOf(others[2]!)).toEqual([]);
   });
 
-  test("with an expression that is wrong is answered by nobody, and each node says why", () => {
+  test("a query with an invalid tag filter gets no response, and its receiver logs a warning", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = answering(cluster, 2);
     const asked = ask(cluster, a!, "load", { filterTags: { role: "(" }, requestAck: true });
@@ -123,7 +126,7 @@ describe("a query", () => {
     expect(said).toMatchObject([{ level: "WARN" }]);
   });
 
-  test("is answered by way of others, though all packets between asker and answerer are lost", () => {
+  test("a relayed query response arrives even if all direct packets from the responder are lost", () => {
     const cluster = new SerfCluster(3);
     const nodes = answering(cluster, 5);
     const [a, b] = nodes;
@@ -138,7 +141,7 @@ describe("a query", () => {
     expect(plain.lines.at(-1)).toBe("ended timeout");
   });
 
-  test("is answered once by each, and late answers to one that is over are not complained of", () => {
+  test("relayed copies of a query response count once, and late copies are not logged", () => {
     const cluster = new SerfCluster(3);
     const nodes = answering(cluster, 5);
     const asked = ask(cluster, nodes[0]!, "load", { relayFactor: 4 });
@@ -148,7 +151,7 @@ describe("a query", () => {
     expect(nodes[0]!.host.logger.lines.filter(({ message }) => message.includes("non-running"))).toEqual([]);
   });
 
-  test("tells nothing after it was stopped", () => {
+  test("a stopped query reports no more responses", () => {
     const cluster = new SerfCluster(3);
     const nodes = answering(cluster, 3);
     const asked = ask(cluster, nodes[0]!, "load");
@@ -158,7 +161,7 @@ describe("a query", () => {
     expect(asked.lines).toEqual(["ended stopped"]);
   });
 
-  test("ends when its node shuts down", () => {
+  test("a query ends when its node shuts down", () => {
     const cluster = new SerfCluster(3);
     const [a] = cluster.startJoined(2);
     const asked = ask(cluster, a!, "load");
@@ -167,7 +170,7 @@ describe("a query", () => {
     expect(() => ask(cluster, a!, "load")).toThrow(expect.objectContaining({ code: "NOT_RUNNING" }));
   });
 
-  test("for reachability ends with the acks, and is told to nobody", () => {
+  test("a _serf_ping query ends with the last ack, and is not delivered as an event", () => {
     const cluster = new SerfCluster(3);
     const nodes = cluster.startJoined(4);
     const asked = ask(cluster, nodes[0]!, "_serf_ping", { requestAck: true });
@@ -177,14 +180,14 @@ describe("a query", () => {
     expect(nodes.flatMap(queriesOf)).toEqual([]);
   });
 
-  test("of Serf's own that is not known is logged", () => {
+  test("an unknown internal query is logged", () => {
     const cluster = new SerfCluster(3);
     const [a] = cluster.startJoined(1);
     ask(cluster, a!, "_serf_dance");
     expect(a!.host.logger.lines.map(({ message }) => message)).toContain("serf: Unhandled internal query 'dance'");
   });
 
-  test("waits for nobody who left meanwhile", () => {
+  test("a query does not wait for a member that has left", () => {
     const cluster = new SerfCluster(3);
     const nodes = answering(cluster, 4);
     cluster.settle((done) => nodes[3]!.serf.leave(() => done(undefined)));
@@ -201,8 +204,8 @@ function repeatsOf(node: SimulatedNode): number {
   return node.host.metrics.counters.get("serf.query_repeats") ?? 0;
 }
 
-describe("where packets are lost, a query", () => {
-  test("is asked again, which brings the ack and the answer that were lost, and is told once", () => {
+describe("queries under packet loss", () => {
+  test("a query is resent to recover a lost ack and response, but is delivered only once", () => {
     const cluster = new SerfCluster(1);
     const nodes = answering(cluster, 5);
     const [a, b] = nodes;
@@ -217,7 +220,7 @@ describe("where packets are lost, a query", () => {
     expect(repeatsOf(a!)).toBe(1);
   });
 
-  test("reaches a member that gossip missed", () => {
+  test("a resent query reaches a member that gossip missed", () => {
     const cluster = new SerfCluster(1);
     const nodes = answering(cluster, 4);
     const [a, b, ...others] = nodes;
@@ -234,7 +237,7 @@ describe("where packets are lost, a query", () => {
     expect(queriesOf(b!)).toHaveLength(1);
   });
 
-  test("is acked and answered by all, whoever of fifty asks, at a loss of 5 %", () => {
+  test("all 50 nodes ack and answer 20 concurrent queries at 5 % packet loss", () => {
     const cluster = new SerfCluster(1);
     const nodes = answering(cluster, 50);
     cluster.network.setConditions({ loss: 0.05 });
@@ -251,7 +254,7 @@ describe("where packets are lost, a query", () => {
     for (const node of nodes) expect(queriesOf(node)).toHaveLength(20);
   });
 
-  test("too large for a packet is asked again as well", () => {
+  test("a query that is too large for a packet is also resent after a lost ack", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = answering(cluster, 4, { queryBytesMax: 9_000 });
     cluster.network.cut([b!.host], [a!.host]);
@@ -267,8 +270,8 @@ describe("where packets are lost, a query", () => {
   });
 });
 
-describe("a query is not asked again", () => {
-  test("once all have acked, though nobody answers", () => {
+describe("queries that are not resent", () => {
+  test("a query is not resent once all members have acked, even if none responds", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(5);
     const asked = ask(cluster, a!, "load", { requestAck: true });
@@ -277,7 +280,7 @@ describe("a query is not asked again", () => {
     expect(repeatsOf(a!)).toBe(0);
   });
 
-  test("for answers, where half of the members have none", () => {
+  test("a query is not resent for missing responses if half of the members do not respond", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(8);
     for (const node of nodes.slice(0, 4)) answer(node, () => "yes");
@@ -286,7 +289,7 @@ describe("a query is not asked again", () => {
     expect(repeatsOf(nodes[0]!)).toBe(0);
   });
 
-  test("after it was stopped", () => {
+  test("a stopped query is not resent", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = answering(cluster, 3);
     cluster.network.cut([b!.host], [a!.host]);
@@ -298,7 +301,7 @@ describe("a query is not asked again", () => {
   });
 });
 
-describe("what cannot be asked or answered", () => {
+describe("invalid queries and responses", () => {
   const codeOf = (attempt: () => unknown): string => {
     try {
       attempt();
@@ -308,7 +311,7 @@ describe("what cannot be asked or answered", () => {
     }
   };
 
-  test("is refused in the reference's words", () => {
+  test("an invalid or unsupported query is refused with the error message of HashiCorp Serf", () => {
     const cluster = new SerfCluster(1);
     const node = cluster.start("a");
     const query = (name: string, params: QueryParams = {}) => node.serf.query(name, noPayload, params, {});
@@ -320,7 +323,7 @@ describe("what cannot be asked or answered", () => {
     expect(codeOf(() => old.serf.query("x", noPayload, {}, {}))).toBe("NOT_SUPPORTED: Feature not supported");
   });
 
-  test("is too large an answer, a second one, and one too late", () => {
+  test("a query response is refused if it is too large, a duplicate, or past the deadline", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2);
     const asked = ask(cluster, a!, "load", { timeoutMs: 1000 });
@@ -338,7 +341,7 @@ describe("what cannot be asked or answered", () => {
     );
   });
 
-  test("is an answer that fits, but not with the head of a relay: it goes out alone", () => {
+  test("a query response that is too large only with the relay header throws, but is sent directly", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(3);
     const asked = ask(cluster, a!, "load", { relayFactor: 1 });
@@ -350,7 +353,7 @@ describe("what cannot be asked or answered", () => {
     expect(asked.lines).toHaveLength(1);
   });
 
-  test("is a query of which a stranger claims the answer", () => {
+  test("query responses with a wrong query ID are ignored, and logged once", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2);
     const asked = ask(cluster, a!, "load");
@@ -374,7 +377,7 @@ test("two nodes that each send 700 queries at once get all answers", () => {
   expect(asked.flatMap(({ lines }) => lines.filter((line) => line.endsWith("yes"))).length).toBe(4200);
 });
 
-test.each(["eager", "timer"] as const)("a query is answered without a gossip interval (%s)", (dissemination) => {
+test.each(["eager", "timer"] as const)("a query completes even if the gossip interval is 0 (%s)", (dissemination) => {
   const cluster = new SerfCluster(1);
   const nodes = cluster.startJoined(3, { memberlist: { gossipIntervalMs: 0, dissemination } });
   for (const node of nodes) answer(node, () => "yes");

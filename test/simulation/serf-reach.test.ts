@@ -31,7 +31,7 @@ function start(others: number, options = {}, seed = 1) {
 }
 
 test.each([1, 2, 12])(
-  "a member with a wrong address leaves the pools of %i others, and the logs name -advertise",
+  "a member with a wrong address is withdrawn from the pools of %i others, and logs name -advertise",
   (others) => {
     const { cluster, network, nodes, members, web, isOffered } = start(others, { memberlist: elsewhere });
     cluster.expectSoon(() => web.serf.reach.isUnreachable && isOffered(0)(), "web is withdrawn", 30_000);
@@ -45,40 +45,52 @@ test.each([1, 2, 12])(
   },
 );
 
-test.each(["UDP and TCP", "only TCP"])("a member behind a firewall comes back by itself when %s can pass", (what) => {
-  const { cluster, network, hosts, web, isOffered } = start(3);
-  network.run(20_000);
-  network.reject(hosts, [web.host]);
-  cluster.expectSoon(() => web.serf.reach.isUnreachable && isOffered(0)(), "web is withdrawn", 30_000);
-  network.run(60_000);
-  network.heal();
-  if (what === "only TCP") network.setLink(undefined, [web.host], { loss: 1 });
-  cluster.expectSoon(isOffered(1), "web is back", 15_000);
-  expect(web.serf.localMember.tags).toEqual(tags);
-});
+test.each(["UDP and TCP", "only TCP"])(
+  "a member behind a firewall offers its service again when %s can pass",
+  (what) => {
+    const { cluster, network, hosts, web, isOffered } = start(3);
+    network.run(20_000);
+    network.reject(hosts, [web.host]);
+    cluster.expectSoon(() => web.serf.reach.isUnreachable && isOffered(0)(), "web is withdrawn", 30_000);
+    network.run(60_000);
+    network.heal();
+    if (what === "only TCP") network.setLink(undefined, [web.host], { loss: 1 });
+    cluster.expectSoon(isOffered(1), "web is back", 15_000);
+    expect(web.serf.localMember.tags).toEqual(tags);
+  },
+);
 
-test.each([1, 2, 3])("without any UDP, a member that only one of four reaches keeps its service (seed %i)", (seed) => {
-  const { network, hosts, web, expectNoChange } = start(4, {}, seed);
-  network.setLink(undefined, undefined, { loss: 1 });
-  network.reject(hosts.slice(1), [web.host]);
-  expectNoChange(300_000);
-});
+test.each([1, 2, 3])(
+  "without UDP, a member that only one of four nodes can reach keeps offering its service (seed %i)",
+  (seed) => {
+    const { network, hosts, web, expectNoChange } = start(4, {}, seed);
+    network.setLink(undefined, undefined, { loss: 1 });
+    network.reject(hosts.slice(1), [web.host]);
+    expectNoChange(300_000);
+  },
+);
 
-test.each([1, 2, 3])("without any UDP, a member that one of two cannot reach keeps its service (seed %i)", (seed) => {
-  const { network, hosts, web, expectNoChange } = start(2, {}, seed);
-  network.setLink(undefined, undefined, { loss: 1 });
-  network.reject([hosts[0]!], [web.host]);
-  expectNoChange(300_000);
-});
+test.each([1, 2, 3])(
+  "without UDP, a member that one of two nodes cannot reach keeps offering its service (seed %i)",
+  (seed) => {
+    const { network, hosts, web, expectNoChange } = start(2, {}, seed);
+    network.setLink(undefined, undefined, { loss: 1 });
+    network.reject([hosts[0]!], [web.host]);
+    expectNoChange(300_000);
+  },
+);
 
-test.each([1_000, 3_000, 6_000])("without UDP, connections with a latency of %i ms withdraw no service", (latency) => {
-  const { network, expectNoChange } = start(3);
-  network.setLink(undefined, undefined, { loss: 1, latency });
-  expectNoChange(300_000);
-});
+test.each([1_000, 3_000, 6_000])(
+  "without UDP, a connection latency of %i ms does not withdraw a member's service",
+  (latency) => {
+    const { network, expectNoChange } = start(3);
+    network.setLink(undefined, undefined, { loss: 1, latency });
+    expectNoChange(300_000);
+  },
+);
 
 test.each([300, 3_000, 12_000].flatMap((connectionMs) => [0, 1].map((loss) => [connectionMs, loss])))(
-  "a cluster that needs %i ms for each connection withdraws no service (loss of UDP: %i)",
+  "a CPU cost of %i ms per connection does not withdraw a member's service (UDP loss: %i)",
   (connectionMs, loss) => {
     const { network, nodes, expectNoChange } = start(4);
     network.setLink(undefined, undefined, { loss });
@@ -89,7 +101,7 @@ test.each([300, 3_000, 12_000].flatMap((connectionMs) => [0, 1].map((loss) => [c
   },
 );
 
-test("a member keeps a service whose port is open, although its gossip port is not", () => {
+test("a member keeps offering a service whose port is reachable, even if its gossip port is not", () => {
   const { network, web, expectNoChange } = start(2, { memberlist: elsewhere });
   const handler = { opened() {}, received() {}, ended() {}, closed() {} };
   network
@@ -99,25 +111,25 @@ test("a member keeps a service whose port is open, although its gossip port is n
   expect(countOf(web, "alive")).toBe(3);
 });
 
-test("a member with the right address and no services stays in pools by tag, whose ports may be open", () => {
+test("a firewalled member with a correct address and no services stays in tag-based pools", () => {
   const { network, hosts, web, expectNoChange } = start(2, { tags: { role: "web" } });
   network.reject(hosts, [web.host]);
   expectNoChange(120_000);
 });
 
-test("a member with a wrong address and no services leaves pools by tag", () => {
+test("a member with a wrong address and no services is withdrawn from tag-based pools", () => {
   const { cluster, members } = start(2, { tags: { role: "web" }, memberlist: elsewhere });
   cluster.expectSoon(() => members[0]!.serf.member("web")?.tags["check"] === "down", "web is withdrawn", 30_000);
 });
 
-test("a withdrawn member offers its service again when it is the last one", () => {
+test("a withdrawn member offers its service again when no other member is left", () => {
   const { cluster, members, web } = start(2, { memberlist: elsewhere });
   cluster.expectSoon(() => web.serf.reach.isUnreachable, "web is withdrawn");
   for (const { serf } of members) serf.shutdown();
   cluster.expectSoon(() => offeredAt(web).length === 1, "web is back");
 });
 
-test("a node does not dial back to a stranger", () => {
+test("a node refuses a dial-back request from a node that is not a member", () => {
   const { cluster, members } = start(1);
   const stranger = cluster.start("stranger");
   const failure = cluster.settle((closed) =>
@@ -126,7 +138,7 @@ test("a node does not dial back to a stranger", () => {
   expect(failure).toEqual({ kind: "refused", detail: "no member has this name and address" });
 });
 
-test("a partition withdraws no service", () => {
+test("a partition does not make a member withdraw its service", () => {
   const { network, hosts, web, expectNoChange } = start(3);
   network.partition(hosts, [web.host]);
   expectNoChange(120_000);
@@ -134,7 +146,7 @@ test("a partition withdraws no service", () => {
   expectNoChange(120_000);
 });
 
-test("tags that are set meanwhile keep the member out, and do not keep the marks", () => {
+test("a withdrawn member stays withdrawn when its tags change, and has only its own tags on recovery", () => {
   const { cluster, network, hosts, web, isOffered } = start(2);
   network.reject(hosts, [web.host]);
   cluster.expectSoon(() => web.serf.reach.isUnreachable, "web is withdrawn");
@@ -149,7 +161,7 @@ test("tags that are set meanwhile keep the member out, and do not keep the marks
   expect(Object.keys(web.serf.localMember.tags).sort()).toEqual(["filler", "svc.web", "version"]);
 });
 
-test("a node is unanswered only at an address at which no ack arrives", () => {
+test("a node counts as unanswered only while no ack arrives at its advertised address", () => {
   const { network, web, nodes } = start(2, { memberlist: elsewhere });
   network.run(7_000);
   expect(nodes.map(({ serf }) => serf.reach.isUnanswered)).toEqual([false, false, true]);
@@ -157,7 +169,7 @@ test("a node is unanswered only at an address at which no ack arrives", () => {
   expect(network.runUntil(() => web.serf.reach.isUnanswered || web.serf.reach.isUnreachable, 60_000)).toBe(false);
 });
 
-test("a healthy cluster asks for no dial-back", () => {
+test("a healthy cluster requests no dial-back until UDP is blocked", () => {
   const cluster = new SerfCluster(1);
   const nodes = cluster.startJoined(8);
   const services = new Set<string>();
@@ -172,7 +184,7 @@ test("a healthy cluster asks for no dial-back", () => {
   expect(services).toContain("dial-back");
 });
 
-test.each([3, 6])("%i members with wrong addresses all leave the pools of two sound ones", (count) => {
+test.each([3, 6])("%i members with wrong addresses are all withdrawn from the pools of a healthy member", (count) => {
   const cluster = new SerfCluster(1);
   const [seed] = cluster.startJoined(2) as [SimulatedNode];
   const containers = Array.from({ length: count }, (_, index) => {

@@ -30,18 +30,21 @@ function splitForGood(seed: number) {
   return { cluster, nodes, here, there };
 }
 
-describe("halves that gave each other up", () => {
-  test("stay apart", () => {
+describe("halves of a cluster that force-left each other", () => {
+  test("two halves of a cluster that force-left each other stay apart after the partition heals", () => {
     const { cluster, nodes } = splitForGood(1);
     cluster.network.run(300_000);
     for (const node of nodes) expect([countOf(node, "alive"), countOf(node, "left")]).toEqual([3, 3]);
   });
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])("are one after a join, and nobody stays leaving (seed %i)", (seed) => {
-    const { cluster, nodes, here, there } = splitForGood(seed);
-    cluster.join(here[1]!, there[1]!);
-    cluster.expectSoon(() => nodes.every((node) => countOf(node, "alive") === 6), "all see all alive", repairMs);
-    cluster.network.run(120_000);
-    for (const node of nodes) expect(countOf(node, "alive")).toBe(6);
-  });
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+    "two halves that force-left each other reunite after a join, and all stay alive (seed %i)",
+    (seed) => {
+      const { cluster, nodes, here, there } = splitForGood(seed);
+      cluster.join(here[1]!, there[1]!);
+      cluster.expectSoon(() => nodes.every((node) => countOf(node, "alive") === 6), "all see all alive", repairMs);
+      cluster.network.run(120_000);
+      for (const node of nodes) expect(countOf(node, "alive")).toBe(6);
+    },
+  );
 });

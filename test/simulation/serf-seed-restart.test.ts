@@ -29,23 +29,30 @@ const ends = {
 
 const cases = Object.keys(ends).flatMap((end) => [2, 12].map((size) => [end as keyof typeof ends, size] as const));
 
-test.each(cases)("after %s it is back among %i members within 3 s each time, and never seems alone", (end, size) => {
-  const { cluster, nodes } = startCluster(size, size);
-  for (const downMs of [0, 300, 2_000, 10_000, 100_000]) {
-    ends[end](cluster, nodes[0]!);
-    cluster.network.run(downMs);
-    const seed = cluster.start("node-1", {}, "10.0.0.1");
-    nodes[0] = seed;
-    keep(seed, ["10.0.0.1"]);
-    const states = new Set<string>();
-    seed.serf.joining.watch(() => states.add(seed.serf.joining.status.state));
-    cluster.expectSoon(() => nodes.every((node) => countOf(node, "alive") === size), `back after ${downMs} ms`, 3_000);
-    expect([...states].filter((state) => state !== "joining")).toEqual(["joined"]);
-    cluster.network.run(15_000);
-  }
-});
+test.each(cases)(
+  "after %s, a restarted seed rejoins its cluster of %i within 3 s and never reports being alone",
+  (end, size) => {
+    const { cluster, nodes } = startCluster(size, size);
+    for (const downMs of [0, 300, 2_000, 10_000, 100_000]) {
+      ends[end](cluster, nodes[0]!);
+      cluster.network.run(downMs);
+      const seed = cluster.start("node-1", {}, "10.0.0.1");
+      nodes[0] = seed;
+      keep(seed, ["10.0.0.1"]);
+      const states = new Set<string>();
+      seed.serf.joining.watch(() => states.add(seed.serf.joining.status.state));
+      cluster.expectSoon(
+        () => nodes.every((node) => countOf(node, "alive") === size),
+        `back after ${downMs} ms`,
+        3_000,
+      );
+      expect([...states].filter((state) => state !== "joining")).toEqual(["joined"]);
+      cluster.network.run(15_000);
+    }
+  },
+);
 
-test("a member that left with it and started earlier loses no event, and is soon alive everywhere", () => {
+test("a member that left with the seed and restarts before it loses no event, and soon rejoins", () => {
   const { cluster, nodes } = startCluster(1, 3);
   for (const node of [nodes[2]!, nodes[0]!]) ends["a leave"](cluster, node);
   cluster.network.run(60_000);
@@ -60,14 +67,14 @@ test("a member that left with it and started earlier loses no event, and is soon
   expect(told(member)).toContain("user deploy");
 });
 
-test("it is back without seeds of its own and under a new name", () => {
+test("a restarted seed rejoins within 3 s even with a new name and no seeds of its own", () => {
   const { cluster, nodes } = startCluster(1, 3);
   ends["a leave"](cluster, nodes[0]!);
   const seed = cluster.start("renamed", {}, "10.0.0.1");
   cluster.expectSoon(() => countOf(seed, "alive") === 3, "it is back", 3_000);
 });
 
-test("without seeds of its own, a snapshot of the cluster that it left makes it wait for knocks", () => {
+test("a seedless node with a snapshot of the cluster that it left waits 3 s for members to contact it", () => {
   const options = { snapshotPath: "/snapshot" };
   const { cluster, nodes } = startCluster(1, 2, [], options);
   ends["a leave"](cluster, nodes[0]!);
@@ -79,8 +86,8 @@ test("without seeds of its own, a snapshot of the cluster that it left makes it 
 
 test.each([
   ["two seeds that restart together are", 2],
-  ["a seed is, while the other one's machine is off,", 1],
-])("%s back within 3 s", (_, count) => {
+  ["one of two seeds that restarts while the other is off is", 1],
+])("%s back in the cluster within 3 s", (_, count) => {
   const seeds = ["10.0.0.1", "10.0.0.2"];
   const { cluster, nodes } = startCluster(1, 5, seeds);
   for (const node of nodes.slice(0, 2)) ends["a power loss"](cluster, node);
@@ -90,7 +97,7 @@ test.each([
   cluster.expectSoon(() => again.every((node) => statusOf(node, "node-5") === "alive"), "they are back", 3_000);
 });
 
-test("forty members knock about five times a second at a missing seed, and it joins one of them", () => {
+test("40 members together ping a missing seed about five times a second, and it joins one on its return", () => {
   const { cluster, nodes } = startCluster(1, 40);
   ends["a leave"](cluster, nodes[0]!);
   let streams = 0;
@@ -109,7 +116,7 @@ test("forty members knock about five times a second at a missing seed, and it jo
   expect(seed.host.logger.lines.filter(({ message }) => message.includes("looking for this node"))).toHaveLength(1);
 });
 
-test("knocks do not draw in a member of another cluster that has got the seed's address", () => {
+test("pings for a missing seed do not pull in a member of another cluster that now has its address", () => {
   const { cluster, nodes } = startCluster(1, 3);
   ends["a kill"](cluster, nodes[0]!);
   cluster.network.run(5_000);
@@ -134,7 +141,7 @@ test.each([
   }
 });
 
-test("a young seed does not join a member that pings it while it leaves", () => {
+test("a newly started seed does not join a leaving member that pings it", () => {
   const cluster = new SerfCluster(1);
   const [seed, member] = cluster.startJoined(2) as [SimulatedNode, SimulatedNode];
   member.serf.leave(() => undefined);
@@ -166,7 +173,7 @@ const userEventsOf = (node: SimulatedNode) => told(node).filter((line) => line.s
 const send = ({ serf }: SimulatedNode, name: string) => serf.userEvent(name, new Uint8Array(), false);
 
 test.each(Object.keys(ends) as (keyof typeof ends)[])(
-  "after %s, a seed that remembers members is back although none of them knocks",
+  "after %s, a seed rejoins the members that it remembers although none of them contacts it",
   (end) => {
     const { cluster, nodes } = startCluster(1, 4, []);
     ends[end](cluster, nodes[0]!);
@@ -178,7 +185,7 @@ test.each(Object.keys(ends) as (keyof typeof ends)[])(
   },
 );
 
-test("two seeds that restart together have not joined before they know their former members", () => {
+test("two seeds that restart together count as joined only after they reach their former members", () => {
   const seeds = ["10.0.0.1", "10.0.0.2"];
   for (let seed = 1; seed <= 10; seed++) {
     const { cluster, nodes } = startCluster(seed, 4, seeds);
@@ -196,7 +203,7 @@ test("two seeds that restart together have not joined before they know their for
   }
 });
 
-test("two seeds whose members are switched off have joined each other after 3 s", () => {
+test("two seeds whose former members are powered off count as joined to each other after 3 s", () => {
   const seeds = ["10.0.0.1", "10.0.0.2"];
   const { cluster, nodes } = startCluster(1, 4, seeds);
   for (const node of nodes) ends["a power loss"](cluster, node);
@@ -211,9 +218,9 @@ test("two seeds whose members are switched off have joined each other after 3 s"
 });
 
 test.each([
-  ["silent searches for a minute", "a power loss", "searching"],
-  ["stopped is the first after 3 s", "a kill", "first"],
-] as const)("the only seed whose former members are %s", (_, end, state) => {
+  ["silent keeps searching for a minute", "a power loss", "searching"],
+  ["stopped becomes the first node after 3 s", "a kill", "first"],
+] as const)("a lone seed whose former members are %s", (_, end, state) => {
   const { cluster, nodes } = startCluster(1, 3);
   for (const node of nodes) ends[end](cluster, node);
   const seed = restartWithMemory(cluster, nodes, 0, ["10.0.0.1"]);
@@ -225,7 +232,7 @@ test.each([
   expect(stateOf(seed)).toBe("first");
 });
 
-test("old events of members without ages run neither on the seed nor on a newcomer that has reached it first", () => {
+test("old events from members that send no event ages reach neither a restarted seed nor its newcomer", () => {
   const { cluster, nodes } = startCluster(1, 3, []);
   for (const node of nodes.slice(1)) omitAges(node);
   for (let count = 0; count < 20; count++) send(nodes[1]!, "old");
@@ -245,7 +252,7 @@ test("old events of members without ages run neither on the seed nor on a newcom
   );
 });
 
-test("after a partition, the first node gets the events that members without ages have sent meanwhile", () => {
+test("after a partition, the first node gets the events that it missed from members that send no ages", () => {
   const { cluster, nodes } = startCluster(1, 3, []);
   for (const node of nodes.slice(1)) omitAges(node);
   cluster.network.partition(
@@ -274,7 +281,7 @@ test.each([
   expect([seed, heir].map(({ serf }) => serf.members().length)).toEqual([1, 1]);
 });
 
-test("a seed does not join a cluster with the same names that has got a remembered address", () => {
+test("a seed does not join another cluster with the same node names at a remembered address", () => {
   const { cluster, nodes } = startCluster(1, 2, []);
   for (const node of nodes) ends["a kill"](cluster, node);
   const [namesake, heir] = [cluster.start("node-1"), cluster.start("node-2", {}, "10.0.0.2")];

@@ -40,19 +40,22 @@ describe("halves of a cluster that forgot each other", () => {
     "seeds in one alone": [4, 5],
   };
 
-  test.each(Object.entries(layouts))("become one again: %s", (_, seeds) => {
-    const cluster = new SerfCluster(1);
-    const nodes = cluster.startJoined(6, forgetful);
-    for (const node of nodes)
-      keep(
-        node,
-        seeds.map((number) => `10.0.0.${number}`),
-      );
-    forgetEachOther(cluster, nodes.slice(0, 3), nodes.slice(3));
-    cluster.expectSoon(() => whole(nodes), "all see all alive", 10 * minuteMs);
-  });
+  test.each(Object.entries(layouts))(
+    "halves of a cluster that forgot each other reunite through their seeds (%s)",
+    (_, seeds) => {
+      const cluster = new SerfCluster(1);
+      const nodes = cluster.startJoined(6, forgetful);
+      for (const node of nodes)
+        keep(
+          node,
+          seeds.map((number) => `10.0.0.${number}`),
+        );
+      forgetEachOther(cluster, nodes.slice(0, 3), nodes.slice(3));
+      cluster.expectSoon(() => whole(nodes), "all see all alive", 10 * minuteMs);
+    },
+  );
 
-  test("stay apart without seeds", () => {
+  test("halves of a cluster that forgot each other stay apart without seeds", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(4, forgetful);
     forgetEachOther(cluster, nodes.slice(0, 2), nodes.slice(2));
@@ -61,28 +64,31 @@ describe("halves of a cluster that forgot each other", () => {
   });
 });
 
-test.each([1, 2, 3, 4])("halves that declared each other to have left become one again (seed %i)", (seed) => {
-  const cluster = new SerfCluster(seed);
-  const nodes = cluster.startJoined(6);
-  const halves = [nodes.slice(0, 3), nodes.slice(3)] as const;
-  cluster.network.partition(
-    halves[0].map(({ host }) => host),
-    halves[1].map(({ host }) => host),
-  );
-  cluster.expectSoon(() => nodes.every((node) => countOf(node, "failed") === 3), "both see the others failed");
-  for (const [here, there] of [halves, halves.toReversed()])
-    for (const { name } of there!)
-      cluster.settle<undefined>((done) => here![0]!.serf.forceLeave(name, false, () => done(undefined)));
-  cluster.expectSoon(() => nodes.every((node) => countOf(node, "left") === 3), "both have given the others up");
-  cluster.network.run(minuteMs);
-  for (const node of nodes) keep(node, ["10.0.0.1", "10.0.0.4"]);
-  cluster.network.heal();
-  cluster.expectSoon(() => whole(nodes), "all see all alive", 5 * minuteMs);
-  cluster.network.run(2 * minuteMs);
-  expect(whole(nodes)).toBe(true);
-});
+test.each([1, 2, 3, 4])(
+  "halves of a cluster that force-left each other reunite through their seeds (seed %i)",
+  (seed) => {
+    const cluster = new SerfCluster(seed);
+    const nodes = cluster.startJoined(6);
+    const halves = [nodes.slice(0, 3), nodes.slice(3)] as const;
+    cluster.network.partition(
+      halves[0].map(({ host }) => host),
+      halves[1].map(({ host }) => host),
+    );
+    cluster.expectSoon(() => nodes.every((node) => countOf(node, "failed") === 3), "both see the others failed");
+    for (const [here, there] of [halves, halves.toReversed()])
+      for (const { name } of there!)
+        cluster.settle<undefined>((done) => here![0]!.serf.forceLeave(name, false, () => done(undefined)));
+    cluster.expectSoon(() => nodes.every((node) => countOf(node, "left") === 3), "both have given the others up");
+    cluster.network.run(minuteMs);
+    for (const node of nodes) keep(node, ["10.0.0.1", "10.0.0.4"]);
+    cluster.network.heal();
+    cluster.expectSoon(() => whole(nodes), "all see all alive", 5 * minuteMs);
+    cluster.network.run(2 * minuteMs);
+    expect(whole(nodes)).toBe(true);
+  },
+);
 
-test("a seed that comes back at another address, knowing nobody, is found by its name", () => {
+test("members find a seed by its DNS name when it returns at a new address with no known members", () => {
   const cluster = new SerfCluster(2);
   const nodes = cluster.startJoined(5, forgetful);
   cluster.network.setName("seed.example", ["10.0.0.1"]);
@@ -96,7 +102,7 @@ test("a seed that comes back at another address, knowing nobody, is found by its
   cluster.expectSoon(() => whole([back, ...left]), "all see all alive", 10 * minuteMs);
 });
 
-test("a node that was cut off until all had forgotten it comes back", () => {
+test("a node that was cut off until all members forgot it rejoins through its seeds", () => {
   const cluster = new SerfCluster(3);
   const nodes = cluster.startJoined(5, forgetful);
   for (const node of nodes) keep(node, ["10.0.0.1", "10.0.0.2"]);
@@ -104,7 +110,7 @@ test("a node that was cut off until all had forgotten it comes back", () => {
   cluster.expectSoon(() => whole(nodes), "all see all alive", 2 * minuteMs);
 });
 
-test.each([1, 2, 3])("a node that was cut off for a minute is told of the events it missed (seed %i)", (seed) => {
+test.each([1, 2, 3])("a node that was cut off for a minute receives the event that it missed (seed %i)", (seed) => {
   const cluster = new SerfCluster(seed);
   const nodes = cluster.startJoined(4);
   const lonely = nodes[3]!;
@@ -120,7 +126,7 @@ test.each([1, 2, 3])("a node that was cut off for a minute is told of the events
   cluster.expectSoon(() => told(lonely).includes("user missed"), "it is told");
 });
 
-test("a member behind another address than it advertises is joined every ten minutes, and at once if it is lost", () => {
+test("a seed behind an address that it does not advertise is joined every 10 minutes, more often if lost", () => {
   const cluster = new SerfCluster(6);
   const seed = cluster.start("seed");
   const host = cluster.network.createHost({ address: "10.0.0.2", name: "node" });
@@ -150,7 +156,7 @@ test("a member behind another address than it advertises is joined every ten min
   expect(joinedAtMs.length).toBeGreaterThan(4);
 });
 
-describe("names are looked up", () => {
+describe("DNS lookups of seeds", () => {
   /** How often in half an hour, by all nodes together. */
   function lookUps(size: number, seed: string): number {
     const cluster = new SerfCluster(5);
@@ -172,11 +178,11 @@ describe("names are looked up", () => {
     return count;
   }
 
-  test("once for knocks, and every ten minutes while the seed is a member", () => {
+  test("a node resolves a seed's name once at first, and then every ten minutes while the seed is a member", () => {
     expect(lookUps(3, "10.0.0.1")).toBeLessThanOrEqual(3 + 9);
   });
 
-  test("by some five nodes a second while it is not, in a cluster of any size", () => {
+  test("a cluster of 12 resolves a missing seed's name about five times a second in total", () => {
     const perSecond = lookUps(12, "10.9.9.9") / (hourMs / 2_000);
     expect(perSecond).toBeGreaterThan(4);
     expect(perSecond).toBeLessThan(6);
@@ -184,15 +190,18 @@ describe("names are looked up", () => {
 });
 
 describe("a node that reached only itself", () => {
-  test.each(["10.0.0.1", "seeds.example", "srv:_serf._tcp.example"])("goes on trying %s", (address) => {
-    const cluster = new SerfCluster(4);
-    const node = cluster.start("a");
-    cluster.network.setName("seeds.example", ["10.0.0.1"]);
-    cluster.network.setService("_serf._tcp.example", [{ address: "10.0.0.1", port: 7946 }]);
-    const result = cluster.settle<JoinResult>((done) => node.serf.join([address, "10.0.0.2"], false, done));
-    expect(result).toMatchObject({ joined: 0, reachedSelf: true, failures: [{ address: "10.0.0.2" }] });
-    cluster.network.run(10 * minuteMs);
-    const other = cluster.start("b");
-    cluster.expectSoon(() => whole([node, other]), "they find each other", 2 * minuteMs);
-  });
+  test.each(["10.0.0.1", "seeds.example", "srv:_serf._tcp.example"])(
+    "a node that reached only itself at %s keeps retrying its join until another node starts",
+    (address) => {
+      const cluster = new SerfCluster(4);
+      const node = cluster.start("a");
+      cluster.network.setName("seeds.example", ["10.0.0.1"]);
+      cluster.network.setService("_serf._tcp.example", [{ address: "10.0.0.1", port: 7946 }]);
+      const result = cluster.settle<JoinResult>((done) => node.serf.join([address, "10.0.0.2"], false, done));
+      expect(result).toMatchObject({ joined: 0, reachedSelf: true, failures: [{ address: "10.0.0.2" }] });
+      cluster.network.run(10 * minuteMs);
+      const other = cluster.start("b");
+      cluster.expectSoon(() => whole([node, other]), "they find each other", 2 * minuteMs);
+    },
+  );
 });

@@ -26,8 +26,8 @@ function hasLogged(node: SimulatedNode, text: string): boolean {
   return node.host.logger.lines.some(({ message }) => message.includes(text));
 }
 
-describe("a node with a snapshot", () => {
-  test("is back in its cluster after a crash, joining nobody", () => {
+describe("snapshots", () => {
+  test("a node rejoins its cluster from its snapshot after a crash, without a join address", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { snapshotPath });
     cluster.network.run(1_000);
@@ -41,7 +41,7 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => timeOf(again) === timeOf(a!), "one Lamport time");
   });
 
-  test("logs one return, although a slow member answers a second attempt too", () => {
+  test("a node logs its rejoin once, even if a slow member also answers a second attempt", () => {
     const cluster = new SerfCluster(1);
     const [, b] = cluster.startJoined(2, { snapshotPath });
     cluster.network.run(1_000);
@@ -55,7 +55,7 @@ describe("a node with a snapshot", () => {
     expect(count("Re-joined")).toBe(1);
   });
 
-  test("tries one member after another until one answers, not always in the same order", () => {
+  test("a node tries the members in its snapshot in random order until one answers", () => {
     const first = new Set<string>();
     for (let seed = 1; seed <= 12; seed++) {
       const cluster = new SerfCluster(seed);
@@ -72,7 +72,7 @@ describe("a node with a snapshot", () => {
     expect(first.size).toBe(2);
   });
 
-  test.each([8, 20])("is back within 3 s although %i former members are silent", (silent) => {
+  test.each([8, 20])("a node rejoins from its snapshot within 3 s although %i former members are silent", (silent) => {
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = new SerfCluster(seed);
       const [node, living, ...others] = cluster.startJoined(silent + 2, { snapshotPath });
@@ -89,7 +89,7 @@ describe("a node with a snapshot", () => {
     }
   });
 
-  test.each([2, 3])("finds %i members that have exchanged their addresses", (count) => {
+  test.each([2, 3])("%i nodes rejoin from their snapshots after swapping their addresses", (count) => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(count, { snapshotPath });
     cluster.network.run(1_000);
@@ -106,8 +106,8 @@ describe("a node with a snapshot", () => {
   test.each([
     ["joins them with a key", { keys: [new Uint8Array(16)] }, 2],
     ["joins them with a label", { label: "prod" }, 2],
-    ["stays apart from them without both", {}, 1],
-  ])("meets new names at the former addresses, and %s", (_, memberlist, alive) => {
+    ["stays apart from them without a key or a label", {}, 1],
+  ])("a restarted node meets new names at the addresses in its snapshot, and %s", (_, memberlist, alive) => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(2, { snapshotPath, memberlist });
     cluster.network.run(1_000);
@@ -119,7 +119,7 @@ describe("a node with a snapshot", () => {
     expect(late.some(({ message }) => message.includes("Attempting re-join"))).toBe(alive === 1);
   });
 
-  test("starts alone after a leave, unless it is to rejoin", () => {
+  test("a node with a snapshot starts alone after a graceful leave by default", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { snapshotPath });
     leave(cluster, b!);
@@ -129,7 +129,7 @@ describe("a node with a snapshot", () => {
     expect(statusOf(a!, "node-2")).toBe("left");
   });
 
-  test("is back after a leave if it is to rejoin", () => {
+  test("with rejoinAfterLeave, a node rejoins from its snapshot after a graceful leave", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { snapshotPath });
     leave(cluster, b!);
@@ -137,7 +137,7 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => statusOf(a!, "node-2") === "alive", "it is back");
   });
 
-  test("keeps its clocks, so that nothing of before is news", () => {
+  test("a node restores its event clock from its snapshot, and does not deliver old events again", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { snapshotPath });
     a!.serf.userEvent("seen", noPayload, false);
@@ -153,46 +153,52 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => told(a!).includes("user new"), "its events are news to the others");
   });
 
-  test.each([true, false])("tells what it missed only if it is to replay: %s", (replayOnRejoin) => {
-    const cluster = new SerfCluster(1);
-    const [a, b] = cluster.startJoined(2, { snapshotPath });
-    cluster.network.run(1_000);
-    crash(cluster, b!);
-    a!.serf.userEvent("missed", noPayload, false);
-    cluster.network.run(30_000);
-    const again = restart(cluster, b!, { replayOnRejoin });
-    cluster.expectSoon(() => statusOf(again, "node-1") === "alive", "it is back");
-    cluster.network.run(120_000);
-    expect(told(again).includes("user missed")).toBe(replayOnRejoin);
-    a!.serf.userEvent("later", noPayload, false);
-    cluster.expectSoon(() => told(again).includes("user later"), "it is told what comes now");
-  });
+  test.each([true, false])(
+    "a node with a snapshot delivers missed events only with replayOnRejoin (%s)",
+    (replayOnRejoin) => {
+      const cluster = new SerfCluster(1);
+      const [a, b] = cluster.startJoined(2, { snapshotPath });
+      cluster.network.run(1_000);
+      crash(cluster, b!);
+      a!.serf.userEvent("missed", noPayload, false);
+      cluster.network.run(30_000);
+      const again = restart(cluster, b!, { replayOnRejoin });
+      cluster.expectSoon(() => statusOf(again, "node-1") === "alive", "it is back");
+      cluster.network.run(120_000);
+      expect(told(again).includes("user missed")).toBe(replayOnRejoin);
+      a!.serf.userEvent("later", noPayload, false);
+      cluster.expectSoon(() => told(again).includes("user later"), "it is told what comes now");
+    },
+  );
 
   test.each([
     ["has a member with a former one's name", "node-1", false],
     ["follows a ping from a former member", "other", true],
-  ])("runs no old event when, after an hour alone, its join of another cluster %s", (_, name, isPinged) => {
-    const cluster = new SerfCluster(1);
-    const [a, b] = cluster.startJoined(2, { snapshotPath });
-    cluster.network.run(1_000);
-    for (const node of [a!, b!]) crash(cluster, node);
-    const again = restart(cluster, b!);
-    cluster.network.run(1_000);
-    if (isPinged) again.serf.joining.handlePing({ name: "node-1", address: a!.host.address, port: 7946 }, true);
-    const stranger = cluster.start(name, {}, "10.0.0.99");
-    cluster.network.run(60_000);
-    stranger.serf.userEvent("deploy", noPayload, false);
-    cluster.network.run(3_600_000);
-    cluster.settle((done) => again.serf.join([stranger.host.address], false, done));
-    stranger.serf.userEvent("later", noPayload, false);
-    cluster.network.run(120_000);
-    expect(told(again).filter((line) => line.startsWith("user"))).toEqual(["user later"]);
-  });
+  ])(
+    "a node that was alone for an hour delivers no old event when its join of another cluster %s",
+    (_, name, isPinged) => {
+      const cluster = new SerfCluster(1);
+      const [a, b] = cluster.startJoined(2, { snapshotPath });
+      cluster.network.run(1_000);
+      for (const node of [a!, b!]) crash(cluster, node);
+      const again = restart(cluster, b!);
+      cluster.network.run(1_000);
+      if (isPinged) again.serf.joining.handlePing({ name: "node-1", address: a!.host.address, port: 7946 }, true);
+      const stranger = cluster.start(name, {}, "10.0.0.99");
+      cluster.network.run(60_000);
+      stranger.serf.userEvent("deploy", noPayload, false);
+      cluster.network.run(3_600_000);
+      cluster.settle((done) => again.serf.join([stranger.host.address], false, done));
+      stranger.serf.userEvent("later", noPayload, false);
+      cluster.network.run(120_000);
+      expect(told(again).filter((line) => line.startsWith("user"))).toEqual(["user later"]);
+    },
+  );
 
   test.each([
     ["lists a failed member with its name", "node-2", 13_000],
     ["has a former member's name, soon after the start", "node-1", 4_000],
-  ])("runs no old event when it is told to join another cluster that %s", (_, name, aloneMs) => {
+  ])("a restarted node delivers no old event when it joins another cluster that %s", (_, name, aloneMs) => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { snapshotPath });
     const [stranger, namesake] = [cluster.start("other", {}, "10.0.0.98"), cluster.start(name, {}, "10.0.0.99")];
@@ -211,7 +217,7 @@ describe("a node with a snapshot", () => {
     expect(told(again).filter((line) => line.startsWith("user"))).toEqual(["user later"]);
   });
 
-  test("still knows members that had failed, so that a split heals though all of one side restarted", () => {
+  test("a snapshot keeps failed members, so a partition heals even after all nodes have restarted", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { snapshotPath });
     cluster.network.partition([a!.host, b!.host], [c!.host]);
@@ -225,7 +231,7 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => again.every((node) => countOf(node, "alive") === 3), "the split heals", 120_000);
   });
 
-  test("goes on trying when nobody was up at its start", () => {
+  test("a node keeps trying the members in its snapshot if none was up when it started", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { snapshotPath });
     cluster.network.run(1_000);
@@ -239,7 +245,7 @@ describe("a node with a snapshot", () => {
     cluster.expectSoon(() => [first, second].every((node) => countOf(node, "alive") === 2), "they meet", 60_000);
   });
 
-  test("gives up members that do not answer for as long as a failed member is kept", () => {
+  test("a node stops trying the members in its snapshot after the reconnect timeout", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { snapshotPath });
     cluster.network.run(1_000);
@@ -257,7 +263,7 @@ describe("a node with a snapshot", () => {
     expect(attempts()).toBe(before);
   });
 
-  test("does not try members that left while it was down, once others said so", () => {
+  test("a restarted node stops trying a member in its snapshot once it learns that the member has left", () => {
     const cluster = new SerfCluster(1);
     const [, b, c] = cluster.startJoined(3, { snapshotPath });
     cluster.network.run(1_000);

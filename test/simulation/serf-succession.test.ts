@@ -32,24 +32,30 @@ describe.each([
   [2, 3],
   [3, 8],
 ])("seed %i, %i members", (seed, size) => {
-  test.each([0, 4_000, 20_000])("a machine that returns at a new address after %i ms is alive within 15 s", (ms) => {
-    const { network, startSuccessor, unplug, expectListed } = createWorld(seed, size);
-    unplug();
-    network.run(ms);
-    expectListed(startSuccessor(), 15_000);
-  });
+  test.each([0, 4_000, 20_000])(
+    "a node that restarts at a new address after %i ms is listed as alive within 15 s",
+    (ms) => {
+      const { network, startSuccessor, unplug, expectListed } = createWorld(seed, size);
+      unplug();
+      network.run(ms);
+      expectListed(startSuccessor(), 15_000);
+    },
+  );
 
-  test.each(["leaves", "is killed"])("a new process gets the name of an old one that %s 10 s later", (end) => {
-    const { network, old, startSuccessor, expectListed } = createWorld(seed, size);
-    const next = startSuccessor(seed === 2 ? old : undefined);
-    network.run(10_000);
-    expect(next.serf.stats()["name_held_by"]).toBe("10.0.0.1:7946");
-    if (end === "leaves") old.serf.leave(() => old.serf.shutdown());
-    else network.crash(old.host);
-    expectListed(next, 5_000);
-  });
+  test.each(["leaves", "is killed"])(
+    "a new process gets its node name once the old process %s, 10 s after the new one started",
+    (end) => {
+      const { network, old, startSuccessor, expectListed } = createWorld(seed, size);
+      const next = startSuccessor(seed === 2 ? old : undefined);
+      network.run(10_000);
+      expect(next.serf.stats()["name_held_by"]).toBe("10.0.0.1:7946");
+      if (end === "leaves") old.serf.leave(() => old.serf.shutdown());
+      else network.crash(old.host);
+      expectListed(next, 5_000);
+    },
+  );
 
-  test("a second node with a member's name does not remove that member by leaving", () => {
+  test("a second node with a member's name does not remove that member when it leaves", () => {
     const { network, old, others, startSuccessor, expectListed } = createWorld(seed, size);
     const twin = startSuccessor();
     network.run(3_000);
@@ -60,7 +66,7 @@ describe.each([
   });
 
   test.each([0, 5_000, 25_000, 200_000])(
-    "a node that moves after %i ms without a network is alive within 15 s",
+    "a node that changes its address after %i ms without a network is alive within 15 s",
     (ms) => {
       const { cluster, network, old, others, expectListed } = createWorld(seed, size);
       cluster.settle((done) => old.serf.leave(done));
@@ -86,7 +92,7 @@ describe.each([
 });
 
 test.each(["a member", "a member and its own name"])(
-  "a new process that hears of %s by gossip before its first push/pull still waits for its name",
+  "a new process that hears of %s by gossip before its first push/pull still gets its name",
   (heard) => {
     const { cluster, network, old, others, unplug, expectListed } = createWorld(1, 5);
     unplug();
@@ -103,7 +109,7 @@ test.each(["a member", "a member and its own name"])(
   },
 );
 
-test("a node that has moved outbids the leave that HashiCorp agents can take from a push/pull meanwhile", () => {
+test("a moved node announces a Lamport time above that of a leave that HashiCorp Serf could infer", () => {
   const { cluster, network, others } = createWorld(1, 3);
   const node = cluster.start("mover", { memberlist: { advertise: { address: "10.0.0.98", port: 7946 } } }, newAddress);
   cluster.join(node, others[0]!);
@@ -115,7 +121,7 @@ test("a node that has moved outbids the leave that HashiCorp agents can take fro
   expect(timeOf()).toBeGreaterThan(leaveTime);
 });
 
-test("the only process of a cluster can be reloaded", () => {
+test("a new process can replace the only member of a cluster under the same name", () => {
   const { network, old, startSuccessor, expectListed } = createWorld(1, 1);
   const next = startSuccessor();
   network.run(5_000);

@@ -10,8 +10,8 @@ function userEvents(node: SimulatedNode): string[] {
   );
 }
 
-describe("a user event", () => {
-  test.each([2, 5, 10])("reaches all of %i nodes exactly once", (count) => {
+describe("user events", () => {
+  test.each([2, 5, 10])("a user event reaches each of %i nodes exactly once", (count) => {
     const cluster = new SerfCluster(count);
     const nodes = cluster.startJoined(count);
     nodes[count - 1]!.serf.userEvent("deploy", utf8Encode("v1"), true);
@@ -19,7 +19,7 @@ describe("a user event", () => {
     for (const node of nodes) expect(userEvents(node)).toEqual(["1 deploy v1"]);
   });
 
-  test("reaches everybody though a third of all packets is lost", () => {
+  test("user events reach every member exactly once although a third of all packets is lost", () => {
     const cluster = new SerfCluster(7);
     const nodes = cluster.startJoined(8);
     cluster.network.setLoss(0.33);
@@ -29,14 +29,14 @@ describe("a user event", () => {
     for (const node of nodes) expect(userEvents(node)).toHaveLength(10);
   });
 
-  test("that fits no packet arrives by push/pull", () => {
+  test("a user event that is too large for a packet reaches the other member", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2, { userEventBytesMax: 9216 });
     a!.serf.userEvent("large", new Uint8Array(5000), false);
     cluster.expectSoon(() => told(b!).includes("user large"), "the event arrives", 120_000);
   });
 
-  test("may be sent from within the listener of another", () => {
+  test("an event listener can send a user event", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2);
     const push = b!.events.push.bind(b!.events);
@@ -49,7 +49,7 @@ describe("a user event", () => {
     cluster.expectSoon(() => told(a!).includes("user answer"), "the answer arrives");
   });
 
-  test("from before a join is told with replay, and not without", () => {
+  test("a user event from before a join is delivered only if the join asks for replay", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(2);
     nodes[0]!.serf.userEvent("before", noPayload, true);
@@ -64,7 +64,7 @@ describe("a user event", () => {
     expect(userEvents(indifferent)).toEqual(["2 after"]);
   });
 
-  test("replayed to a node that missed many comes in Lamport order", () => {
+  test("a node that joins with replay gets 512 of 600 earlier events, in Lamport order", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(2);
     for (let index = 1; index <= 600; index++) {
@@ -81,7 +81,7 @@ describe("a user event", () => {
     }
   });
 
-  test("is held back and thinned out where coalescing is on, unless its sender forbade it", () => {
+  test("user events are delayed and coalesced if coalescing is on, unless their sender opts out", () => {
     const cluster = new SerfCluster(1);
     const timing = { userCoalescePeriodMs: 3000, userQuiescentPeriodMs: 1000 };
     const [a, b] = cluster.startJoined(2, timing);
@@ -99,7 +99,7 @@ describe("a user event", () => {
     expect(userEvents(b!).at(-1)).toBe("7 deploy v5");
   });
 
-  test("held back is told when the node shuts down", () => {
+  test("events that are held for coalescing are delivered when the node shuts down", () => {
     const cluster = new SerfCluster(1);
     const timing = { userCoalescePeriodMs: 3000, userQuiescentPeriodMs: 1000 };
     const a = cluster.start("a", { ...timing, coalescePeriodMs: 3000, quiescentPeriodMs: 1000 });
@@ -110,7 +110,7 @@ describe("a user event", () => {
   });
 });
 
-describe("messages of other nodes", () => {
+describe("messages from other nodes", () => {
   const relayTo = (address: string) =>
     `0982a8446573744164647283a24950a4${address}a4506f7274cd1f0aa45a6f6e65a0a8446573744e616d65a3647374`;
   const userEvent = "0384a24343c2a54c54696d6501a44e616d65a178a75061796c6f6164c0";
@@ -118,7 +118,7 @@ describe("messages of other nodes", () => {
   const send = (to: SimulatedNode, from: SimulatedNode, hex: string) =>
     from.serf.memberlist.sendBestEffort(to.host, hexDecode(hex)!);
 
-  test("that are a relay go on to their destination alone", () => {
+  test("a relay message is forwarded to its destination, and not delivered on the relaying node", () => {
     const cluster = new SerfCluster(1);
     const [a, b, c] = cluster.startJoined(3, { memberlist: { dissemination: "timer" } });
     // The relayed message is a query response, which is not gossiped; here a user event, to see it arrive.
@@ -128,7 +128,7 @@ describe("messages of other nodes", () => {
     expect(told(b!)).not.toContain("user x");
   });
 
-  test("that are a query are passed on once and not answered", () => {
+  test("a query from another node is gossiped on, and each node handles it once", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(4);
     send(nodes[1]!, nodes[0]!, query("00"));
@@ -139,7 +139,7 @@ describe("messages of other nodes", () => {
     }
   });
 
-  test("that are a query not to be passed on stay where they are", () => {
+  test("a query with the no-broadcast flag is not gossiped on", () => {
     const cluster = new SerfCluster(1);
     const nodes = cluster.startJoined(4);
     send(nodes[1]!, nodes[0]!, query("02"));
@@ -152,7 +152,7 @@ describe("messages of other nodes", () => {
     ]);
   });
 
-  test("that nobody can read are counted, logged once a minute, and do no harm", () => {
+  test("unreadable messages are counted, and a repeated unknown message type is logged once", () => {
     const cluster = new SerfCluster(1);
     const [a, b] = cluster.startJoined(2);
     for (let index = 0; index < 10; index++) {
@@ -173,7 +173,7 @@ describe("messages of other nodes", () => {
 });
 
 describe("the broadcast queues", () => {
-  test("are measured, warned of, and cut", () => {
+  test("a broadcast queue that grows too deep causes a warning and is cut to queueDepthMax", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2, {
       queueDepthWarning: 10,
@@ -193,7 +193,7 @@ describe("the broadcast queues", () => {
     expect(a!.host.metrics.samples.get("serf.queue.Intent")?.count).toBeGreaterThan(0);
   });
 
-  test("grow with the cluster where a minimum is set", () => {
+  test("queueDepthMin overrides queueDepthMax as the limit of a broadcast queue", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2, {
       queueDepthMin: 50,
@@ -209,7 +209,7 @@ describe("the broadcast queues", () => {
 });
 
 describe("node names", () => {
-  test("are checked where that is asked for, one's own and those of others", () => {
+  test("with validateNodeNames, a node rejects invalid names for itself and for other members", () => {
     const cluster = new SerfCluster(1);
     expect(() => cluster.start("bad name", { validateNodeNames: true })).toThrow(
       expect.objectContaining({ code: "INVALID_OPTION" }),
@@ -222,7 +222,7 @@ describe("node names", () => {
     expect(strict.serf.members()).toHaveLength(1);
   });
 
-  test("that two nodes claim are complained about, once a minute", () => {
+  test("a name conflict is logged once by a member and once by the conflicting node", () => {
     const cluster = new SerfCluster(1);
     const [a] = cluster.startJoined(2);
     const twin = cluster.start("node-2", { resolveNameConflicts: false });

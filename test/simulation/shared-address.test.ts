@@ -11,7 +11,7 @@ function warnings(node: ClusterNode): readonly string[] {
 }
 
 describe("two machines that advertise one address", () => {
-  test("are told when they meet", () => {
+  test("two machines that advertise the same address both log a warning when one joins the other", () => {
     const cluster = new Cluster();
     const [a, b] = [cluster.add({ advertise: nat }), cluster.add({ advertise: nat })];
     b.memberlist.join(["10.0.0.1"], () => {});
@@ -20,7 +20,7 @@ describe("two machines that advertise one address", () => {
     expect(warnings(b)).toEqual([`memberlist: n1 advertises this node's own address, 10.0.2.15:7946. ${advice}`]);
   });
 
-  test("are noticed by a third one, and by each that hears of the other from it", () => {
+  test("a shared advertise address is logged by a third node, and by a machine that learns of it there", () => {
     // It depends on when their push/pulls take place whether the third one sees both alive at the same time.
     const cluster = new Cluster({ seed: 17 });
     const seed = cluster.add();
@@ -34,7 +34,7 @@ describe("two machines that advertise one address", () => {
     expect(warnings(late).length).toBeLessThanOrEqual(3);
   });
 
-  test("and have one name do not join", () => {
+  test("two machines with the same name and the same advertised address cannot join each other", () => {
     const cluster = new Cluster();
     for (let count = 0; count < 2; count += 1) cluster.add({ nodeName: "vagrant", advertise: nat });
     const reasons: string[] = [];
@@ -48,20 +48,23 @@ describe("two machines that advertise one address", () => {
   });
 });
 
-describe("nothing is said", () => {
-  test.each([0, 2_000, 20_000])("of a node that restarts under another name after %i ms", (pauseMs) => {
-    const cluster = new Cluster();
-    cluster.grow(4);
-    cluster.network.crash(cluster.nodes[3]!.host);
-    cluster.run(pauseMs);
-    const renamed = cluster.add({ nodeName: "renamed" }, {}, "10.0.0.4");
-    renamed.memberlist.join(["10.0.0.1"], () => {});
-    cluster.run(120_000);
-    expect(cluster.seen(0, "renamed")).toBe("alive");
-    expect(cluster.nodes.flatMap(warnings)).toEqual([]);
-  });
+describe("no false warnings", () => {
+  test.each([0, 2_000, 20_000])(
+    "a node that restarts under another name after %i ms causes no warning about a shared address",
+    (pauseMs) => {
+      const cluster = new Cluster();
+      cluster.grow(4);
+      cluster.network.crash(cluster.nodes[3]!.host);
+      cluster.run(pauseMs);
+      const renamed = cluster.add({ nodeName: "renamed" }, {}, "10.0.0.4");
+      renamed.memberlist.join(["10.0.0.1"], () => {});
+      cluster.run(120_000);
+      expect(cluster.seen(0, "renamed")).toBe("alive");
+      expect(cluster.nodes.flatMap(warnings)).toEqual([]);
+    },
+  );
 
-  test("of nodes that share an address and have ports of their own", () => {
+  test("nodes that share an address but use different ports cause no warning about a shared address", () => {
     const cluster = new Cluster();
     const [a, b] = [7001, 7002].map((port) => cluster.add({ advertise: { ...nat, port } })) as [
       ClusterNode,

@@ -76,8 +76,8 @@ class Bench {
   }
 }
 
-describe("merging what another node knows", () => {
-  test("is done at once where it is little, and where little of it is new", () => {
+describe("merging a remote state", () => {
+  test("a remote state is merged at once if it is small or has few new members", () => {
     const bench = new Bench();
     bench.merge(members(512), Uint8Array.of(1));
     expect(bench.happened).toEqual([1, "done"]);
@@ -87,7 +87,7 @@ describe("merging what another node knows", () => {
     expect(bench.turnsDue).toBe(0);
   });
 
-  test("takes turns with everything else where it is much, and the layer above gets its part at the end", () => {
+  test("a large remote state is merged in slices, and the delegate gets the user state at the end", () => {
     const bench = new Bench();
     bench.merge(members(2_000), Uint8Array.of(1));
     const known = [bench.known];
@@ -100,7 +100,7 @@ describe("merging what another node knows", () => {
     expect(bench.happened).toEqual([1, "done"]);
   });
 
-  test("takes one state after the other, in the order in which they came", () => {
+  test("remote states are merged one at a time, in order of arrival", () => {
     const bench = new Bench();
     bench.merge(members(1_000), Uint8Array.of(1));
     bench.merge(members(10, "other"), Uint8Array.of(2));
@@ -110,7 +110,7 @@ describe("merging what another node knows", () => {
     expect(bench.known).toBe(1_011);
   });
 
-  test("gives the layer above turns of its own, and the next state waits for it", () => {
+  test("the delegate can merge a user state in slices, and the next remote state waits for it", () => {
     const bench = new Bench(3);
     bench.merge(members(10), Uint8Array.of(1));
     bench.merge(members(10, "other"), Uint8Array.of(2));
@@ -123,7 +123,7 @@ describe("merging what another node knows", () => {
     expect(bench.known).toBe(20);
   });
 
-  test("leaves the layer above alone once the node has stopped", () => {
+  test("a stopped state merger gives the delegate no more slices", () => {
     const bench = new Bench(3);
     bench.merge(members(10), Uint8Array.of(1));
     bench.merger.stop();
@@ -131,7 +131,7 @@ describe("merging what another node knows", () => {
     expect(bench.happened).toEqual(["slice of 1"]);
   });
 
-  test("refuses a state whose members would not understand each other, and goes on with the next", () => {
+  test("the state merger refuses a state with an incompatible protocol version, and merges the next one", () => {
     const bench = new Bench();
     const versions = { ...aliveRecord("", "").versions!, protocolCurrent: 9 };
     bench.merge(members(1_000));
@@ -142,7 +142,7 @@ describe("merging what another node knows", () => {
     expect(bench.known).toBe(1_001);
   });
 
-  test("refuses states when too much waits already", () => {
+  test("the state merger refuses a state if too many records are already waiting", () => {
     const bench = new Bench();
     const large = Array<NodeStateRecord>(700_000).fill(aliveRecord("m0", "10.0.0.9"));
     bench.merge(large);
@@ -154,7 +154,7 @@ describe("merging what another node knows", () => {
     expect(bench.happened.slice(1)).toEqual(["done", "done"]);
   });
 
-  test("stops with the node, and tells nobody", () => {
+  test("a stopped state merger drops its pending states without calling their callbacks", () => {
     const bench = new Bench();
     bench.merge(members(1_000));
     bench.merge(members(10, "other"));
@@ -164,7 +164,7 @@ describe("merging what another node knows", () => {
     expect(bench.known).toBe(512);
   });
 
-  test("allocates nothing for members of which nothing is new", () => {
+  test("merging unchanged members allocates no memory per member", () => {
     const bench = new Bench();
     const nodes = members(500);
     const rounds = 50;
@@ -181,7 +181,7 @@ describe("merging what another node knows", () => {
 });
 
 describe("a node that merges a large state", () => {
-  test("knows all of it in the end, joins and answers as ever", () => {
+  test("a node merges a state of 5,000 members completely, and then still answers pings", () => {
     const cluster = new Cluster();
     const { memberlist } = cluster.add();
     const puppet = new Puppet(cluster.network, "10.0.0.77");

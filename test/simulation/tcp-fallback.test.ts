@@ -47,13 +47,13 @@ test.each([
   expect(nodes.flatMap(failuresOf)).toEqual([]);
 });
 
-test("a member without UDP has streams to 39 others within 8 seconds", () => {
+test("a member without UDP has TCP fallback streams to 39 others within 8 seconds", () => {
   const { cluster, nodes } = startWithoutUdp(40, undefined, [{ address: "10.0.0.40" }]);
   expect(nodes.map(streamsOf)).toEqual([...Array(39).fill(1), 39]);
   expectFastDelivery(cluster, nodes);
 });
 
-test("a healthy cluster sends the same packets and opens the same connections as without the fallback", () => {
+test("a healthy cluster has the same network traffic with and without the TCP fallback", () => {
   const [on, off] = [200, 0].map((fallbackStreamsMax) => {
     const cluster = new SerfCluster(1);
     cluster.startJoined(8, { memberlist: { fallbackStreamsMax } });
@@ -63,7 +63,7 @@ test("a healthy cluster sends the same packets and opens the same connections as
   expect(on).toEqual(off);
 });
 
-test("a loss of 30 % of all packets opens no stream", () => {
+test("30 % packet loss opens no TCP fallback stream", () => {
   const cluster = new SerfCluster(1);
   const nodes = cluster.startJoined(8);
   cluster.network.setLoss(0.3);
@@ -97,7 +97,7 @@ test("without UDP, a process that ends is marked as failed within 2 seconds", ()
   cluster.expectSoon(() => nodes.every((node) => statusOf(node, "n5") === "failed"), "n5 fails", 2_000);
 });
 
-test("packets for a member that reads nothing are dropped instead of queued", () => {
+test("the TCP fallback drops packets instead of queueing them when a stream is congested", () => {
   const { nodes } = startWithoutUdp(2);
   const { serf, host } = nodes[0]!;
   const message = host.random.fill(new Uint8Array(50_000));
@@ -105,7 +105,7 @@ test("packets for a member that reads nothing are dropped instead of queued", ()
   expect(host.metrics.counters.get("memberlist.fallback.dropped")).toBeGreaterThan(5);
 });
 
-test.each([0, 1])("a node with a limit of %i streams opens and accepts no more, and stays alive", (limit) => {
+test.each([0, 1])("a node respects a limit of %i TCP fallback streams in each direction, and stays alive", (limit) => {
   const cluster = new SerfCluster(1);
   const nodes = cluster.startJoined(5);
   const limited = cluster.start("limited", { memberlist: { fallbackStreamsMax: limit } });
@@ -118,7 +118,7 @@ test.each([0, 1])("a node with a limit of %i streams opens and accepts no more, 
   if (limit === 0) expect(warningsOf(nodes[0]!).join()).toContain("Was able to connect to limited");
 });
 
-test("a member whose acks come after the ping timeout gets no test and no stream", () => {
+test("acks that arrive after the ping timeout cause no TCP fallback traffic", () => {
   const [on, off] = [200, 0].map((fallbackStreamsMax) => {
     const cluster = new SerfCluster(1);
     cluster.startJoined(5, { memberlist: { fallbackStreamsMax } });
@@ -129,7 +129,7 @@ test("a member whose acks come after the ping timeout gets no test and no stream
   expect(on).toEqual(off);
 });
 
-test("packets that take longer than a whole probe open no lasting stream, although TCP is quick", () => {
+test("UDP packets that take longer than a whole probe open at most one TCP fallback stream per node", () => {
   const cluster = new SerfCluster(1);
   const nodes = cluster.startJoined(8);
   cluster.network.setConditions({ reordering: 1, reorderingMs: 8_000 });
@@ -137,7 +137,7 @@ test("packets that take longer than a whole probe open no lasting stream, althou
   expect(cluster.network.runUntil(() => nodes.some((node) => streamsOf(node) > 1), 120_000)).toBe(false);
 });
 
-test("streams end when UDP works again, even if each ack is later than the test that waits for it", () => {
+test("TCP fallback streams close when UDP works again, even with a latency of 3 s", () => {
   const { network, nodes } = startWithoutUdp(5);
   network.clearLinks();
   network.setLatency(3_000);
@@ -145,7 +145,7 @@ test("streams end when UDP works again, even if each ack is later than the test 
   expect(nodes.map(streamsOf)).toEqual([0, 0, 0, 0, 0]);
 });
 
-test("a node that gets late acks opens its streams slowly, and opens them all", () => {
+test("a node that gets late acks opens its TCP fallback streams slowly, but opens them all", () => {
   const cluster = new SerfCluster(1);
   const nodes = cluster.startJoined(21);
   const [node, ...others] = nodes.map(({ host }) => host);

@@ -44,25 +44,25 @@ function streamsOf({ host }: ClusterNode): number {
   return host.transport.streamCount;
 }
 
-describe("a stream to a member that is closely watched", () => {
-  it("saves the pings: an idle node sends its probes, and no more", () => {
+describe("watch streams", () => {
+  it("with watch streams open, an idle node sends no packets beyond its probes and acks", () => {
     const cluster = grown(12);
     for (const node of cluster.nodes) expect(streamsOf(node)).toBe(2 * watchers);
     expect(packetsPerNodeSecond(cluster)).toBeLessThan(2.05);
   });
 
-  it("is not opened where that is turned off, and costs no pings then", () => {
+  it("with fastFailureStreams off, a node opens no watch streams and sends no extra pings", () => {
     const cluster = grown(12, 1, { fastFailureStreams: false });
     for (const node of cluster.nodes) expect(streamsOf(node)).toBe(0);
     expect(packetsPerNodeSecond(cluster)).toBeLessThan(2.05);
   });
 
-  it("is kept in an encrypted, labelled cluster", () => {
+  it("watch streams stay open in a cluster with encryption and a label", () => {
     const cluster = grown(6, 1, { keys: [new Uint8Array(16).fill(1)], label: "blue" });
     for (const node of cluster.nodes) expect(streamsOf(node)).toBe(2 * watchers);
   });
 
-  it.each([3, 5, 20])("has the crash of one of %i known to all in little more than the dwell time", (count) => {
+  it.each([3, 5, 20])("watch streams let all members of a cluster of %i detect a crash within 1.5 s", (count) => {
     for (const seed of seeds) {
       const cluster = grown(count, seed);
       cluster.nodes.at(-1)!.host.crash();
@@ -73,7 +73,7 @@ describe("a stream to a member that is closely watched", () => {
     }
   });
 
-  it("ends with the watching: who was switched off keeps none, and is watched nevertheless", () => {
+  it("a node that turns off fast failure detection closes its watch streams, but is still watched", () => {
     const cluster = grown(6);
     const [first] = cluster.nodes;
     first!.memberlist.setFastFailure(false);
@@ -84,7 +84,7 @@ describe("a stream to a member that is closely watched", () => {
     expect(streamsOf(first!)).toBe(2 * watchers);
   });
 
-  it("is opened half a minute later if the member was too slow to answer", () => {
+  it("a watch stream is reopened after 30 s if the member was too slow to answer", () => {
     const cluster = grown(5);
     const last = cluster.nodes.at(-1)!;
     last.host.pause();
@@ -97,7 +97,7 @@ describe("a stream to a member that is closely watched", () => {
     expect(streamsOf(last)).toBe(2 * watchers);
   });
 
-  it("is tried once with members that do not keep it, as HashiCorp's, and costs them no pings", () => {
+  it("a member that closes watch streams, as HashiCorp Serf does, is tried once and gets no extra pings", () => {
     const cluster = grown(4, 1, { pushPullIntervalMs: 0 });
     const others = ["10.0.1.1", "10.0.1.2", "10.0.1.3"].map((address) => new Puppet(cluster.network, address));
     for (const [index, puppet] of others.entries()) {
@@ -114,8 +114,8 @@ describe("a stream to a member that is closely watched", () => {
   });
 });
 
-describe("the end of a stream is no death", () => {
-  it("where the process lives: the stream is opened again", () => {
+describe("a closed watch stream is not a failure", () => {
+  it("a watch stream to a live process is reopened after a reset, without a suspicion", () => {
     for (const seed of seeds) {
       const cluster = grown(5, seed);
       const last = cluster.nodes.at(-1)!;
@@ -127,7 +127,7 @@ describe("the end of a stream is no death", () => {
     }
   });
 
-  it("where the process is stopped at the time: it gets the usual time", () => {
+  it("a paused process whose watch streams are reset fails only after the suspicion timeout", () => {
     for (const seed of seeds) {
       const cluster = grown(5, seed);
       const last = cluster.nodes.at(-1)!;
@@ -137,7 +137,7 @@ describe("the end of a stream is no death", () => {
     }
   });
 
-  it("where a firewall rejects all that two of eight send", () => {
+  it("a member stays alive if its watch streams are reset and a firewall rejects two of eight nodes", () => {
     for (const seed of seeds) {
       const cluster = grown(8, seed);
       const last = cluster.nodes.at(-1)!;
@@ -153,7 +153,7 @@ describe("the end of a stream is no death", () => {
     }
   });
 
-  it("where the member left: nobody suspects it", () => {
+  it("a member that leaves and closes its watch streams is not suspected", () => {
     for (const seed of seeds) {
       const cluster = grown(6, seed);
       const last = cluster.nodes.at(-1)!;
@@ -167,8 +167,8 @@ describe("the end of a stream is no death", () => {
   });
 });
 
-describe("without an end of the stream the probes and their timers decide:", () => {
-  it("a process that is stopped", () => {
+describe("failures that close no watch stream", () => {
+  it("despite watch streams, a paused process is marked as failed only after the suspicion timeout", () => {
     for (const seed of seeds) {
       const cluster = grown(5, seed);
       cluster.nodes.at(-1)!.host.pause();
@@ -176,13 +176,13 @@ describe("without an end of the stream the probes and their timers decide:", () 
     }
   });
 
-  it("a machine without power", () => {
+  it("despite watch streams, a machine without power fails only after the suspicion timeout", () => {
     const cluster = grown(5);
     cluster.nodes.at(-1)!.host.losePower();
     expect(detectionMs(cluster).firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("a member whose messages are lost one way", () => {
+  it("a member whose outgoing messages are lost is marked as failed only after the suspicion timeout", () => {
     const cluster = grown(5);
     const last = cluster.nodes.at(-1)!;
     cluster.network.cut(
@@ -192,7 +192,7 @@ describe("without an end of the stream the probes and their timers decide:", () 
     expect(detectionMs(cluster).firstMs).toBeGreaterThan(suspicionMsMin);
   });
 
-  it("a process that dies while nobody can tell, and is refused later", () => {
+  it("a crash whose stream resets are lost is still detected early, by refused connections", () => {
     const cluster = grown(5);
     const last = cluster.nodes.at(-1)!;
     const others = cluster.nodes.slice(0, -1).map(({ host }) => host);
@@ -205,7 +205,7 @@ describe("without an end of the stream the probes and their timers decide:", () 
   });
 });
 
-describe("who has a stream kept open", () => {
+describe("incoming watch streams", () => {
   const heldPing = (node: string, sourceNode: string) =>
     encodeMessage({ kind: "ping", sequence: 3, node, sourceAddress: "", sourcePort: 0, sourceNode, hold: true });
   const keys = [new Uint8Array(16).fill(1)];
@@ -222,7 +222,7 @@ describe("who has a stream kept open", () => {
     return { cluster, node, hold };
   }
 
-  it("has one, for as long as it likes", () => {
+  it("a node keeps an incoming watch stream open until the watcher closes it", () => {
     const { cluster, node, hold } = watched();
     const streams = [hold("a"), hold("b")];
     cluster.run(60_000);
@@ -236,7 +236,7 @@ describe("who has a stream kept open", () => {
     expect(streamsOf(node)).toBe(0);
   });
 
-  it("has one only: the newer counts", () => {
+  it("a second watch stream from the same watcher replaces the first one", () => {
     const { cluster, node, hold } = watched();
     const older = hold("a");
     cluster.run(1_000);
@@ -247,7 +247,7 @@ describe("who has a stream kept open", () => {
     expect(streamsOf(node)).toBe(1);
   });
 
-  it("is answered and closed where 64 others have one", () => {
+  it("a node that holds 64 watch streams answers a further one and closes it", () => {
     const { cluster, node, hold } = watched();
     const streams = Array.from({ length: 65 }, (_, index) => hold(`watcher-${index}`));
     cluster.run(3_000);
@@ -256,7 +256,7 @@ describe("who has a stream kept open", () => {
     expect(streamsOf(node)).toBe(64);
   });
 
-  it("has none any more once it says anything", () => {
+  it("a node closes a watch stream if the watcher sends more data on it", () => {
     const { cluster, node, hold } = watched();
     const { stream } = hold("a");
     cluster.run(1_000);
@@ -265,7 +265,7 @@ describe("who has a stream kept open", () => {
     expect(streamsOf(node)).toBe(0);
   });
 
-  it("needs the key where the cluster has one", () => {
+  it("an encrypted node accepts a watch stream only from a watcher with the key", () => {
     const { cluster, node, hold } = watched({ keys });
     const stranger = hold("a");
     const member = hold("b", keys);
@@ -275,7 +275,7 @@ describe("who has a stream kept open", () => {
     expect(streamsOf(node)).toBe(1);
   });
 
-  it("sees it end when the node shuts down", () => {
+  it("a node closes its incoming watch streams when it shuts down", () => {
     const { cluster, node, hold } = watched();
     const watcher = hold("a");
     cluster.run(1_000);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 
 const root = new URL("../../", import.meta.url);
 
-test("every step of the journeys in docs/dev/ARCHITECTURE.md names a file and a function that exist", () => {
+test("every walkthrough step in docs/dev/ARCHITECTURE.md names a file and a function that exist", () => {
   const page = readFileSync(new URL("docs/dev/ARCHITECTURE.md", root), "utf8");
   const steps = [...page.matchAll(/`(src\/[\w/-]+\.ts)` `(\w+)`/g)].map(([, path = "", name = ""]) => ({ path, name }));
   expect(steps.length).toBeGreaterThan(35);

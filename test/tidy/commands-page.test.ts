@@ -10,7 +10,7 @@ test("docs/reference/COMMANDS.md is up to date", async () => {
   expect(page, "run: npm run docs").toBe(await renderCommandsPage());
 });
 
-test("docs/reference/COMMANDS.md has every command and its flags. Those of the agent are in docs/reference/CONFIG.md", async () => {
+test("docs/reference/COMMANDS.md lists every command, and all flags except those of the agent", async () => {
   for (const load of Object.values(commandLoaders)) {
     const { name, example, options } = await load();
     expect(page).toContain(`serf ${example}`);

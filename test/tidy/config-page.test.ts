@@ -6,17 +6,17 @@ import { loadConfig } from "../../src/agent/config/config.ts";
 import { agentOptions, agentOptionThemes } from "../../src/agent/options/agent-options.ts";
 import { exampleConfig, renderConfigPage } from "../../src/cli/pages/config-page.ts";
 
-test("docs/reference/CONFIG.md is what the declarations of the options make of it", () => {
+test("docs/reference/CONFIG.md matches the page generated from the option declarations", () => {
   const page = readFileSync(new URL("../../docs/reference/CONFIG.md", import.meta.url), "utf8");
   expect(page, "run: npm run docs").toBe(renderConfigPage());
 });
 
-test("the page shows every option once", () => {
+test("docs/reference/CONFIG.md shows every option once", () => {
   const shown = agentOptionThemes.flatMap(({ options }) => Object.keys(options));
   expect(shown).toEqual(Object.keys(agentOptions));
 });
 
-test("an agent takes the example on the page", () => {
+test("the example configuration in docs/reference/CONFIG.md loads without notices", () => {
   const folder = mkdtempSync(join(tmpdir(), "serf-ts-config-page-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const path = join(folder, "example.json");

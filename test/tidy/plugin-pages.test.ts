@@ -8,7 +8,7 @@ import { renderPluginPage } from "../../src/plugins/runtime/plugin-page.ts";
 
 const pages = new URL("../../docs/plugins/", import.meta.url);
 
-test("every plugin in the box is what its table says, and has its page", async () => {
+test("every built-in plugin matches its registry entry, and has an up-to-date page", async () => {
   for (const [name, { description, load }] of Object.entries(builtInPlugins)) {
     const plugin = checkDeclaration((await load()).plugin);
     expect(plugin).toMatchObject({ name, description });
@@ -20,12 +20,12 @@ test("every plugin in the box is what its table says, and has its page", async (
   }
 });
 
-test("every page is one of a plugin in the box", () => {
+test("every page in docs/plugins belongs to a built-in plugin", () => {
   const names = existsSync(pages) ? readdirSync(pages) : [];
   expect(names.filter((name) => !Object.hasOwn(builtInPlugins, name.replace(/\.md$/, "")))).toEqual([]);
 });
 
-test("a page has the options, those of lists of objects too, and the actions", () => {
+test("a generated plugin page lists the plugin's dependencies, options and actions", () => {
   const plugin = definePlugin({
     name: "shown",
     description: "Is shown",

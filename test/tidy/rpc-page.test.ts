@@ -7,7 +7,7 @@ import { encodeFrame } from "../../src/rpc/framing.ts";
 const page = readFileSync(new URL("../../docs/reference/RPC.md", import.meta.url), "utf8");
 const kinds = ["request", "response", "record"] as const;
 
-test("docs/reference/RPC.md lists every command of the table, with the fields of its request, response and records", () => {
+test("docs/reference/RPC.md lists every RPC command with its request, response and record fields", () => {
   const rows = [...page.matchAll(/^\| `([a-z-]+)` \| ?(.*?) ?\| ?(.*?) ?\| ?(.*?) ?\|$/gm)].map(
     ([, name = "", ...cells]) => [name, ...cells.map((cell) => cell.replaceAll("`", ""))],
   );
@@ -18,18 +18,18 @@ test("docs/reference/RPC.md lists every command of the table, with the fields of
   expect(rows).toEqual(declared);
 });
 
-test("docs/reference/RPC.md names every error that the table has", () => {
+test("docs/reference/RPC.md lists every RPC error message", () => {
   expect(Object.values(rpcErrors).filter((text) => !page.includes(`\`${text}\``))).toEqual([]);
 });
 
-test("docs/reference/RPC.md shows the bytes that are sent", () => {
+test("the example bytes in docs/reference/RPC.md match what the encoder produces", () => {
   const lines = [...page.matchAll(/^[<>] ((?:[0-9a-f]{2} )+) *(\{.*\})$/gm)];
   expect(lines).toHaveLength(3);
   for (const [, bytes = "", meaning = ""] of lines)
     expect(Buffer.from(encodeFrame(JSON.parse(meaning))).toString("hex"), meaning).toBe(bytes.replaceAll(" ", ""));
 });
 
-test("docs/reference/RPC.md gives the number of records that wait", () => {
+test("docs/reference/RPC.md states the actual queue limits for stream records", () => {
   expect(page).toContain(`${queuedEventsMax} for each stream of events, ${queuedRecordsMax} for each other one`);
 });
 

@@ -18,7 +18,7 @@ function emittedNames(): Set<string> {
   return names;
 }
 
-test("docs/reference/TELEMETRY.md has a row for every name that is measured, and for no other", () => {
+test("docs/reference/TELEMETRY.md lists exactly the metrics that the code emits", () => {
   const page = readFileSync(new URL("../../docs/reference/TELEMETRY.md", import.meta.url), "utf8");
   const rows = [...page.matchAll(/^\| `([a-z]+\.[^`]+)` \| (?:c|g|ms) \|/gm)].map(([, name = ""]) => name);
   const patterns = rows.map((row) => row.replace(/[A-Z]{4,}$/, "*"));

@@ -108,17 +108,17 @@ interface Source {
 const sources = listSources("src");
 const production = sources.filter((source) => !source.isTest);
 
-describe("tidy", () => {
-  test("finds the sources", () => {
+describe("source code conventions", () => {
+  test("the convention checks find the source files in src", () => {
     expect(production.length).toBeGreaterThan(8);
   });
 
-  test("every room is known", () => {
+  test("every module in src has an entry in the table of allowed imports", () => {
     const unknown = sources.filter((source) => !(source.room in mayImport)).map((source) => source.path);
     expect(unknown).toEqual([]);
   });
 
-  test("imports run one way", () => {
+  test("each module imports only the modules that it is allowed to import", () => {
     const wrong: string[] = [];
     for (const source of production) {
       for (const imported of importsOf(source)) {
@@ -131,11 +131,11 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("the files of a room do not import each other in a circle", () => {
+  test("the source files have no circular imports", () => {
     expect(findCircle(production)).toBeUndefined();
   });
 
-  test("protocol rooms have no I/O, clock, random or promise of their own", () => {
+  test("protocol modules use no I/O, clock, random numbers or promises directly", () => {
     const wrong: string[] = [];
     for (const source of production.filter(({ room }) => protocolRooms.includes(room))) {
       for (const [pattern, instead] of banned) {
@@ -150,12 +150,12 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("one module replaces files", () => {
+  test("only src/host/replace-file.ts renames files", () => {
     const renaming = production.filter(({ code }) => /\brename(Sync)?\(/.test(code));
     expect(renaming.map(({ path }) => path)).toEqual(["src/host/replace-file.ts"]);
   });
 
-  test("no file is longer than the limit, and those that were do not grow", () => {
+  test("no source or test file exceeds its line limit", () => {
     const wrong: string[] = [];
     for (const source of [...sources, ...listSources("test")]) {
       const lines = source.text.split("\n").length - 1;
@@ -165,7 +165,7 @@ describe("tidy", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("the linter is silenced only where it was argued", () => {
+  test("linter suppressions in src stay within the allowed count for each rule", () => {
     const counts: Record<string, number> = {};
     for (const { text } of production) {
       for (const [, rule = ""] of text.matchAll(/biome-ignore(?:-all|-start)? ([\w/]+)/g))
@@ -175,7 +175,7 @@ describe("tidy", () => {
     expect(grown).toEqual([]);
   });
 
-  test("file names are kebab-case and nothing is left to do in comments", () => {
+  test("source file names are kebab-case, and no file has a to-do marker", () => {
     const wrong = sources
       .filter(({ path }) => !/^[a-z0-9-]+(\.test)?\.tsx?$/.test(path.split("/").at(-1) ?? ""))
       .map(({ path }) => path);

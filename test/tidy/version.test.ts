@@ -9,7 +9,7 @@ test.each([
   "docs/guides/INSTALL.md",
   "deploy/kubernetes/serf.yaml",
   "deploy/nomad/serf.nomad.hcl",
-])("%s names the version that package.json has; `npm version` writes both", (path) => {
+])("%s names the same version as package.json", (path) => {
   const { version } = JSON.parse(read("package.json"));
   const named = read(path).match(/(?<=serf-ts[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g) ?? [];
   expect([...new Set(named)]).toEqual([version]);

@@ -14,7 +14,7 @@ import { combinations, compareAll, type Row, wasPlayed } from "./table.ts";
 
 const skip = requirePeer("serf") === undefined;
 
-test("every deviation that the scenario allows is a row of docs/reference/DIFFERENCES.md", () => {
+test("every deviation that the differential scenario allows is listed in docs/reference/DIFFERENCES.md", () => {
   const allowed = stages.flatMap(({ steps }) => steps.flatMap(({ deviation }) => deviation?.row ?? []));
   expect([...new Set(allowed)].filter((row) => !documentedDifferences.has(row))).toEqual([]);
 });
@@ -23,7 +23,7 @@ test("every deviation that the scenario allows is a row of docs/reference/DIFFER
 const elsewhere = ["discover", "syslog"];
 
 test.skipIf(skip).each(Object.entries(commandLoaders))(
-  "the scenario has each flag of serf %s that HashiCorp Serf has too",
+  "the differential scenario uses every flag of serf %s that HashiCorp Serf also has",
   async (name, load) => {
     const used = stages.flatMap(({ steps }) => steps.flatMap((step) => wordsOf(step, name)));
     const flags = Object.values((await load()).options).flatMap(({ flag }) => flag ?? []);

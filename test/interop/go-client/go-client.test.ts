@@ -96,7 +96,7 @@ function withoutFigures(call: Call): Call {
 
 const title = ({ method, what }: Call) => `${method}: ${what}`;
 
-describe.skipIf(skip)("the Go client", () => {
+describe.skipIf(skip)("HashiCorp's Go RPC client", () => {
   const sandbox = useSandbox();
   const calls = new Map<Kind, readonly Call[]>();
 
@@ -106,21 +106,24 @@ describe.skipIf(skip)("the Go client", () => {
     await Promise.all(kinds.map(async (kind) => calls.set(kind, await callAll(sandbox, program, kind))));
   }, 180_000);
 
-  test("has no method that is not called", () => {
+  test("the Go client test calls every method of HashiCorp's RPC client", () => {
     expect(calls.get("ours")?.at(-1)).toMatchObject({ what: "methods not called", result: [] });
     expect(calls.get("ours")?.map(title)).toEqual(calls.get("debian")?.map(title));
     expect(calls.get("ours")?.length).toBeGreaterThan(80);
   });
 
-  test("gets the same from our agent as from Debian's, but for what docs/reference/DIFFERENCES.md says", () => {
+  test("the Go client gets the same results from serf-ts and HashiCorp Serf, except documented differences", () => {
     const same = (kind: Kind) => calls.get(kind)?.filter((call) => !(title(call) in deviations));
     expect(same("ours")).toEqual(same("debian"));
   });
 
-  test.each(Object.entries(deviations))("%s still differs: %s", (name, row) => {
-    expect(documentedDifferences).toContain(row);
-    const of = (kind: Kind) => calls.get(kind)?.find((call) => title(call) === name);
-    expect(of("ours")).toBeDefined();
-    expect(of("ours")).not.toEqual(of("debian"));
-  });
+  test.each(Object.entries(deviations))(
+    "the Go client call '%s' differs from HashiCorp Serf as documented: %s",
+    (name, row) => {
+      expect(documentedDifferences).toContain(row);
+      const of = (kind: Kind) => calls.get(kind)?.find((call) => title(call) === name);
+      expect(of("ours")).toBeDefined();
+      expect(of("ours")).not.toEqual(of("debian"));
+    },
+  );
 });

@@ -10,7 +10,7 @@ import { fixedSeeds } from "./fixed-seeds.ts";
 
 const { firstSeed, lastSeed, ticks } = fixedSeeds;
 
-test(`the scenarios of seeds ${firstSeed} to ${lastSeed} violate no promise`, async () => {
+test(`the random fault scenarios of seeds ${firstSeed} to ${lastSeed} violate no invariant`, async () => {
   const record = new CampaignRecord(undefined, ticks, firstSeed);
   record.begin("these tests", "");
   const failures: string[] = [];

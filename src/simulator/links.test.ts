@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { drawLatencyMs, type Latency } from "./latency.ts";
-import { fairConditions, type LinkConditions } from "./link-conditions.ts";
+import type { LinkConditions } from "./link-conditions.ts";
 import { Links } from "./links.ts";
 import { SeededRandom } from "./seeded-random.ts";
 
@@ -63,7 +63,7 @@ describe("simulated links", () => {
     const links = linksWith({ loss: 0.2, duplication: 0.1, reordering: 0.3, reorderingMs: 50 });
     const delays = arrived(send(links, 10_000));
     expect(delays.length / 10_000).toBeCloseTo(0.8, 1);
-    expect(delays.filter((delay) => delay > fairConditions.queueBytesMax)).toEqual([]);
+    expect(delays.filter((delay) => delay > 0.5 + 50)).toEqual([]);
     expect(delays.filter((delay) => delay > 0.5).length / delays.length).toBeCloseTo(0.3, 1);
     const twice = Array.from({ length: 10_000 }, () => links.duplicates("a", "b")).filter(Boolean);
     expect(twice.length / 10_000).toBeCloseTo(0.1, 1);

@@ -321,8 +321,8 @@ describe.each(agent)("captures from a HashiCorp Serf agent: $name", ({ key, capt
     expect([...new Set(kinds)].toSorted()).toEqual(["ping", "push-pull"]);
   });
 
-  test("every unencrypted packet captured from HashiCorp Serf is re-encoded to the same bytes", () => {
-    if (keys.length > 0) return;
+  // The encrypted captures have nonces of their own.
+  test.each(keys.length === 0 ? [name] : [])("every packet of the capture %s is re-encoded to the same bytes", () => {
     const random = randomOf(nonce);
     for (const { transport, hex } of captures) {
       if (transport !== "packet") continue;

@@ -5,10 +5,16 @@ import { keyOf } from "../../base/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../base/options.ts";
 import type { Plugin } from "../plugin.ts";
 import { paceOptions } from "../shared/file-options.ts";
+import { tagOption } from "../shared/member-choice.ts";
 import { poolOptions } from "../shared/pools.ts";
+import { keepSilentOption } from "../shared/silent-members.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */
-const sharedOptions: Readonly<Record<string, OptionDeclarations>> = { haproxy: poolOptions, template: paceOptions };
+const sharedOptions: Readonly<Record<string, OptionDeclarations>> = {
+  haproxy: poolOptions,
+  hosts: { tag: tagOption },
+  template: { ...paceOptions, keepSilent: keepSilentOption },
+};
 
 /** Renders the page of a plugin. `guide` is the author's text between the description and the options. */
 export function renderPluginPage(
@@ -38,15 +44,18 @@ export function renderPluginPage(
 
 /** Returns a table of the plugin's own options, and links for those that another page describes. */
 function renderOwnAndShared(plugin: string, options: OptionDeclarations): readonly string[] {
-  const groups = Object.entries(sharedOptions).filter(
-    ([home, shared]) =>
-      home !== plugin && Object.entries(shared).every(([name, { doc }]) => options[name]?.doc === doc),
-  );
+  const isSame = ([name, shared]: readonly [string, Option<unknown>]) => {
+    const own = options[name];
+    return own !== undefined && own.doc === shared.doc && describeDefault(own) === describeDefault(shared);
+  };
+  const groups = Object.entries(sharedOptions)
+    .map(([home, shared]) => [home, Object.entries(shared).filter(isSame)] as const)
+    .filter(([home, shared]) => home !== plugin && shared.length > 0);
   const links = groups.map(([home, shared]) => {
-    const keys = Object.entries(shared).map(([name, option]) => `\`${keyOf(name, option)}\``);
+    const keys = shared.map(([name, option]) => `\`${keyOf(name, option)}\``);
     return `As in [${home}](${home}.md#options): ${keys.join(", ")}.`;
   });
-  const linked = groups.flatMap(([, shared]) => Object.keys(shared));
+  const linked = groups.flatMap(([, shared]) => shared.map(([name]) => name));
   return [...links, renderOptions(options, linked)];
 }
 

@@ -10,7 +10,7 @@ import type { KnownMembers } from "./known-members.ts";
 export const keepSilentOption = option(
   boolean(),
   true,
-  "While more than half of a pool has failed without a word, keep those members whose service still accepts connections from this node.",
+  "While more than half of a pool has failed by not answering gossip, keep those members whose service still accepts connections from this node.",
 );
 
 /** The pools that a living member is in, each with the member's port. */

@@ -13,7 +13,7 @@ const lineLengthMax = 120;
 
 /** The whole page. */
 export function renderHttpPage(): string {
-  const sections = [...new Set(routes.map(({ path }) => path))].map(renderPath);
+  const sections = [...new Set(routes.map(({ path }) => path))].filter(hasSection).map(renderPath);
   return `${[introduction, renderOverview(), access, proxy, restarts, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
 }
 
@@ -27,8 +27,9 @@ $ serf dashboard -rpc-addr=127.0.0.1:7373    # prints ${address}
 $ curl ${address}/v1/members
 \`\`\`
 
-Answers are JSON; the examples have additional line breaks. Requests that only change something return status 204 and no
-body. Errors have the type \`application/problem+json\`, and their \`detail\` says what failed and what to do next.`;
+Answers are JSON. \`GET /v1/openapi.json\` has the schema and an example of each. Requests that only change something
+return status 204 and no body. Errors have the type \`application/problem+json\`, and their \`detail\` says what failed and
+what to do next.`;
 
 const access = `## Access
 
@@ -64,7 +65,7 @@ failed. Members that were alive and do not return are *missing*. Remove either k
 
 ## Retiring a service
 
-If the last member of a service leaves, the service is unavailable in the headline, the metrics and the alerts. That ends
+If the last member of a service leaves, the page, the metrics and the alerts report the service as unavailable. That ends
 when the cluster forgets its members, after 24 hours by default. To retire it at once, use the button on its page, or run
 \`serf force-leave -prune NAME\` for each of them.`;
 
@@ -81,9 +82,10 @@ One server for each cluster is enough, because it reports all members. \`deploy/
 rules, and \`deploy/grafana/serf.json\` is a dashboard to import.`;
 
 function renderOverview(): string {
-  const rows = routes.map(
-    ({ method, path, summary }) => `| [\`${method} ${path}\`](#${anchorOf(path)}) | ${summary} |`,
-  );
+  const rows = routes.map(({ method, path, summary }) => {
+    const request = `\`${method} ${path}\``;
+    return `| ${hasSection(path) ? `[${request}](#${anchorOf(path)})` : request} | ${summary} |`;
+  });
   return `| Request | Description |\n|---|---|\n${rows.join("\n")}`;
 }
 
@@ -92,26 +94,48 @@ function renderLimits(): string {
     ["Bytes in a request body", limitsDefault.bodyBytesMax, "413"],
     ["Bytes in the headers of a request", limitsDefault.headerBytesMax, "431"],
     ["Requests per second to one route, of all clients together", limitsDefault.requestsPerSecond, "429"],
-    ["Requests at once after a pause", limitsDefault.requestsAtOnceMax, "429"],
+    ["Requests in one burst", limitsDefault.requestsAtOnceMax, "429"],
     ["Open streams", limitsDefault.streamsMax, "503"],
     ["Runs at once", runsAtOnceMax, "503"],
     ["Characters of output in one run", outputCharactersMax, "the end is kept"],
     ["Connections", limitsDefault.connectionsMax, "closed"],
   ];
   const lines = rows.map(([what, most, status]) => `| ${what} | ${most.toLocaleString("en-US")} | ${status} |`);
-  return `## Limits\n\n| Limit | Value | Beyond it |\n|---|---|---|\n${lines.join("\n")}\n\nA slow reader of a stream loses the oldest events and gets their number. It is disconnected if it reads nothing for a\nminute.`;
+  return `## Limits\n\n| Limit | Value | Beyond it |\n|---|---|---|\n${lines.join("\n")}\n\nA slow reader of a stream loses the oldest events, and is told how many. It is disconnected if it reads nothing for a\nminute.`;
+}
+
+/** False if the row in the overview says everything about the path. */
+function hasSection(path: string): boolean {
+  return routes.some(
+    (route) =>
+      route.path === path &&
+      (route.description !== undefined || route.body !== undefined || Object.keys(route.query).length > 0),
+  );
 }
 
 /** One section for all methods of a path. */
 function renderPath(path: string): string {
   const ofPath = routes.filter((route) => route.path === path);
-  const parameters = ofPath.flatMap(({ query }) => Object.entries(query).map(parameterRow));
+  const parameters = ofPath.flatMap(parameterRows);
+  const examples = ofPath.filter(needsExample).flatMap(renderExamples);
   return [
     `## ${path}`,
     ...ofPath.flatMap(renderText),
     ...(parameters.length === 0 ? [] : [`| Parameter | Values |\n|---|---|\n${parameters.join("\n")}`]),
-    `\`\`\`console\n${ofPath.flatMap(renderExamples).join("\n")}\n\`\`\``,
+    ...(examples.length === 0 ? [] : [`\`\`\`console\n${examples.join("\n")}\n\`\`\``]),
   ].join("\n\n");
+}
+
+/** Leaves out a switch that the description explains, as `name=true` or `name=false`. */
+function parameterRows({ description = "", query }: Route): readonly string[] {
+  return Object.entries(query)
+    .filter(([name]) => !new RegExp(`\`${name}=(true|false)\``).test(description))
+    .map(parameterRow);
+}
+
+/** The page shows how to send a body, how to read a stream, and a member. The OpenAPI document has all other answers. */
+function needsExample({ answers, body, path }: Route): boolean {
+  return body !== undefined || answers[0]?.type === "text/event-stream" || path === "/v1/members";
 }
 
 /** The summary is in the overview. */

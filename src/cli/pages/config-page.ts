@@ -43,9 +43,10 @@ ${exampleConfig}
 
 - \`-replay\` means \`-replay=true\`. To turn it off, write \`-replay=false\`. Write durations as in Go: \`300ms\`, \`1h30m\`.
 - The variable of a key is \`SERF_\` and the key in upper case, with \`_\` for a dot: \`SERF_MDNS_INTERFACE\`.
-- In variables, separate the entries of a list with commas: \`SERF_TAGS=role=web,dc=eu\`. Line feeds work too, and
-  commas then stay text. In event handlers, a comma separates only after a script without arguments, or before \`FILTER=\`
-  or the same program, as in \`sh a.sh,sh b.sh\`.
+- In variables, separate the entries of a list with commas: \`SERF_TAGS=role=web,dc=eu\`. If an entry has a comma, separate
+  the entries with line feeds instead.
+- In \`SERF_EVENT_HANDLERS\`, a comma after a script with arguments belongs to that script. It starts a new handler only
+  if \`FILTER=\` or the same program follows, as in \`sh a.sh,sh b.sh\`.
 - The agent prints the names of the variables that it uses. It ignores unknown ones, but warns if they resemble options.
 `;
 

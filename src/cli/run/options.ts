@@ -57,7 +57,7 @@ export const runOptions = {
   maxFailures: {
     type: integer(0, 2 ** 31 - 1),
     default: 0,
-    doc: "Start no more when more targets than this are not ok. Without this flag and -batch, all targets run.",
+    doc: "Stop the run when more than this number of targets are not ok. With neither this flag nor -batch, all targets run.",
     valueName: "number",
     flag: "max-failures",
     refusesEmpty: true,
@@ -78,7 +78,7 @@ export const runOptions = {
   minAvailable: {
     type: integer(0, 2 ** 31 - 1),
     default: 1,
-    doc: "With -drain, or -batch and -wait-healthy: the available instances that each service keeps. Without this flag, a single instance can go.",
+    doc: "With -drain, or -batch and -wait-healthy: the number of available instances that each pool keeps. Without this flag, a pool with one instance keeps none.",
     flag: "min-available",
     valueName: "number",
     refusesEmpty: true,
@@ -100,13 +100,13 @@ export const runOptions = {
   restartTimeoutMs: {
     type: durationMs(1, runWaitMsMax),
     default: 600_000,
-    doc: "The longest wait for a member that restarts or falls silent. Without this flag and -wait-restart, one minute.",
+    doc: "The longest wait for a member that restarts or falls silent. With neither this flag nor -wait-restart, it is one minute.",
     flag: "restart-timeout",
   },
   sign: {
     type: text(),
     default: "",
-    doc: "Sign the order with this SSH key. A public key stands for its private one in ssh-agent.",
+    doc: "Sign the run with this SSH key. For a key in ssh-agent, give its public key file.",
     flag: "sign",
     refusesEmpty: true,
     valueName: "file",

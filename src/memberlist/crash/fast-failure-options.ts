@@ -37,6 +37,6 @@ export const fastFailureOptions = {
   fastFailureTruceMs: option(
     durationMs(0, 24 * 60 * minuteMs),
     10 * minuteMs,
-    "How long fast failure detection skips a member that it marked as failed and that refuted within the time that timeouts would have given it.",
+    "How long fast failure detection skips a member after a false report. A report is false if the member refutes it before ordinary timeouts would have marked it as failed.",
   ),
 };

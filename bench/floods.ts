@@ -1,22 +1,18 @@
-// `npm run bench -- floods [--only NAME] [--seconds 20] [--rate 100000] [--write]`: floods one agent of a cluster of five, kind by kind, and prints
-// what became of it. `--write` puts the table into docs/dev/SECURITY-TESTS.md.
+// `npm run bench -- floods [--only NAME] [--seconds 20] [--rate 100000]`: floods one agent of a cluster of five, kind
+// by kind, and prints the results. docs/dev/SECURITY-TESTS.md has a summary.
 
-import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { type FloodResult, floods, formatFloods, runFlood } from "../test/faults/floods/floods.ts";
 import { buildFlood } from "../test/faults/floods/loader.ts";
 import { requirePeer } from "../test/support/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
-import { replaceSection } from "./experiments/section.ts";
 
-const page = new URL("../docs/dev/SECURITY-TESTS.md", import.meta.url);
 const { values } = parseArgs({
   options: {
     only: { type: "string", multiple: true },
     seconds: { type: "string", default: "20" },
     rate: { type: "string", default: "100000" },
-    write: { type: "boolean", default: false },
   },
 });
 const names = values.only ?? Object.keys(floods);
@@ -50,5 +46,4 @@ try {
 }
 const table = `${new Date().toISOString().slice(0, 10)}, Node ${process.version}, ${cpus().length} x ${cpus()[0]?.model.trim()}:\n\n${formatFloods(results)}`;
 console.log(table);
-if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "floods", table));
 if (results.some(({ failures }) => failures > 0)) process.exitCode = 1;

@@ -1,4 +1,7 @@
-/** Sends HTTP requests for plugins, such as webhooks and health checks. */
+/**
+ * Sends HTTP requests for plugins, such as webhooks and health checks. `fetch` is not used: on Node 20 it ignores the
+ * environment's proxy, and it refuses ports such as 6000.
+ */
 
 import { type IncomingHttpHeaders, type IncomingMessage, request as sendPlain } from "node:http";
 import { type RequestOptions, request as sendSecure } from "node:https";

@@ -11,7 +11,7 @@ export interface MachineName {
 
 /**
  * Returns the host name for the first node on this machine, and the host name with the port for further nodes. The first
- * node holds a socket that only one process can have.
+ * node holds a socket that only one process can have. Always adding the port would rename the nodes of existing clusters.
  */
 export async function chooseName(port: number, { lockAddress } = system): Promise<MachineName> {
   const name = hostname();

@@ -1,4 +1,4 @@
-/** Finds the user at the other end of a TCP connection, in the socket tables of Linux. */
+/** Finds the user at the other end of a TCP connection, in the socket tables of Linux. So clients need no change. */
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { endianness } from "node:os";

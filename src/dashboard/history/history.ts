@@ -90,7 +90,10 @@ export class History {
     return number;
   }
 
-  /** Replaces an event, unless it was dropped. Its file gets a second record with the same number. */
+  /**
+   * Replaces an event, unless it was dropped. Its file gets a second record with the same number. So the event can be
+   * saved before a check's output is known, and 0.3.0 can still read the file.
+   */
   amend(number: number, event: ClusterEvent): void {
     const log = [...this.logs.values()].find(({ entries }) => entries.some((entry) => entry.number === number));
     if (log === undefined) return;

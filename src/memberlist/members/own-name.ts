@@ -112,7 +112,10 @@ export class OwnName {
     return true;
   }
 
-  /** Announces this node at another address. To the members, it leaves and joins. */
+  /**
+   * Announces this node at another address. To the members, it leaves and joins, because HashiCorp's memberlist accepts a
+   * new address only for a member that has left.
+   */
   move(to: Endpoint): void {
     const { clock, membership, options } = this.deps;
     const former = membership.self;

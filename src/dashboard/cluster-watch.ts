@@ -133,6 +133,7 @@ export class ClusterWatch {
 
   stop(): void {
     clearTimeout(this.timer);
+    if (!this.stopping.signal.aborted) this.history.compact();
     this.stopping.abort();
   }
 

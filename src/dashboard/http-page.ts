@@ -67,7 +67,9 @@ failed. Members that were alive and do not return are *missing*. Remove either k
 
 If the last member of a service leaves, the page, the metrics and the alerts report the service as unavailable. That ends
 when the cluster forgets its members, after 24 hours by default. To retire it at once, use the button on its page, or run
-\`serf force-leave -prune NAME\` for each of them.`;
+\`serf force-leave -prune NAME\` for each of them. That retires all services that only these members had. After a
+restart of the agent, use the button or the [route](#restarts). If the last member is *missing*, the metrics and alerts
+report its service as unavailable too.`;
 
 const prometheus = `## Prometheus
 

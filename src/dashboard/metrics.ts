@@ -119,7 +119,10 @@ export class ClusterMetrics {
     const named = (member: string): Sample => ({ labels: { member }, value: 1 });
     const those = (test: (member: Member) => boolean) => members.filter(test).map(({ name }) => named(name));
     const failures = history.find({ topic: ["failures"], kind: ["member-failed"], since: Date.now() - recentMs });
-    const services = groupServices(members);
+    // A missing member has failed or left, so it serves nothing. Before the join, all are missing.
+    const vanished =
+      this.watch.doubt === undefined ? this.watch.unlisted.filter(({ status }) => status === "alive") : [];
+    const services = groupServices([...members, ...vanished.map((one) => ({ ...one, status: "left" as const }))]);
     const instances = services.flatMap((service) => service.instances);
     return [
       gauge(

@@ -261,6 +261,16 @@ test("the history keeps the output of a failed check after the service has recov
   ]);
 });
 
+test("a service whose last member vanished during a restart of the agent is unavailable in the metrics", async () => {
+  const dataDirectory = await sandbox.folder();
+  const db = member("db", "alive", { "svc.db": "5432" });
+  await (await serveDashboard({ dataDirectory }, agentWith(one, db))).close();
+  const { url } = await serveDashboard({ dataDirectory }, agentWith(one));
+  expect(await metrics(url)).toContain('serf_service_available{service="db"} 0');
+  await ask(`${url}/v1/missing`, { method: "DELETE" });
+  expect((await metrics(url)).join()).not.toContain('service="db"');
+});
+
 test("the targets for Prometheus have unhealthy, failed and missing members, but none that left", async () => {
   const dataDirectory = await sandbox.folder();
   const api = { "svc.api": "9000" };

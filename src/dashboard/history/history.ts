@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { toJson } from "../json.ts";
 import { type ClusterEvent, describeEvent, isMemberEvent, membersIn, toSentence } from "../page/cluster-event.ts";
+import { withoutColours } from "../page/disturbing.ts";
 import { listTagChanges } from "../page/tag-changes.ts";
 import { historyEvent } from "../schemas.ts";
 import type { DataDirectory } from "./data-directory.ts";
@@ -102,6 +103,11 @@ export class History {
     log.file?.append(json);
   }
 
+  /** Call it at the end. After a rollback, 0.3.0 would show an amended event twice. */
+  compact(): void {
+    if (this.amendments > 0) for (const { file } of this.logs.values()) file?.rewrite();
+  }
+
   /** Drops old events, also from the disk. */
   expire(nowMs: number): void {
     const limitMs = nowMs - this.limits.ageMsMax;
@@ -161,7 +167,7 @@ function wordsOf(event: ClusterEvent): readonly string[] {
   if (!isMemberEvent(event)) return words;
   const { checks = [], kind, tagChanges } = event;
   if (tagChanges) words.push(`${kind === "member-update" ? "changed tags: " : ""}${listTagChanges(tagChanges)}`);
-  return [...words, ...checks.flatMap(({ name, output = "", result }) => [name, result, output])];
+  return [...words, ...checks.flatMap(({ name, output = "", result }) => [name, result, output])].map(withoutColours);
 }
 
 function dropWhile(log: TopicLog, isDropped: (oldest: Entry) => boolean): void {

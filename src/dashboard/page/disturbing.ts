@@ -7,3 +7,10 @@ export const disturbing = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029]/gu;
 export function escapeDisturbing(text: string): string {
   return text.replace(disturbing, escapeUnprintable);
 }
+
+const esc = "\x1b";
+const colours = new RegExp(`${esc}\\[[\\d;:]*m`, "g");
+
+export function withoutColours(text: string): string {
+  return text.replace(colours, "");
+}

@@ -56,7 +56,7 @@ function FindingView({
         <StateMark state={severityStates[severity]} label={`${severity}:`} /> {title}
       </h2>
       <MemberLinks names={members} />
-      {evidence.length > 0 && <Output text={evidence.join("\n")} />}
+      {evidence.length > 0 && <Output text={evidence.join("\x1b[m\n")} />}
       <p class="text">{remedy}</p>
     </article>
   );

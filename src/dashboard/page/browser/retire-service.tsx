@@ -8,15 +8,20 @@ import { MemberLinks } from "./member-link.tsx";
 
 interface RetireServiceProps {
   readonly service: Service;
+  readonly all: readonly Service[];
   readonly agent: AgentInfo | undefined;
 }
 
 /** For a service whose members have all left. */
-export function RetireService({ agent, service: { left, name } }: RetireServiceProps): JSX.Element {
+export function RetireService({ agent, all, service: { left, name } }: RetireServiceProps): JSX.Element {
   // The command does not reach a member that only the server remembers.
   const commands = left
     .filter(({ unlistedSinceMs }) => unlistedSinceMs === undefined)
     .map((member) => forceLeaveCommand(member.name, agent?.rpcAddress ?? "", true));
+  const removed = new Set(left);
+  const others = all
+    .filter((one) => one.name !== name && one.left.length > 0 && one.left.every((member) => removed.has(member)))
+    .map((one) => one.name);
   const retire = async (): Promise<void> => {
     for (const member of left) await forceLeave(member.name, true);
   };
@@ -26,9 +31,11 @@ export function RetireService({ agent, service: { left, name } }: RetireServiceP
       <MemberLinks names={left.map((member) => member.name)} />
       <p>
         It is unavailable until they are forgotten, after 24 hours by default. To retire it now, remove them from the
-        member list.
+        member list.{others.length > 0 && ` That also retires ${others.join(", ")}, which only they provided.`}
       </p>
-      {agent?.readOnly === false && <Action label={`Retire ${name}`} done="Sent." act={retire} />}
+      {agent?.readOnly === false && (
+        <Action label={`Retire ${[name, ...others].join(", ")}`} done="Sent." act={retire} />
+      )}
       {commands.length > 0 && <CommandLine text={commands.join("\n")} />}
     </div>
   );

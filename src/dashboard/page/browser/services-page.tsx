@@ -40,7 +40,7 @@ export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.E
               <ServiceLink name={service.name} /> <Availability service={service} />
             </h2>
             {service.left.length > 0 ? (
-              <RetireService service={service} agent={agent} />
+              <RetireService service={service} all={all} agent={agent} />
             ) : (
               <Instances instances={service.instances} atFirst={name === undefined ? 8 : 100} />
             )}

@@ -131,10 +131,11 @@ test("SERF_RETRY_JOIN keeps the commas of a command", () => {
 });
 
 test.each(["provider=aws tag_key=serf tag_value=seed", "provider=k8s label_selector=a/b", "region=x provider=gce"])(
-  "the seed %s gets a message that names exec=",
+  "the seed %s gets a message that names exec=, and its other settings are not shown",
   async (seed) => {
     expect(loadConfig({ retryJoin: [seed] }, "host").notices).toEqual([expect.stringContaining("'exec=COMMAND'")]);
     const agent = await start("a", { retryJoin: [seed] });
     await expect.poll(() => agent.joinStatus.lastFailure).toContain("'exec=COMMAND'");
+    expect(agent.joinStatus.seeds).toEqual([expect.stringMatching(/^provider=\w+$/)]);
   },
 );

@@ -205,3 +205,39 @@ describe("a node that reached only itself", () => {
     },
   );
 });
+
+describe("seeds from a command", () => {
+  /** Each node's command prints the addresses of `listed(index)`. */
+  function startWithCommand(count: number, listed: (index: number) => readonly number[]) {
+    const cluster = new SerfCluster(1);
+    const nodes = Array.from({ length: count }, (_, index) => cluster.start(`n${index}`));
+    const runs = { count: 0 };
+    for (const [index, node] of nodes.entries()) {
+      node.host.resolver.resolveCommand = (seed, ageMsMax, done) => {
+        if (seed !== "exec=list") return false;
+        if (ageMsMax === 0) runs.count += 1;
+        node.host.timers.after(500, () => done({ endpoints: listed(index).map((at) => nodes[at]!.serf.localMember) }));
+        return true;
+      };
+      keep(node, ["exec=list"]);
+    }
+    return { cluster, nodes, runs };
+  }
+
+  test("two clusters that formed from a lagging list become one within two minutes after it is complete", () => {
+    let isComplete = false;
+    const { cluster, nodes } = startWithCommand(4, (index) => (isComplete ? [0, 1] : [index % 2]));
+    cluster.network.run(2 * minuteMs);
+    expect(nodes.map((node) => countOf(node, "alive"))).toEqual([2, 2, 2, 2]);
+    isComplete = true;
+    cluster.expectSoon(() => whole(nodes), "one cluster", 2 * minuteMs);
+  });
+
+  test("a whole cluster of 30 runs the command fewer than ten times a minute", () => {
+    const { cluster, runs } = startWithCommand(30, () => [0, 1, 2]);
+    cluster.network.run(2 * minuteMs);
+    runs.count = 0;
+    cluster.network.run(10 * minuteMs);
+    expect(runs.count).toBeLessThan(100);
+  });
+});

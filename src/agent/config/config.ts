@@ -69,6 +69,7 @@ export function completeConfig(given: AgentOptions, hostName: string): LoadedCon
     ...options,
     nodeName: options.nodeName === "" ? hostName : options.nodeName,
     tags: options.role === "" ? options.tags : { ...options.tags, role: options.role },
+    retryJoin: options.retryJoin.map(withoutCredentials),
     retryIntervalMs: Math.max(options.retryIntervalMs, retryIntervalMsMin),
     broadcastTimeoutMs: Math.max(options.broadcastTimeoutMs, broadcastTimeoutMsMin),
     eventScripts,
@@ -90,6 +91,12 @@ function reviewSeed(seed: string): string[] {
   const parsed = parseJoinAddress(seed, 0);
   if (isSeedCommand(seed) || !("problem" in parsed)) return [];
   return [`Warning: An address of -retry-join cannot be used: ${parsed.problem}`];
+}
+
+/** A line for Consul can have secrets, and seeds appear in logs and reports. */
+function withoutCredentials(seed: string): string {
+  const [provider] = /(?<=^|\s)provider=\w*/.exec(seed) ?? [];
+  return provider !== undefined && reviewSeed(seed).length > 0 ? provider : seed;
 }
 
 function checkDiscovery({ discover, mdnsInterface, mdnsDisableIpv4, mdnsDisableIpv6 }: AgentOptions): void {

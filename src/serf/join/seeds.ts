@@ -1,6 +1,7 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
+import { isSeedCommand } from "../../memberlist/sync/join-address.ts";
 import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
 
@@ -52,7 +53,9 @@ export class Seeds {
       this.foundSinceMs = clock.monotonicMs();
     }
     const { isDone, lookers } = this.survey();
-    if ((isDone && !isOld) || random.below(lookers) >= actorsMax) done();
+    // A cloud's list can lag, so that machines which start together form two clusters. Only a new list shows that.
+    const mayHaveChanged = isOld || addresses.some(isSeedCommand);
+    if ((isDone && !mayHaveChanged) || random.below(lookers) >= actorsMax) done();
     else this.lookUp(addresses, () => this.joinNext(this.drawMissing(), done));
   }
 
@@ -76,7 +79,8 @@ export class Seeds {
     let awaited = addresses.length;
     for (const address of addresses)
       lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver }, (result) => {
-        if ("problem" in result) logger.log("DEBUG", `serf: Failed to resolve ${address}: ${result.problem}`);
+        const level = isSeedCommand(address) ? "WARN" : "DEBUG";
+        if ("problem" in result) logger.log(level, `serf: Failed to resolve ${address}: ${result.problem}`);
         else
           for (const endpoint of result.endpoints) {
             const place = formatEndpoint(endpoint);

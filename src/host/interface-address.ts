@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { networkInterfaces } from "node:os";
 import { SerfError } from "../base/errors.ts";
 import { type Interfaces, isAnyAddress, isLinkLocal, isStable, type Machine } from "./advertised-address.ts";
 import { readMachine } from "./machine-addresses.ts";
@@ -28,6 +30,17 @@ export function chooseInterfaceAddress(
   if (chosen === undefined)
     throw new SerfError("INVALID_ADDRESS", `Failed to find usable address for interface '${name}'`);
   return chosen.address;
+}
+
+/**
+ * Throws if the interface does not exist. An interface without an address is accepted, because each question looks for
+ * its address again.
+ */
+export function checkMulticastInterface(name: string): void {
+  const known = Object.keys(networkInterfaces());
+  if (known.includes(name) || (/^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`))) return;
+  const problem = `Invalid mDNS network interface: there is no '${name}', there are ${known.join(", ")}`;
+  throw new SerfError("INVALID_ADDRESS", problem);
 }
 
 function addressesOf(

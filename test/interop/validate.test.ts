@@ -39,13 +39,24 @@ test.each<[object, Record<string, string>?]>([
   [{ statsd_addr: "nowhere" }],
   [{ node_name: "a b", validate_node_names: true }],
   [{ snapshot_path: "@/missing/snapshot" }],
+  [{ snapshot_path: "@" }],
   [{ rpc_addr: "unix://@/missing/rpc.sock" }],
+  [{ rpc_addr: "unix://@/serf.json" }],
+  [{ discover: "x", mdns: { interface: "nothing0" } }],
+  [{ start_join: ["127.0.0.1:99999"] }],
+  [{ start_join: ["exec=true"] }],
 ])("serf validate refuses %j for the reason that the agent gives", async (config, files) => {
   const folder = await write(config, files);
   const [checked, started] = [await validate(folder), await serfCommand("ours", ["agent", `-config-dir=${folder}`])];
   const [reason = "", verdict] = checked.stdout.trim().split("\n").slice(-2);
   expect([checked.code, started.code, verdict]).toEqual([1, 1, "==> The configuration is not valid"]);
   expect(started.stdout).toContain(reason.replace(/^==> (Cannot .*: )?/, ""));
+});
+
+test("serf validate refuses an RPC address of another machine, and the port of -bind", async () => {
+  const folder = await write({});
+  expect((await validate(folder, "-rpc-addr=192.0.2.1:7373")).stdout).toContain("does not have that address");
+  expect((await validate(folder, "-bind=0.0.0.0:7000", "-rpc-addr=127.0.0.1:7000")).stdout).toContain("for both");
 });
 
 test("serf validate accepts the configuration of a running agent, and starts and writes nothing", async () => {
@@ -73,10 +84,14 @@ test("serf validate names each broken plugin file, and leaves out the options of
 });
 
 test("serf validate only warns of what does not stop an agent", async () => {
-  const config = { bind: "0.0.0.0", event_handlers: ["@/missing.sh"], retry_join: ["provider=aws"] };
+  const config = {
+    bind: "0.0.0.0",
+    event_handlers: [{ events: "run:a", script: "@/missing.sh", signers: "@/nobody" }],
+    retry_join: ["provider=aws"],
+  };
   const { code, stdout } = await validate(await write(config), "-log-format=json");
   const lines = stdout.trim().split("\n");
-  const said = [/exec=COMMAND/, /no key/, /missing.sh does not exist/, /is valid/];
+  const said = [/exec=COMMAND/, /no key/, /missing.sh does not exist/, /signers/, /is valid/];
   expect([code, lines.map((line) => JSON.stringify(JSON.parse(line)))]).toEqual([
     0,
     said.map((one) => expect.stringMatching(one)),

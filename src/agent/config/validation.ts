@@ -1,24 +1,27 @@
 /** Makes the checks of an agent's start that need none of its ports and write no file. */
 
 import { createSocket } from "node:dgram";
-import { accessSync, constants, existsSync } from "node:fs";
+import { accessSync, constants, existsSync, lstatSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { canonicalIp } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import { resolveOptions } from "../../base/options.ts";
 import { maintenanceTag } from "../../base/services.ts";
-import { isLoopback } from "../../host/advertised-address.ts";
+import { isAnyAddress, isLoopback } from "../../host/advertised-address.ts";
 import { describeFileFailure } from "../../host/file-failure.ts";
+import { checkMulticastInterface } from "../../host/interface-address.ts";
+import { commandRefusal, isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
 import { checkNodeName } from "../../serf/members/node-names.ts";
 import { memberlistOptionsOf, serfOptions } from "../../serf/options.ts";
-import { decideAdvertised, resolveNetwork } from "../addresses.ts";
+import { type AgentNetwork, decideAdvertised, resolveNetwork } from "../addresses.ts";
 import { readMaintenance } from "../data-dir/maintenance-file.ts";
 import { checkHandlerFiles } from "../doctor/handler-faults.ts";
 import { addressToListen } from "../rpc/rpc-listener.ts";
 import { createSerfOptions } from "../serf-options.ts";
 import { checkRoom } from "../services/announced-tags.ts";
 import { readServices } from "../services/declaration.ts";
-import { restoreState } from "../state-files.ts";
+import { type RestoredState, restoreState } from "../state-files.ts";
 import { readCollectorAddress } from "../telemetry/stats-lines.ts";
 import type { AgentConfig } from "./config.ts";
 
@@ -46,54 +49,115 @@ export async function validateConfig(config: AgentConfig): Promise<Validation> {
   };
   const restored = await attempt(() => restoreState(config, logger));
   const network = await attempt(() => resolveNetwork(config));
-  if (network !== undefined) await attempt(() => checkOwnAddress(network.bind.address));
-  const rpc = await attempt(() => addressToListen(config.rpcAddress));
-  if (rpc?.kind === "unix") await attempt(() => checkWritable("rpc_addr", rpc.path, config));
-  if (config.snapshotPath !== "") await attempt(() => checkWritable("snapshot_path", config.snapshotPath, config));
-  if (config.statsdAddress !== "") await attempt(() => readCollectorAddress("statsd_addr", config.statsdAddress));
-  if (config.statsiteAddress !== "") await attempt(() => readCollectorAddress("statsite_addr", config.statsiteAddress));
-  await attempt(() => {
-    const reason = config.dataDir === "" ? undefined : readMaintenance(config);
-    const tags = { ...(restored ?? config).tags, ...(reason !== undefined && { [maintenanceTag]: reason }) };
-    checkRoom(tags, readServices(config.services), config.protocolVersion);
-  });
-  if (restored !== undefined && network !== undefined)
-    await attempt(() => {
-      const advertised = decideAdvertised(network, network.bind.port);
-      const options = resolveOptions(serfOptions, createSerfOptions(config, restored, advertised));
-      checkNodeName(options);
-      memberlistOptionsOf(options);
-      if (restored.keys.length === 0 && !isLoopback(network.bind.address))
-        warnings.push("There is no key, so everyone who reaches the agent's port can join");
-    });
-  for (const script of new Set(config.eventScripts.map((handler) => handler.script))) {
+  const checks = [
+    () => network && checkOwnAddress(network.bind.address, "-bind=0.0.0.0"),
+    () => checkRpcAddress(config, network),
+    () => config.mdnsInterface && checkMulticastInterface(config.mdnsInterface),
+    () => config.snapshotPath && checkSnapshot(config),
+    () => config.statsdAddress && readCollectorAddress("statsd_addr", config.statsdAddress),
+    () => config.statsiteAddress && readCollectorAddress("statsite_addr", config.statsiteAddress),
+    () => checkStartJoin(config.startJoin),
+    () => checkTags(config, restored),
+    () => restored && network && checkNode(config, restored, network),
+  ];
+  for (const check of checks) await attempt<unknown>(check);
+  if (restored?.keys.length === 0 && network !== undefined && !isLoopback(network.bind.address))
+    warnings.push("There is no key, so everyone who reaches the agent's port can join");
+  return { problems, warnings: [...warnings, ...(await reviewFiles(config))] };
+}
+
+/** The agent starts without these files, but a part of it does not work. */
+async function reviewFiles({ dataDir, eventScripts }: AgentConfig): Promise<string[]> {
+  const warnings: string[] = [];
+  const unwritable = dataDir === "" ? undefined : whyNoAccess(nearestExisting(resolve(dataDir)), constants.W_OK);
+  if (unwritable !== undefined) warnings.push(`Nothing can be saved in data_dir: ${unwritable}`);
+  for (const { script, signers } of eventScripts) {
     const fault = await checkHandlerFiles(script);
     if (fault !== undefined && fault.kind !== "handler-unexamined")
       warnings.push(`A handler cannot run: ${fault.detail}`);
+    const unreadable = signers ? whyNoAccess(signers, constants.R_OK) : undefined;
+    if (unreadable !== undefined) warnings.push(`A handler refuses all runs without its signers: ${unreadable}`);
   }
-  return { problems, warnings };
+  return [...new Set(warnings)];
+}
+
+function checkTags(config: AgentConfig, restored: RestoredState | undefined): void {
+  const reason = config.dataDir === "" ? undefined : readMaintenance(config);
+  const tags = { ...(restored ?? config).tags, ...(reason !== undefined && { [maintenanceTag]: reason }) };
+  checkRoom(tags, readServices(config.services), config.protocolVersion);
+}
+
+function checkNode(config: AgentConfig, restored: RestoredState, network: AgentNetwork): void {
+  const advertised = decideAdvertised(network, network.bind.port);
+  const options = resolveOptions(serfOptions, createSerfOptions(config, restored, advertised));
+  checkNodeName(options);
+  memberlistOptionsOf(options);
+}
+
+/** One address that can be used is enough. */
+function checkStartJoin(addresses: readonly string[]): void {
+  const problems = addresses.map((address) => parseJoinAddress(address, 0)).filter((parsed) => "problem" in parsed);
+  const problem = addresses.some(isSeedCommand)
+    ? commandRefusal
+    : problems.length === addresses.length && problems[0]?.problem;
+  if (problem) throw new SerfError("INVALID_OPTION", `Cannot use -join: ${problem}`);
+}
+
+async function checkRpcAddress(config: AgentConfig, network: AgentNetwork | undefined): Promise<void> {
+  const rpc = addressToListen(config.rpcAddress);
+  if (rpc.kind === "unix") {
+    checkWritable("rpc_addr", dirname(rpc.path), config);
+    if (existsSync(rpc.path) && !lstatSync(rpc.path).isSocket())
+      throw new SerfError("INVALID_OPTION", `Cannot listen on ${rpc.path}: the file exists and is not a socket`);
+    return;
+  }
+  const address = canonicalIp(rpc.host || "0.0.0.0");
+  if (address === undefined) return;
+  await checkOwnAddress(address, "-rpc-addr=127.0.0.1:7373");
+  const { address: bound = "", port = 0 } = network?.bind ?? {};
+  if (port !== 0 && port === rpc.port && (bound === address || [bound, address].some(isAnyAddress)))
+    throw new SerfError(
+      "INVALID_OPTION",
+      `Cannot use the port ${port} for both bind and rpc_addr: address already in use`,
+    );
 }
 
 /** Port 0 is always free. The list of interfaces would miss addresses that the system lets programs bind all the same. */
-function checkOwnAddress(address: string): Promise<void> {
+function checkOwnAddress(address: string, override: string): Promise<void> {
   const socket = createSocket(address.includes(":") ? "udp6" : "udp4");
   return new Promise<void>((resolve, reject) => {
     socket.once("error", ({ code, message }: NodeJS.ErrnoException) => {
       const problem = code === "EADDRNOTAVAIL" ? "this machine does not have that address" : message;
-      const hint = "To check a configuration for another machine, add -bind=0.0.0.0.";
+      const hint = `To check a configuration for another machine, add ${override}.`;
       reject(new SerfError("ADDRESS_NOT_AVAILABLE", `Cannot listen on ${address}: ${problem}`, { hint }));
     });
     socket.bind(0, address, resolve);
   }).finally(() => socket.close());
 }
 
-/** The agent creates the file, and `data_dir`, but no other directory. */
+function checkSnapshot(config: AgentConfig): void {
+  const { snapshotPath: path } = config;
+  checkWritable("snapshot_path", existsSync(path) ? path : dirname(path), config);
+  if (existsSync(path) && statSync(path).isDirectory())
+    throw new SerfError("INVALID_OPTION", `Cannot write snapshot_path ${path}: illegal operation on a directory`);
+}
+
+/** The agent creates `data_dir`, but no other directory. */
 function checkWritable(option: string, path: string, { dataDir }: AgentConfig): void {
-  const folder = dirname(path);
-  if (dataDir !== "" && resolve(folder) === resolve(dataDir) && !existsSync(dataDir)) return;
+  const isDataDir = dataDir !== "" && resolve(path) === resolve(dataDir);
+  const problem = whyNoAccess(isDataDir ? nearestExisting(resolve(path)) : path, constants.W_OK);
+  if (problem !== undefined) throw new SerfError("INVALID_OPTION", `Cannot write ${option}: ${problem}`);
+}
+
+function nearestExisting(path: string): string {
+  return existsSync(path) || dirname(path) === path ? path : nearestExisting(dirname(path));
+}
+
+function whyNoAccess(path: string, mode: number): string | undefined {
   try {
-    accessSync(option === "snapshot_path" && existsSync(path) ? path : folder, constants.W_OK);
+    accessSync(path, mode);
+    return undefined;
   } catch (error) {
-    throw new SerfError("INVALID_OPTION", `Cannot write ${option}: ${describeFileFailure(error)}`);
+    return describeFileFailure(error);
   }
 }

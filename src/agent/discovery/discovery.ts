@@ -1,10 +1,9 @@
 /** Creates the mDNS discovery from an agent's options. Only agents with `-discover` load this module. */
 
-import { existsSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Host, Logger } from "../../base/host.ts";
+import { checkMulticastInterface } from "../../host/interface-address.ts";
 import { type IpFamily, MulticastLink } from "../../host/multicast-link.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
@@ -33,7 +32,7 @@ export async function createDiscovery(
 ): Promise<Discovery> {
   const interfaceName = options.mdnsInterface === "" ? options.interface : options.mdnsInterface;
   if (interfaceName !== "") {
-    checkInterface(interfaceName);
+    checkMulticastInterface(interfaceName);
     logger.log("INFO", `agent: Starting mDNS listener on interface ${interfaceName}`);
   }
   const { clock, timers, metrics } = host;
@@ -52,17 +51,6 @@ export async function createDiscovery(
     logger,
     metrics,
   });
-}
-
-/**
- * Throws if the interface does not exist. An interface without an address is accepted, because each question looks for
- * its address again.
- */
-function checkInterface(name: string): void {
-  const known = Object.keys(networkInterfaces());
-  if (known.includes(name) || (/^[^/]+$/.test(name) && existsSync(`/sys/class/net/${name}`))) return;
-  const problem = `Invalid mDNS network interface: there is no '${name}', there are ${known.join(", ")}`;
-  throw new SerfError("INVALID_ADDRESS", problem);
 }
 
 const groups: Readonly<Record<IpFamily, string>> = { ipv4: "224.0.0.251", ipv6: "ff02::fb" };

@@ -1,3 +1,4 @@
+import { existsSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { type AgentConfig, loadConfig } from "../../agent/config/config.ts";
 import { validateConfig } from "../../agent/config/validation.ts";
@@ -18,8 +19,8 @@ export const validateCommand = defineCommand({
   synopsis: "Check an agent's configuration",
   description: [
     "Check a configuration, with its keys, tags and plugin files, and exit with code 1 if it has a mistake.",
-    "Give it the flags and variables of `serf agent`, and run it on the agent's machine as the agent's user. It starts and writes nothing, so the agent can be running. With -log-format=json, it prints JSON lines.",
-    "It does not try ports, seeds, or the programs and files that plugins use. `serf doctor` examines a running agent.",
+    "Give it the flags and variables of `serf agent`, and run it on the agent's machine as the agent's user. It starts no agent or plugin and writes no file, so the agent can be running. With -log-format=json, it prints JSON lines.",
+    "It loads the module of each plugin, to check its options. It does not try ports, seeds, templates, or the programs and files that plugins use. `serf doctor` examines a running agent.",
   ],
   example: "validate -config-dir=/etc/serf",
   options: agentOptions,
@@ -72,6 +73,8 @@ interface Report {
 }
 
 async function validate(config: AgentConfig, report: Report): Promise<void> {
+  if (process.geteuid?.() === 0 && existsSync(config.dataDir) && statSync(config.dataDir).uid !== 0)
+    report.skip("data_dir belongs to another user, whose permissions are not checked");
   const { problems, warnings } = await validateConfig(config);
   for (const warning of warnings) report.warn(warning);
   for (const problem of problems) report.refuse(problem);

@@ -51,6 +51,9 @@ frontend {{frontend}}
 backend {{name}}
     mode {{mode}}
     balance {{balance}}
+{{#if @root.hasBase}}
+    option redispatch 1
+{{/if}}
 {{#if (eq balance "source")}}
     hash-type consistent
 {{/if}}

@@ -57,7 +57,15 @@ tests:
       - { series: 'serf_history_unsaved', values: "1x10" }
       - { series: 'serf_check_warning{member="web-3",check="certificate"}', values: "1x10" }
       - { series: 'serf_agent_pools_kept', values: "2x10" }
+      - { series: 'serf_agent_plugins_failing', values: "1x10" }
     alert_rule_test:
+      - eval_time: 8m
+        alertname: SerfPluginFailing
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "A plugin of the dashboard's agent does not work"
+              description: "Its pools and files may not follow the cluster. `serf plugin list` shows why."
       - eval_time: 8m
         alertname: SerfCheckWarning
         exp_alerts:

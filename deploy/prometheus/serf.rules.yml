@@ -51,6 +51,14 @@ groups:
         annotations:
           summary: "Failed members stay in pools"
           description: "Their services answer, but their agents do not. Run `serf doctor`."
+      - alert: SerfPluginFailing
+        expr: serf_agent_plugins_failing > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A plugin of the dashboard's agent does not work"
+          description: "Its pools and files may not follow the cluster. `serf plugin list` shows why."
       - alert: SerfServiceUnavailable
         expr: serf_service_available == 0
         for: 1m

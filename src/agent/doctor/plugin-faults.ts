@@ -25,11 +25,13 @@ export async function findPluginFaults(
     const names = `${kept.slice(0, keptNamesMax).join(", ")}${kept.length > keptNamesMax ? " and more" : ""}`;
     return kept.length === 0 ? [] : { kind: "pool-kept", detail: `${instance} keeps ${names}` };
   });
-  const failing = list
-    .filter(({ state, problem }) => state === "failed" || (state !== "disabled" && problem !== ""))
-    .map(({ instance, plugin, state, problem }) => ({
-      kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
-      detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
-    }));
+  const failing = list.filter(hasProblem).map(({ instance, plugin, state, problem }) => ({
+    kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
+    detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
+  }));
   return [...keeping, ...failing];
+}
+
+export function hasProblem({ state, problem }: PluginActionOutput<"list">["plugins"][number]): boolean {
+  return state === "failed" || (state !== "disabled" && problem !== "");
 }

@@ -43,7 +43,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, time
 
   /** In a login shell that stops at the first failure, also at one before "&&". */
   async function run(name: string, script: string): Promise<string> {
-    const checked = script.replace(/^.* && .*[^\\\n]$/gm, "$& || exit");
+    const checked = script.replace(/^.* && .*[^&\\\n]$/gm, "$& || exit");
     const shell = machines.get(name)!.launch(`cd /root && env -i HOME=/root DEBIAN_FRONTEND=noninteractive \\
       SSH_ASKPASS=/bin/true SSH_ASKPASS_REQUIRE=force bash -lec '${checked.replaceAll("'", "'\\''")}' </dev/null`);
     if ((await shell.exited) === 0) return shell.stdout;
@@ -104,6 +104,14 @@ describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, time
     await expectNoFailure();
   });
 
+  test("concurrent clients lose no request while a web server refuses connections", async () => {
+    await run("web-2", "nft insert rule inet serf input tcp dport 8000 tcp flags syn reject with tcp reset");
+    await run("lb-1", "seq 40 | xargs -P 8 -I@ curl -sf -o /dev/null http://10.0.0.1/");
+    await run("web-2", "systemctl restart nftables");
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+    await expectNoFailure();
+  });
+
   test("a signed deploy loses no request, and an unsigned one is refused", async () => {
     await follow(stepsOf(/^4\./));
     await expect(run("lb-1", "serf run -service web deploy 1.0")).rejects.toThrow("2 refused");
@@ -111,16 +119,24 @@ describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, time
     await expectNoFailure();
   });
 
-  test("Prometheus scrapes the read-only dashboard, and has no alert", async () => {
+  test("Prometheus scrapes the dashboard with its token, and alerts while a plugin does not work", async () => {
     await follow(stepsOf(/^5\./));
     await until("lb-1", "curl -sf 127.0.0.1:9090/api/v1/query?query=serf_service_available | grep web");
     expect(JSON.parse(await run("lb-1", alerts)).data.alerts).toEqual([]);
-    expect(await run("lb-1", "curl -s -X POST -w %{http_code} 127.0.0.1:7380/v1/events/x")).toMatch(/403$/);
+    expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/members")).toMatch(/401$/);
+    const edit = (from: string, to: string) =>
+      run("lb-1", `sed -i 's/:${from}"/:${to}"/' /var/lib/serf/plugins/haproxy.json; systemctl reload serf`);
+    await edit("80", "80 bogus");
+    await until("lb-1", `${alerts} | grep SerfPluginFailing`);
+    await edit("80 bogus", "80");
+    await until("lb-1", "serf doctor");
   });
 
   test("a changed key outlasts an upgrade, and neither loses a request", async () => {
     const before = pasted.KEY;
-    await follow(stepsOf(/^Change the key/));
+    const steps = stepsOf(/^Change the key/);
+    // The page says that the second block can be repeated.
+    await follow([...steps.slice(0, 2), ...steps.slice(1)]);
     await Promise.all([...machines.keys()].map((name) => run(name, newerPackage)));
     const pid = await run("web-2", "systemctl show -p MainPID serf");
     await follow(stepsOf(/^Upgrade/));

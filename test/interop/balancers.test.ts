@@ -3,9 +3,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmod, mkdir, readFile, writeFile } from "node:fs/promises";
-import { createServer, type Server } from "node:net";
+import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
@@ -15,7 +15,7 @@ import { plugin as template } from "../../src/plugins/template/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
 import { describeBalancer } from "../support/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { waitFor } from "../support/wait-for.ts";
+import { sleep, waitFor } from "../support/wait-for.ts";
 import { ask, WebServer } from "../support/web.ts";
 
 const seed = 23;
@@ -169,6 +169,30 @@ describeBalancer("haproxy", ({ program }) => {
       expect(await readFile(config!, "utf8")).toBe(before);
     },
   );
+
+  test("the haproxy plugin repeats a refused reload only when the port is free", async () => {
+    const folder = await sandbox.folder();
+    const [config, master] = [join(folder, "pools.cfg"), join(folder, "master.sock")];
+    await writeFile(config, "");
+    const baseConfig = await base(folder, `stats socket ${folder}/admin.sock level admin`);
+    run(program, "-W", "-S", master, "-f", baseConfig, "-f", config);
+    const reloads = async () => readProcesses(await askSocket(master, "show proc"))!.reloads;
+    await waitFor(reloads, { what: "HAProxy" });
+    const taken = createServer().listen(0, "127.0.0.1");
+    onTestFinished(() => void taken.close());
+    await once(taken, "listening");
+    const bind = [`127.0.0.1:${(taken.address() as AddressInfo).port}`];
+    const service = { run: "service", config, base_config: [baseConfig], master_socket: master };
+    const bench = await startBench(haproxy, { program, bind, ...service });
+    // A retry would be due in this time.
+    await sleep(4_000);
+    expect([await waitFor(reloads, { what: "the master" }), bench.problem]).toEqual([
+      1,
+      expect.stringContaining("old conf"),
+    ]);
+    taken.close();
+    await waitFor(() => !bench.problem, { what: "the next reload" });
+  });
 });
 
 describeBalancer("nginx", ({ version, program }) => {

@@ -112,6 +112,16 @@ describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, time
     await expectNoFailure();
   });
 
+  test("serf plugin configure fails, and keeps the options, if HAProxy cannot open an address", async () => {
+    await run("lb-1", "systemctl stop client");
+    await expect(run("lb-1", "serf plugin configure haproxy bind='*:80' bind=10.9.9.9:81")).rejects.toThrow(
+      "It keeps its former options",
+    );
+    expect(await run("lb-1", "cat /var/lib/serf/plugins/haproxy.json")).not.toContain("10.9.9.9");
+    await run("lb-1", `serf doctor; rm requests; ${client}`);
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+  });
+
   test("a signed deploy loses no request, and an unsigned one is refused", async () => {
     await follow(stepsOf(/^4\./));
     await expect(run("lb-1", "serf run -service web deploy 1.0")).rejects.toThrow("2 refused");

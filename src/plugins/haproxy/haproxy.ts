@@ -4,8 +4,9 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
-import type { BalancerProcess, BalancerProgram, Departures } from "../shared/balancer-program.ts";
+import { type BalancerProcess, type BalancerProgram, type Departures, NotApplied } from "../shared/balancer-program.ts";
 import { describeFailure } from "../shared/file-commands.ts";
+import { hasBlockedBind } from "./blocked-binds.ts";
 import { type ConfigText, readConfig } from "./config-text.ts";
 import { explain } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
@@ -33,6 +34,8 @@ export class Haproxy implements BalancerProgram {
   private base = "";
   /** The process id of the worker at the last look. */
   private worker: string | undefined;
+  /** Why the last reload did not take effect. */
+  private refusal: NotApplied | undefined;
 
   constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
     this.process = process;
@@ -72,6 +75,8 @@ export class Haproxy implements BalancerProgram {
     else if (running !== undefined && !haproxy.isChild) this.loaded ??= readConfig(running, base);
     const why = await this.change(wanted);
     if (why === undefined) return;
+    // While HAProxy waits for an address, it closes all its ports for two seconds.
+    if (this.refusal && this.loaded && (await hasBlockedBind(wanted, this.loaded))) throw this.refusal;
     if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
     await this.reload(wanted);
   }
@@ -109,7 +114,11 @@ export class Haproxy implements BalancerProgram {
 
   private async reload(wanted: ConfigText): Promise<void> {
     const load = async (): Promise<void> => {
-      await this.process.load();
+      this.refusal = undefined;
+      await this.process.load().catch((error: unknown) => {
+        if (error instanceof NotApplied) this.refusal = error;
+        throw error;
+      });
       this.loaded = wanted;
     };
     await this.roster.reload(this.loaded, wanted, load);

@@ -167,6 +167,8 @@ export class Balancer {
       // A service that is not running yet reads the file when it starts.
       const needsFile = isFirst && (program.process.isChild || !this.isAccepted);
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
+      // So `serf plugin configure` returns to the former options.
+      if (isFirst && error instanceof NotApplied && (await this.known.hasRunBefore())) throw error;
       this.fail(messageOf(error));
     } finally {
       this.showStatus();

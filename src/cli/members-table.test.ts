@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { serfVersions } from "../../test/support/members.ts";
-import type { AgentMember } from "../rpc/views.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import { membersTable } from "./members-table.ts";
 
 function member(name: string, status: string, tags: Readonly<Record<string, string>> = {}): AgentMember {

@@ -5,7 +5,7 @@
 import { formatEndpoint } from "../base/address.ts";
 import { byName } from "../base/by-name.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
-import type { AgentMember } from "../rpc/views.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import { padColumns } from "./output.ts";
 
 const titles = ["NAME", "ADDRESS", "STATUS", "TAGS"];

@@ -1,7 +1,8 @@
 import { notJoinedText, whyNotJoined } from "../base/join-state.ts";
 import { isAvailable, servicesOf } from "../base/services.ts";
 import type { SerfClient } from "../client/client.ts";
-import type { AgentMember, AgentStats } from "../rpc/views.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
+import type { AgentStats } from "../rpc/views.ts";
 import { findMembers } from "./commands/members.ts";
 import { separateTags } from "./tags.ts";
 

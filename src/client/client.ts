@@ -11,11 +11,11 @@ import { orList } from "../base/or-list.ts";
 import type { ListedService } from "../base/service-instance.ts";
 import { describeServices } from "../base/services.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { CheckView } from "../rpc/checks.ts";
 import type { RecordOf, RequestOf } from "../rpc/commands.ts";
 import type { PluginActionInput, PluginActionName, PluginActionOutput } from "../rpc/plugin-actions.ts";
 import {
-  type AgentMember,
   type AgentMetric,
   type AgentStats,
   decodeCoordinate,

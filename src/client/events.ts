@@ -1,8 +1,9 @@
 import type { OfKind } from "../async/listeners.ts";
 import { type Payload, toBuffer } from "../async/payload.ts";
 import type { MissedEvents } from "../async/subscription.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { RecordOf } from "../rpc/commands.ts";
-import { type AgentMember, decodeMember } from "../rpc/views.ts";
+import { decodeMember } from "../rpc/views.ts";
 
 /** An event from the agent's event stream. */
 export type AgentEvent =

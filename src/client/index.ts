@@ -7,6 +7,7 @@ export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
 export type { ListedService, ServiceHealth } from "../base/service-instance.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
+export type { AgentMember } from "../rpc/agent-member.ts";
 export type { CheckView } from "../rpc/checks.ts";
 export type {
   PluginActionInput,
@@ -21,7 +22,7 @@ export type {
   PluginState,
 } from "../rpc/plugin-actions.ts";
 export type { RunPhase, RunStatus } from "../rpc/runs.ts";
-export type { AgentMember, AgentMetric, AgentStats, MetricKind } from "../rpc/views.ts";
+export type { AgentMetric, AgentStats, MetricKind } from "../rpc/views.ts";
 export type { SerfClient } from "./client.ts";
 export { connectSerf } from "./connect.ts";
 export type { ConnectionEnd } from "./connection.ts";

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { ClientEvent } from "../client/events.ts";
-import type { AgentMember } from "../rpc/views.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Cluster } from "./cluster.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 

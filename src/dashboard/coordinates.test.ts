@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { AgentMember } from "../rpc/views.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import { Coordinates } from "./coordinates.ts";
 import { MemberMap } from "./member-map.ts";
 

@@ -1,8 +1,8 @@
 /** Judges whether the address of each member leads to that member. */
 
 import { formatEndpoint } from "../base/address.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination } from "../rpc/examination.ts";
-import type { AgentMember } from "../rpc/views.ts";
 import type { Symptom } from "./catalog.ts";
 import { type Facts, pathsOf, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport, Surroundings } from "../rpc/examination.ts";
-import type { AgentMember } from "../rpc/views.ts";
 import { judge } from "./judge.ts";
 
 /** How a cluster differs from a healthy one of "a" to "d" at 10.0.0.1 to 10.0.0.4. The doctor asks "a". */

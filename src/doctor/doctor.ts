@@ -3,8 +3,8 @@
 import { untilAborted } from "../async/abort.ts";
 import { KeysError } from "../base/key-report.ts";
 import type { SerfClient } from "../client/client.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
-import type { AgentMember } from "../rpc/views.ts";
 import type { Facts } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";

@@ -1,5 +1,5 @@
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
-import type { AgentMember } from "../rpc/views.ts";
 
 /** Everything that the doctor has collected. Findings are pure functions of it. */
 export interface Facts {

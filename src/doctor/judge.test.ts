@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import type { PathFacts, SelfReport } from "../rpc/examination.ts";
-import type { AgentMember } from "../rpc/views.ts";
 import { judge } from "./judge.ts";
 
 const names = ["a", "b", "c", "d"];

@@ -7,8 +7,6 @@ import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { AgentMember } from "./agent-member.ts";
 import type { CoordinateRecord, KeyReportRecord, MemberRecord, ResponseOf } from "./commands.ts";
 
-export type { AgentMember };
-
 /** An agent's statistics: sections with named values, all as strings. */
 export type AgentStats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 

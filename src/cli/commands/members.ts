@@ -3,7 +3,7 @@ import { byName } from "../../base/by-name.ts";
 import { messageOf } from "../../base/errors.ts";
 import { boolean, text, texts } from "../../base/options.ts";
 import type { MemberFilter, SerfClient } from "../../client/client.ts";
-import type { AgentMember } from "../../rpc/views.ts";
+import type { AgentMember } from "../../rpc/agent-member.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, takesColour } from "../command.ts";
 import { membersTable, suspicionText, tagsText } from "../members-table.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { serfVersions } from "../../../test/support/members.ts";
-import type { AgentMember } from "../../rpc/views.ts";
+import type { AgentMember } from "../../rpc/agent-member.ts";
 import { formatReport } from "../output.ts";
 import { resultReport } from "../plugin/reports.ts";
 import { statsReport, withoutEmptySections } from "./info.ts";

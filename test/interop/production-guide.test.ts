@@ -122,6 +122,20 @@ describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, time
     await expectAnswers("web-1 1.0", "web-2 1.0");
   });
 
+  test("after a restart with an address that HAProxy cannot open, the pool still follows maintenance", async () => {
+    const file = "/var/lib/serf/plugins/haproxy.json";
+    await run("lb-1", `systemctl stop client; sed -i 's/"\\*:80"/&, "10.9.9.9:81"/' ${file}; systemctl restart serf`);
+    await until("lb-1", "serf plugin list | grep 'running.*old configuration'");
+    await expect(run("lb-1", "serf plugin configure haproxy balance=first")).rejects.toThrow("former options");
+    await run("lb-1", `serf plugin list | grep 'haproxy.* running'; rm requests; ${client}`);
+    await run("web-1", "serf maint -enable");
+    await expectAnswers("web-2 1.0");
+    await run("web-1", "serf maint -disable");
+    await expectAnswers("web-1 1.0", "web-2 1.0");
+    await run("lb-1", "serf plugin configure haproxy bind='*:80'");
+    await expectNoFailure();
+  });
+
   test("a signed deploy loses no request, and an unsigned one is refused", async () => {
     await follow(stepsOf(/^4\./));
     await expect(run("lb-1", "serf run -service web deploy 1.0")).rejects.toThrow("2 refused");

@@ -75,10 +75,16 @@ export class Haproxy implements BalancerProgram {
     else if (running !== undefined && !haproxy.isChild) this.loaded ??= readConfig(running, base);
     const why = await this.change(wanted);
     if (why === undefined) return;
-    // While HAProxy waits for an address, it closes all its ports for two seconds.
-    if (this.refusal && this.loaded && (await hasBlockedBind(wanted, this.loaded))) throw this.refusal;
-    if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
-    await this.reload(wanted);
+    try {
+      // While HAProxy waits for an address, it closes all its ports for two seconds.
+      if (this.refusal && this.loaded && (await hasBlockedBind(wanted, this.loaded))) throw this.refusal;
+      if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
+      await this.reload(wanted);
+    } catch (error) {
+      // Servers leave over the socket in any case, so they must return too.
+      if (error instanceof NotApplied && this.loaded) await this.change(withServersOf(wanted, this.loaded));
+      throw error;
+    }
   }
 
   async applyUnsaved(text: string): Promise<void> {
@@ -153,6 +159,17 @@ export class Haproxy implements BalancerProgram {
     this.base = (await Promise.all(texts)).join("\n");
     return this.base;
   }
+}
+
+/** Returns `loaded` with the wanted servers in the backends that both have. Other settings of a server need a reload. */
+function withServersOf(wanted: ConfigText, loaded: ConfigText): ConfigText {
+  const kept = [...loaded.servers].filter(([, { backend }]) => !wanted.backends.has(backend));
+  const taken = [...wanted.servers]
+    .filter(([, { backend }]) => loaded.backends.has(backend))
+    .map(
+      ([key, server]) => [key, { ...server, settings: loaded.servers.get(key)?.settings ?? server.settings }] as const,
+    );
+  return { ...loaded, servers: new Map([...kept, ...taken]) };
 }
 
 function isSame(a: ConfigText, b: ConfigText): boolean {

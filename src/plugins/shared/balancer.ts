@@ -91,6 +91,7 @@ export class Balancer {
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
+    await this.known.noteOptions(this.context.options);
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -168,7 +169,7 @@ export class Balancer {
       const needsFile = isFirst && (program.process.isChild || !this.isAccepted);
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
       // So `serf plugin configure` returns to the former options.
-      if (isFirst && error instanceof NotApplied && (await this.known.hasRunBefore())) throw error;
+      if (isFirst && error instanceof NotApplied && (await this.known.areNewOptions(this.context.options))) throw error;
       this.fail(messageOf(error));
     } finally {
       this.showStatus();

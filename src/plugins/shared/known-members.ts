@@ -45,6 +45,8 @@ const savedSchema = v.object({
   restart: v.optional(v.object({ atMs: v.number(), self: memberSchema })),
   /** The digests of the files that were made from these members, by path. */
   files: stringsSchema,
+  /** The digest of the options with which the instance last started. */
+  options: v.optional(v.string()),
 });
 
 type Saved = v.InferOutput<typeof savedSchema>;
@@ -160,6 +162,17 @@ export class KnownMembers {
     return found !== undefined && found.mtimeMs > Date.now() - process.uptime() * 1_000;
   }
 
+  /** Whether an operator has just changed the options of a running instance to these. */
+  async areNewOptions(options: object): Promise<boolean> {
+    return this.saved.options !== digestOf(JSON.stringify(options)) && this.hasRunBefore();
+  }
+
+  /** The start with these options has succeeded. */
+  noteOptions(options: object): Promise<void> {
+    this.saved.options = digestOf(JSON.stringify(options));
+    return this.save();
+  }
+
   /** Saves the members for the next start. Never rejects. */
   save(): Promise<void> {
     this.saving = this.saving.then(async () => {
@@ -205,7 +218,8 @@ export class KnownMembers {
     const unmet = this.unmet().flatMap((one) =>
       this.keptNames.has(one.name) ? { ...one, status: "failed" as const } : [],
     );
-    return { members: [...this.list().filter((one) => one.name !== self.name), ...unmet], restart, files };
+    const members = [...this.list().filter((one) => one.name !== self.name), ...unmet];
+    return { members, restart, files, options: this.saved.options };
   }
 }
 

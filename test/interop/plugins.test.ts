@@ -203,6 +203,8 @@ describe("serf plugin", () => {
 
   test("an agent rereads its plugin files on SIGHUP", async () => {
     const { agent, folder } = await startAgent(sandbox, { counter: { plugin: "counter" } });
+    // The agent reads the files a moment after its start message.
+    await waitFor(async () => (await pluginsOf(agent))[0]?.state === "running", { what: "the counter to run" });
     const write = (name: string, step: number) =>
       writeFile(join(folder, `${name}.json`), instanceFile({ plugin: "counter", options: { step } }));
     await write("other", 7);

@@ -16,6 +16,9 @@ const publicFiles = {
 /** Today's support runs today's commands in the test's process, finds today's peers, and spares the user's ports. */
 const supportFiles = ["test/support/command-here.ts", "test/support/peers.ts", "test/support/shell-session.ts"];
 
+/** A test compares the output of `serf plugin haproxy template` with this file. */
+const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
+
 /** A copy of the main entry point. A test that loads only this has not used today's build. */
 export const unwitnessedLibrary = "dist/unwitnessed.js";
 
@@ -36,7 +39,7 @@ export function redirect(folder: string): Redirection {
   const entries = entriesOf(folder);
   for (const entry of entries) forward(sourceOf(entry), join(folder, entry));
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
-  for (const file of [...supportFiles, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
+  for (const file of [...supportFiles, haproxyTemplate, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
 
   // The clean-up of 0.1.0 fails if a handler that outlives its agent still writes into the folder.
   const sandbox = join(folder, "test/support/sandbox.ts");

@@ -40,6 +40,10 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     const print = `cat ${file}; test ! -s ${file}`;
     writeFileSync(file, "");
     const ops = await startAgent("ops", { eventHandlers: [`run:deploy=${print}`, "query:load=cat"] });
+    const joined = new Set<string>();
+    ops.on("member-join", ({ members }) => {
+      for (const { name } of members) joined.add(name);
+    });
     const serve = async (token: string): Promise<string> => {
       const server = await serveAgent({ address: ops.rpcAddress, authKey: "" }, { listen: "127.0.0.1:0", token });
       sandbox.onClose(server.close);
@@ -55,7 +59,8 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     const web3 = await startAgent("web-3", { startJoin });
     await (await startAgent("db-1", { startJoin, tags: { "svc.db": "5432" } })).leave();
     await (await startAgent("lost", { startJoin })).shutdown();
-    // The agent merges a change with a join that it has not reported yet.
+    // The agent merges a change with a join that it has not reported yet. The dashboard's poll can see a member sooner.
+    await waitFor(() => joined.has("web-2") && joined.has("web-3"), { what: "the agent's events" });
     for (const name of ["web-2", "web-3"]) await seen(name);
     await web3.updateTags({ "serf.maint": "new disk" }, []);
     writeFileSync(file, output);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { readConfig } from "./config-text.ts";
+import { readConfig, withServersOf } from "./config-text.ts";
 
 const text = `global
     stats socket /run/x.sock
@@ -84,4 +84,12 @@ describe("default-server", () => {
   test("HAProxy servers are not managed through the socket if their default-server line has quotes", () => {
     expect(readConfig(web, 'defaults\n default-server sni str("a b")').servers.size).toBe(0);
   });
+});
+
+test.each([
+  ["a changed list of servers applies", "backend web\nserver web3 10.0.0.3:80", ["web/web3"]],
+  ["a renamed pool keeps its servers", "backend api\nserver web3 10.0.0.3:80", ["web/web1", "web/web2"]],
+  ["a server whose new settings need a reload stays", "backend web\nserver web1 10.0.0.1:80 sni 'a b'", ["web/web1"]],
+])("while HAProxy refuses a reload, %s", (_, wanted, servers) => {
+  expect([...withServersOf(readConfig(wanted), readConfig(text)).servers.keys()]).toEqual(servers);
 });

@@ -64,6 +64,19 @@ export function readConfig(text: string, base = ""): ConfigText {
   return { rest: rest.join("\n"), servers, others, backends };
 }
 
+/** Returns `loaded` with the wanted servers in the backends that both have. Other settings of a server need a reload. */
+export function withServersOf(wanted: ConfigText, loaded: ConfigText): ConfigText {
+  const kept = [...loaded.servers].filter(
+    ([key, { backend }]) => !wanted.backends.has(backend) || wanted.others.has(key),
+  );
+  const taken = [...wanted.servers]
+    .filter(([, { backend }]) => loaded.backends.has(backend))
+    .map(
+      ([key, server]) => [key, { ...server, settings: loaded.servers.get(key)?.settings ?? server.settings }] as const,
+    );
+  return { ...loaded, servers: new Map([...kept, ...taken]) };
+}
+
 /** The current section, with its `default-server` settings. */
 class Section {
   /** The name of the section if it is a backend. */

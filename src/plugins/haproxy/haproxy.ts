@@ -7,7 +7,7 @@ import type { PluginContext } from "../plugin.ts";
 import { type BalancerProcess, type BalancerProgram, type Departures, NotApplied } from "../shared/balancer-program.ts";
 import { describeFailure } from "../shared/file-commands.ts";
 import { hasBlockedBind } from "./blocked-binds.ts";
-import { type ConfigText, readConfig } from "./config-text.ts";
+import { type ConfigText, readConfig, withServersOf } from "./config-text.ts";
 import { explain } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { Roster, type RosterNotes } from "./roster.ts";
@@ -159,17 +159,6 @@ export class Haproxy implements BalancerProgram {
     this.base = (await Promise.all(texts)).join("\n");
     return this.base;
   }
-}
-
-/** Returns `loaded` with the wanted servers in the backends that both have. Other settings of a server need a reload. */
-function withServersOf(wanted: ConfigText, loaded: ConfigText): ConfigText {
-  const kept = [...loaded.servers].filter(([, { backend }]) => !wanted.backends.has(backend));
-  const taken = [...wanted.servers]
-    .filter(([, { backend }]) => loaded.backends.has(backend))
-    .map(
-      ([key, server]) => [key, { ...server, settings: loaded.servers.get(key)?.settings ?? server.settings }] as const,
-    );
-  return { ...loaded, servers: new Map([...kept, ...taken]) };
 }
 
 function isSame(a: ConfigText, b: ConfigText): boolean {

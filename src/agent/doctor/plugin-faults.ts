@@ -5,6 +5,8 @@ import type { Fault } from "../../rpc/examination.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 
+type Instance = PluginActionOutput<"list">["plugins"][number];
+
 const lookMs = 100;
 const keptNamesMax = 8;
 
@@ -16,8 +18,7 @@ export async function findPluginFaults(
 ): Promise<Fault[]> {
   const read = async () =>
     ((await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined)?.plugins ?? [];
-  const isStarting = ({ state, problem }: Awaited<ReturnType<typeof read>>[number]) =>
-    problem === "" && (state === "starting" || state === "waiting");
+  const isStarting = ({ state, problem }: Instance) => problem === "" && (state === "starting" || state === "waiting");
   const endMs = performance.now() + patienceMs;
   let list = await read();
   while (list.some(isStarting) && performance.now() < endMs) list = await sleep(lookMs).then(read);
@@ -26,12 +27,17 @@ export async function findPluginFaults(
     return kept.length === 0 ? [] : { kind: "pool-kept", detail: `${instance} keeps ${names}` };
   });
   const failing = list.filter(hasProblem).map(({ instance, plugin, state, problem }) => ({
-    kind: plugin === "check" && state === "running" ? "check-failed" : "plugin-failed",
+    kind: reportsCheck({ plugin, state }) ? "check-failed" : "plugin-failed",
     detail: `${instance} (${state === "running" ? "reports a problem" : state})${isTrusted && problem !== "" ? `: ${problem}` : ""}`,
   }));
   return [...keeping, ...failing];
 }
 
-export function hasProblem({ state, problem }: PluginActionOutput<"list">["plugins"][number]): boolean {
+export function hasProblem({ state, problem }: Instance): boolean {
   return state === "failed" || (state !== "disabled" && problem !== "");
+}
+
+/** The plugin `check` works, and reports a failing check as its problem. */
+export function reportsCheck({ plugin, state }: Pick<Instance, "plugin" | "state">): boolean {
+  return plugin === "check" && state === "running";
 }

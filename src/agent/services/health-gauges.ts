@@ -1,6 +1,6 @@
 import type { Host } from "../../base/host.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
-import { hasProblem } from "../doctor/plugin-faults.ts";
+import { hasProblem, reportsCheck } from "../doctor/plugin-faults.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import type { AgentHealth } from "./health.ts";
 
@@ -19,10 +19,7 @@ export function measureHealth(agent: Measured, { metrics }: Pick<Host, "metrics"
     const list = (await agent.plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
     hasPlugins ||= Boolean(list?.plugins.length);
     if (hasPlugins) metrics.gauge("agent.pools.kept", new Set(list?.plugins.flatMap(({ kept = [] }) => kept)).size);
-    // The plugin `check` reports a failing check as its problem.
-    const failing = list?.plugins.filter(
-      (one) => hasProblem(one) && (one.plugin !== "check" || one.state !== "running"),
-    );
+    const failing = list?.plugins.filter((one) => hasProblem(one) && !reportsCheck(one));
     if (hasPlugins) metrics.gauge("agent.plugins.failing", failing?.length ?? 0);
     const states = (await agent.health.checks()).map(({ state }) => state);
     hasChecks ||= states.length > 0;

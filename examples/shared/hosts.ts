@@ -14,7 +14,6 @@ import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { waitFor } from "../../test/support/wait-for.ts";
 import { requirePrograms, skip } from "./programs.ts";
 
 const namePattern = /^serf-ts-(\d+)-/;
@@ -220,8 +219,19 @@ export class Host {
 }
 
 /** Repeats the condition until it neither throws nor returns false. After the deadline, rejects with its last error. */
-export function eventually<T>(what: string, condition: () => T | Promise<T>, deadlineMs = 60_000) {
-  return waitFor(condition, { what, deadlineMs, intervalMs: 100 });
+export async function eventually<T>(what: string, condition: () => T | Promise<T>, deadlineMs = 60_000): Promise<T> {
+  const giveUpAtMs = performance.now() + deadlineMs;
+  for (;;) {
+    let last: unknown = "the condition is false";
+    try {
+      const value = await condition();
+      if (value !== false) return value;
+    } catch (error) {
+      last = error;
+    }
+    if (performance.now() > giveUpAtMs) throw new Error(`Waited ${deadlineMs} ms for ${what}: ${String(last)}`);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
 }
 
 async function ip(...args: readonly string[]): Promise<void> {

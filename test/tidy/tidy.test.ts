@@ -184,6 +184,13 @@ describe("source code conventions", () => {
     );
     expect([...wrong, ...todo.map(({ path }) => path)]).toEqual([]);
   });
+
+  test("examples import nothing from the rest of the clone, so that a copy works with the package", () => {
+    const outside = listSources("examples").flatMap((source) =>
+      importsOf(source).filter((imported) => /^(\.\.\/)+(src|test|scripts|bench)\//.test(imported)),
+    );
+    expect(outside).toEqual([]);
+  });
 });
 
 function listSources(folder: string): Source[] {

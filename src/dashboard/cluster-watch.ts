@@ -183,7 +183,7 @@ export class ClusterWatch {
   }
 
   private applyChange(change: MemberChange): void {
-    this.reportChange(this.members.apply(change));
+    for (const applied of this.members.apply(change)) this.reportChange(applied);
   }
 
   private reportChange(change: AppliedChange): void {

@@ -61,23 +61,26 @@ export class MemberMap {
   }
 
   /** Applies an event. Returns only the members that were different before. */
-  apply({ kind, members }: MemberChange): AppliedChange {
+  apply({ kind, members }: MemberChange): readonly AppliedChange[] {
     const before = new Map(members.map(({ name }) => [name, this.get(name)]));
     const changed = members.filter((member) =>
       kind === "member-reap" ? this.entries.delete(member.name) : this.update(member, kind === "member-update"),
     );
     if (changed.length > 0) this.changes += 1;
-    return { kind, before, members: changed.map((member) => this.get(member.name) ?? member) };
+    const kindFor = (member: Member) => {
+      const old = before.get(member.name);
+      // A poll can list a member before the agent reports its join.
+      const hasJoined = old?.status === "alive" && old.unlistedSinceMs === undefined;
+      return kind === "member-join" && hasJoined ? kindOf(old, member) : kind;
+    };
+    const found: ByKind = new Map();
+    for (const member of changed) add(found, kindFor(member), this.get(member.name) ?? member);
+    return [...found].map(([kind, members]) => ({ kind, members, before }));
   }
 
   /** Takes over a complete list. Returns the differences as the events that would have caused them. */
   replace(list: readonly Member[]): readonly AppliedChange[] {
-    const found = new Map<MemberChange["kind"], Member[]>();
-    const add = (kind: MemberChange["kind"], member: Member): void => {
-      const members = found.get(kind);
-      if (members === undefined) found.set(kind, [member]);
-      else members.push(member);
-    };
+    const found: ByKind = new Map();
     const before = this.entries;
     this.entries = new Map();
     for (const member of list) {
@@ -85,9 +88,9 @@ export class MemberMap {
       const entry = toEntry(member);
       const isSame = old?.json === entry.json;
       this.entries.set(member.name, isSame ? old : entry);
-      if (!isSame) add(kindOf(old?.member, member), member);
+      if (!isSame) add(found, kindOf(old?.member, member), member);
     }
-    for (const [name, { member }] of before) if (!this.entries.has(name)) add("member-reap", member);
+    for (const [name, { member }] of before) if (!this.entries.has(name)) add(found, "member-reap", member);
     if (found.size > 0) this.changes += 1;
     return [...found].map(([kind, members]) => ({
       kind,
@@ -105,6 +108,14 @@ export class MemberMap {
     this.entries.set(member.name, entry);
     return true;
   }
+}
+
+type ByKind = Map<MemberChange["kind"], Member[]>;
+
+function add(found: ByKind, kind: MemberChange["kind"], member: Member): void {
+  const members = found.get(kind);
+  if (members === undefined) found.set(kind, [member]);
+  else members.push(member);
 }
 
 /** With its tags in alphabetical order, because agents in Go send them in a random one. */

@@ -1,0 +1,24 @@
+import { expect, test } from "vitest";
+import { MemberMap } from "./member-map.ts";
+import type { Member } from "./page/member.ts";
+
+const member = (name: string, rest = {}) => ({ name, status: "alive", tags: {}, ...rest }) as Member;
+
+test("a join event that arrives after a poll has listed the member counts as an update, not as a second join", () => {
+  const members = new MemberMap();
+  members.replace([
+    member("polled"),
+    member("same"),
+    member("failed", { status: "failed" }),
+    member("unlisted", { unlistedSinceMs: 1 }),
+  ]);
+  const joined = [
+    member("polled", { tags: { a: "1" } }),
+    ...["same", "failed", "unlisted", "new"].map((name) => member(name)),
+  ];
+  const changes = members.apply({ kind: "member-join", members: joined });
+  expect(changes.map(({ kind, members }) => [kind, members.map(({ name }) => name)])).toEqual([
+    ["member-update", ["polled"]],
+    ["member-join", ["failed", "unlisted", "new"]],
+  ]);
+});

@@ -35,7 +35,9 @@ describe.skipIf(skip)("a flooded agent in a cluster of five", () => {
   test.each(["channels", "runs"])(
     "an agent that is flooded with %s serves some of them, and stays a member",
     async (name) => {
-      const result = await runFlood(sandbox, name, { program, perSecond: 0, seconds: 2, others: fastest });
+      // On a busy machine, a quick script ends before eight more runs have arrived, and none is refused.
+      const runScript = "wc -c; sleep 3";
+      const result = await runFlood(sandbox, name, { program, perSecond: 0, seconds: 2, others: fastest, runScript });
       expect(result.dropped).toBeGreaterThan(0);
       expect(result.offered).toBeGreaterThan(result.dropped);
       expect(result).toMatchObject({ failures: 0 });

@@ -31,6 +31,8 @@ export interface FloodOptions {
   readonly seconds: number;
   /** The kind of the four agents that are not flooded: serf-ts by default. */
   readonly others?: Kind;
+  /** The script that a flood of runs starts. */
+  readonly runScript?: string;
 }
 
 /** What a flood was, and how the agent that it was meant for fared. */
@@ -101,7 +103,7 @@ export async function runFlood(sandbox: Sandbox, name: string, options: FloodOpt
   const turnsPath = join(await sandbox.folder(), "turns");
   const env = { NODE_OPTIONS: `--import=${watcher}`, LONGEST_TURNS: turnsPath };
   for (let index = 0; index < nodes; index++) {
-    const args = ["-log-level=info", ...(index === 0 ? [`-event-handler=${floodHandler}`] : [])];
+    const args = ["-log-level=info", ...(index === 0 ? [`-event-handler=${floodHandler(options.runScript)}`] : [])];
     agents.push(
       await sandbox.startAgent({
         kind: index === 0 || (index === 1 && name === "runs") ? "ours" : (options.others ?? "ours"),

@@ -63,7 +63,7 @@ export async function floodRuns(target: Agent, caller: Agent, seconds: number): 
   return keepAsking(50, seconds, attempt).finally(() => client.close());
 }
 
-export const floodHandler = JSON.stringify({ events: "run:flood", script: "wc -c", concurrency: 8 });
+export const floodHandler = (script = "wc -c") => JSON.stringify({ events: "run:flood", script, concurrency: 8 });
 
 /** The agent looks up the user of each connection, before it finds that the plugin is unknown. */
 export function floodOwnerChecks(target: Agent, seconds: number): Promise<Offered> {

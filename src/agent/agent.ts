@@ -25,12 +25,11 @@ import type { Discovery } from "./discovery/mdns.ts";
 import { logJoined, logJoining } from "./discovery/retry-join.ts";
 import { withSeedCommands } from "./discovery/seed-commands.ts";
 import { Examiner } from "./doctor/examiner.ts";
+import { openDiscovery, openRpc } from "./listeners.ts";
 import type { LogBuffer } from "./log/log-buffer.ts";
 import { describeEvent, keyInitiations } from "./messages.ts";
-import { prefixErrors } from "./prefix-errors.ts";
-import { shareOpenFiles } from "./resources/open-files.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
-import { createRpcServer, type RpcServer } from "./rpc/rpc-server.ts";
+import type { RpcServer } from "./rpc/rpc-server.ts";
 import type { AgentExaminer, AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
 import { restoreRuns, serveRuns } from "./runs/agent-runs.ts";
 import type { AgentRuns } from "./runs/run-caller.ts";
@@ -118,9 +117,13 @@ export class Agent extends ClusterNode implements ServedAgent {
    * not notice the agent. Rejects as `createRpcServer` and `createDiscovery` do, and then closes both.
    */
   async start(): Promise<void> {
-    this.rpc = await prefixErrors("Error starting RPC listener", () => this.openRpc());
+    const { config, host, logger } = this;
+    if (this.shared?.servesRpc !== false)
+      this.rpc = await openRpc(config, { agent: this, logger, metrics: host.metrics, grew: () => this.watch.check() });
+    const join = (addresses: readonly string[]) => this.join(addresses, config.replay);
+    const view = { advertised: () => this.advertised, members: () => this.serf.members() };
     try {
-      this.discovery = await prefixErrors("Error starting mDNS listener", () => this.openDiscovery());
+      this.discovery = await openDiscovery(config, { host, logger, join, ...view });
     } catch (error) {
       await this.rpc?.close();
       throw error;
@@ -326,26 +329,6 @@ export class Agent extends ClusterNode implements ServedAgent {
       this.log("WARN", `failed to start user query: ${messageOf(error)}`);
       throw error;
     }
-  }
-
-  private async openRpc(): Promise<RpcServer | undefined> {
-    if (this.shared?.servesRpc === false) return undefined;
-    const { rpcAddress: listen, rpcAuthKey: authKey, rpcAuthTimeoutMs: authTimeoutMs } = this.config;
-    const { clients: clientsMax, unauthenticated: unauthenticatedMax } = shareOpenFiles();
-    const { logger, host } = this;
-    const limits = { clientsMax, unauthenticatedMax, authTimeoutMs };
-    const grew = () => this.watch.check();
-    return createRpcServer({ listen, authKey, agent: this, logger, metrics: host.metrics, limits, grew });
-  }
-
-  /** Loads the module only if discovery is enabled. */
-  private async openDiscovery(): Promise<Discovery | undefined> {
-    const { config, host, logger } = this;
-    const advertised = () => this.advertised;
-    if (config.discover === "") return undefined;
-    const { createDiscovery } = await import("./discovery/discovery.ts");
-    const join = (addresses: readonly string[]) => this.join(addresses, config.replay);
-    return createDiscovery(config, { host, logger, advertised, join, members: () => this.serf.members() });
   }
 
   /** Rejects new clients and streams while a resource is short. Existing ones and UDP packets are still served. */

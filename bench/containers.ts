@@ -1,24 +1,21 @@
 /**
- * `npm run bench -- containers [--agents 100] [--write]`: the container images beside each other, and many agents in
+ * `npm run bench -- containers [--agents 100]`: the container images beside each other, and many agents in
  * containers on one machine. It builds the images, and needs what `examples/shared/containers.ts` needs.
  */
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type ContainerEngine, openEngine } from "../examples/shared/containers.ts";
 import { median } from "../test/support/median.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { describeRun } from "./cluster/report.ts";
-import { replaceSection } from "./experiments/section.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const startsPerImage = 5;
 const images = { "Node.js": [], standalone: ["--target", "standalone"] };
 
-const { values } = parseArgs({
-  options: { agents: { type: "string", default: "100" }, write: { type: "boolean", default: false } },
-});
+const { values } = parseArgs({ options: { agents: { type: "string", default: "100" } } });
 const engine = await openEngine();
 if (engine === undefined) throw new Error("There is no container engine, and none can be started here.");
 try {
@@ -30,8 +27,6 @@ try {
     await measureMany(engine, Number(values.agents)),
   ].join("\n\n");
   console.log(text);
-  const page = new URL("../docs/dev/PERFORMANCE.md", import.meta.url);
-  if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "bench:containers", text));
 } finally {
   await engine.close();
 }

@@ -1,13 +1,11 @@
-// `npm test -- faults [--only NAME …] [--minutes M] [--seed N] [--agents 20] [--rate 200] [--json FILE [--missing | --report]] [--write]`: real agents,
+// `npm test -- faults [--only NAME …] [--minutes M] [--seed N] [--agents 20] [--rate 200] [--json FILE [--missing | --report]]`: real agents,
 // every second one Debian's, under one kind of fault after the other. Takes some 45 minutes; --minutes scales all to fit. Needs root. Ctrl-C ends it with
 // what there is by then. With --json the table is made in several sittings: rows of the file stay until their fault is run anew; --missing runs only what
-// has none yet, --report nothing at all. --write puts all rows into docs/dev/RELIABILITY.md.
+// has none yet, --report nothing at all.
 
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, loadavg } from "node:os";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../../bench/experiments/section.ts";
 import { Sandbox } from "../support/sandbox.ts";
 import { whyNoFaults } from "./available.ts";
 import { faults } from "./faults.ts";
@@ -15,7 +13,6 @@ import { describeResult, formatResults } from "./report.ts";
 import { type MeasuredResult, readResults, withResult, writeResults } from "./results-file.ts";
 import { runTrial } from "./trial.ts";
 
-const page = "docs/dev/RELIABILITY.md";
 const { values } = parseArgs({
   options: {
     only: { type: "string", multiple: true },
@@ -26,7 +23,6 @@ const { values } = parseArgs({
     json: { type: "string" },
     missing: { type: "boolean", default: false },
     report: { type: "boolean", default: false },
-    write: { type: "boolean", default: false },
     help: { type: "boolean", short: "h", default: false },
   },
 });
@@ -35,7 +31,7 @@ const unknown = values.only?.find((name) => !names.includes(name));
 if (values.help || unknown !== undefined) {
   if (unknown !== undefined) console.error(`there is no fault "${unknown}"`);
   console.error(
-    `npm test -- faults [--only NAME] [--minutes M] [--seed 1] [--agents 20] [--rate 200] [--json FILE [--missing | --report]] [--write]`,
+    `npm test -- faults [--only NAME] [--minutes M] [--seed 1] [--agents 20] [--rate 200] [--json FILE [--missing | --report]]`,
   );
   console.error(`faults: ${names.join(" ")}`);
   process.exit(unknown === undefined ? 0 : 1);
@@ -108,7 +104,6 @@ function finish(): never {
   const days = [...new Set(results.map(({ measuredAt }) => measuredAt.slice(0, 10)))].sort();
   const text = `\`npm test -- faults\`, ${[...days, machine].join(", ")}${sizeOf(results)}:\n\n${formatResults(results)}`;
   console.log(text);
-  if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "faults", text));
   const isWhole = !interrupted && notRun.length === 0;
   process.exit(isWhole && results.every(({ problems }) => problems.length === 0) ? 0 : 1);
 }

@@ -20,7 +20,10 @@ const shownLengthMax = 200;
 
 type Found = { endpoints: readonly Endpoint[] } | { error: string };
 
-/** Returns a host whose resolver runs the commands among `seeds()`, and no others. */
+/**
+ * Returns a host whose resolver runs the commands among `seeds()`, and no others. So all other code treats them like
+ * host names, and an address from a member or a client cannot become a command.
+ */
 export function withSeedCommands(
   host: NodeHost,
   seeds: () => readonly string[],

@@ -4,7 +4,7 @@ import type * as v from "valibot";
 import { limitsDefault } from "./limits.ts";
 import { describeValues } from "./openapi.ts";
 import { isRepeatable } from "./request-check.ts";
-import type { AnswerDeclaration, Route } from "./route.ts";
+import type { Route } from "./route.ts";
 import { routes } from "./routes/index.ts";
 import { outputCharactersMax, runsAtOnceMax } from "./served-runs.ts";
 
@@ -119,7 +119,7 @@ function hasSection(path: string): boolean {
 function renderPath(path: string): string {
   const ofPath = routes.filter((route) => route.path === path);
   const parameters = ofPath.flatMap(parameterRows);
-  const examples = ofPath.filter(needsExample).flatMap(renderExamples);
+  const examples = ofPath.filter(({ body }) => body !== undefined).map(renderRequest);
   return [
     `## ${path}`,
     ...ofPath.flatMap(renderText),
@@ -135,61 +135,29 @@ function parameterRows({ description = "", query }: Route): readonly string[] {
     .map(parameterRow);
 }
 
-/** The page shows how to send a body, how to read a stream, and a member. The OpenAPI document has all other answers. */
-function needsExample({ answers, body, path }: Route): boolean {
-  return body !== undefined || answers[0]?.type === "text/event-stream" || path === "/v1/members";
-}
-
 /** The summary is in the overview. */
 function renderText({ description, method }: Route): readonly string[] {
   return description === undefined ? [] : [fill(`\`${method}\`: ${description}`.split(" "))];
 }
 
-/** Calls the route once for each type of answer. Routes that share their answers show them once. */
-function renderExamples(route: Route): readonly string[] {
-  const [first, ...others] = route.answers;
-  const url = `${address}${route.path.replace("{name}", exampleName(route))}`;
-  const call = `${requestOptions(route)}${url}`;
-  const isShown = routes.find(({ answers }) => answers === route.answers) !== route;
-  if (first === undefined || isShown) return [`$ curl ${call}`];
-  return [
-    `$ curl ${first.type === "text/event-stream" ? "-N " : ""}${call}`,
-    renderAnswer(first),
-    ...others.flatMap((answer) => [`$ curl -N -H 'Accept: ${answer.type}' ${call}`, renderAnswer(answer)]),
-  ];
-}
-
-function requestOptions({ body, bodyExample, method }: Route): string {
-  const isImplied = method === (body === undefined ? "GET" : "POST");
+/** Shows how to send a body. The OpenAPI document has an example of each answer. */
+function renderRequest({ bodyExample, method, path }: Route): string {
+  const url = `${address}${path.replace("{name}", path.includes("queries") ? "load" : "deploy")}`;
   const text = typeof bodyExample === "string" ? bodyExample : JSON.stringify(bodyExample);
-  return `${isImplied ? "" : `-X ${method} `}${body === undefined ? "" : `-d '${text}' `}`;
-}
-
-/** A name that fits the route. */
-function exampleName({ method, path }: Route): string {
-  if (path.includes("runs")) return method === "POST" ? "deploy" : "ID";
-  if (path.includes("services")) return "api";
-  if (path.includes("events")) return "deploy";
-  return path.includes("queries") ? "load" : "web-1";
+  return `$ curl ${method === "POST" ? "" : `-X ${method} `}-d '${text}' ${url}`;
 }
 
 function parameterRow([name, schema]: readonly [string, v.GenericSchema]): string {
   return `| \`${name}\` | ${describeValues(schema)}${isRepeatable(schema) ? "; can be repeated" : ""} |`;
 }
 
-function renderAnswer({ example, type }: AnswerDeclaration): string {
-  if (typeof example === "string") return example.trimEnd();
-  const properties = JSON.stringify(example, null, 1).replaceAll(/(?<!,)\n */g, "");
-  return fill([...(type === "text/event-stream" ? ["data:"] : []), ...properties.split(/\n */)], "  ");
-}
-
-/** Joins the parts into lines of limited length. `indent` begins all lines but the first. */
-function fill(parts: readonly string[], indent = ""): string {
+/** Joins the parts into lines of limited length. */
+function fill(parts: readonly string[]): string {
   const lines: string[] = [];
   for (const part of parts) {
     const line = lines.at(-1);
     if (line !== undefined && line.length + part.length < lineLengthMax) lines[lines.length - 1] += ` ${part}`;
-    else lines.push(line === undefined ? part : `${indent}${part}`);
+    else lines.push(part);
   }
   return lines.join("\n");
 }

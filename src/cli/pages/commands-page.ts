@@ -45,16 +45,7 @@ ${table(["Option", "Description"], Object.values(rpcOptions).map(optionCells))}
 Some commands have more:
 
 ${table(["Command", "Option", "Description"], [formatRow, ...commands.flatMap(optionRows)])}
-
-${commands.flatMap(lists).join("\n\n")}
 `;
-}
-
-/** Returns the lists in the help of a command, such as the subcommands of `plugin`. Lines have the form "term: text". */
-function lists({ name, description }: Command): readonly string[] {
-  const item = (line: string): string => `- ${wrap(line.replace(/^(.*?): /, "`$1`: "), 2, width).trimStart()}`;
-  const found = description.map((paragraph) => paragraph.split("\n")).filter((lines) => lines.length > 1);
-  return found.map((lines) => `## ${name}\n\n${lines.map(item).join("\n")}`);
 }
 
 function commandRow({ name, synopsis, example }: Command): readonly string[] {

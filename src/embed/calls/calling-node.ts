@@ -44,6 +44,14 @@ export abstract class CallingNode extends NodeEmitter {
   /**
    * Passes the streams that members open under this name to `handler`. At most 128 are open at once, for all names.
    * Returns a function that removes the handler. Throws INVALID_OPTION if the name already has one.
+   *
+   * Bytes that were written and ended can be read, even if the writer has closed since. A write to the closed stream
+   * discards them. So does a handler that reads nothing for a minute, unless it has a reader attached or has ended its
+   * answer.
+   *
+   * If a handler ends its answer, returns, and does not read for 30 seconds, the connection closes. An upload of up to
+   * 256 KiB that has arrived whole can still be read then. At the limit of 128, such an upload loses its connection at
+   * once to a new stream.
    */
   serveStream(name: string, handler: StreamHandler): () => void {
     return this.calls.serveStream(name, handler);
@@ -51,7 +59,7 @@ export abstract class CallingNode extends NodeEmitter {
 
   /**
    * Opens a stream to the handler that a member has under `name`. Like a client's socket, it ends its writing when it
-   * has read the member's end. The promise and the stream fail with the codes of `call`.
+   * has read the member's end, unless you set `allowHalfOpen`. The promise and the stream fail with the codes of `call`.
    */
   openStream(member: string, name: string, options: CallOptions = {}): Promise<MemberStream> {
     return this.keepingAlive(this.calls.openStream(member, name, options));

@@ -290,3 +290,25 @@ test("a seed does not join another cluster with the same node names at a remembe
   cluster.network.run(100_000);
   expect([stateOf(seed), seed.serf.members().length]).toEqual(["first", 1]);
 });
+
+test.each(["before", "after"])(
+  "a member that left and rejoins %s the restarted seed has met the others is not removed by its old leave",
+  (when) => {
+    const cluster = new SerfCluster(1);
+    const [first, witness, former] = cluster.startJoined(3) as [SimulatedNode, SimulatedNode, SimulatedNode];
+    for (const version of ["1", "2", "3"]) cluster.settle((done) => former.serf.setTags({ version }, done));
+    ends["a leave"](cluster, former);
+    ends["a kill"](cluster, first);
+    cluster.network.run(5_000);
+    const seed = cluster.start("node-1", {}, "10.0.0.1");
+    const member = cluster.start("node-3", {}, "10.0.0.3");
+    for (const node of when === "before" ? [member, witness] : [witness, member]) {
+      keep(node, ["10.0.0.1"]);
+      cluster.network.run(500);
+    }
+    for (let second = 0; second < 60; second++) {
+      expect([second, statusOf(seed, "node-3"), statusOf(witness, "node-3")]).toEqual([second, "alive", "alive"]);
+      cluster.network.run(1_000);
+    }
+  },
+);

@@ -1,5 +1,4 @@
 import type { Endpoint } from "../../base/address.ts";
-import { emptyBytes } from "../../base/bytes.ts";
 import { assert, unreachable } from "../../base/errors.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import {
@@ -11,13 +10,14 @@ import {
   type NodeStateRecord,
   type Suspect,
 } from "../../wire/messages.ts";
-import { createVersionVector } from "../../wire/versions.ts";
 import { FailureLog } from "../crash/failure-log.ts";
 import type { Deps } from "../deps.ts";
 import type { BroadcastOrigin } from "../gossip/broadcast-queue.ts";
 import { Suspicions } from "../probe/suspicions.ts";
 import { conflictLine, reclaimLine, refutationLine } from "./alive-lines.ts";
 import { claimedMember, type Member } from "./member.ts";
+import { OldClaims } from "./old-claims.ts";
+import { createOwnAlive } from "./own-alive.ts";
 import { checkReturningAddress } from "./shared-address.ts";
 import {
   type AliveSource,
@@ -26,14 +26,10 @@ import {
   decideSuspect,
   incarnationToRefute,
   isGone,
-  isOutdated,
   type LocalNode,
   messageOfRecord,
   originOf,
 } from "./transitions.ts";
-
-/** The length limit of a node's meta in HashiCorp's memberlist. */
-export const metaBytesMax = 512;
 
 /** For modules that change members through `Membership`. */
 export interface MemberDeps extends Deps {
@@ -50,6 +46,7 @@ export class Membership {
   private readonly conflict: (existing: Member, other: Member) => void;
   readonly suspicions: Suspicions;
   readonly failures: FailureLog;
+  private readonly oldClaims: OldClaims;
   private readonly isAddressAllowed: (address: string) => boolean;
   private readonly veto: ((alive: Alive) => string | undefined) | undefined;
   private left = false;
@@ -60,6 +57,7 @@ export class Membership {
     this.conflict = conflict;
     this.suspicions = new Suspicions(deps, (name) => this.applyExpired(name));
     this.failures = new FailureLog(deps);
+    this.oldClaims = new OldClaims(deps);
     const { allowed, delegates } = deps;
     const { alive } = delegates;
     this.isAddressAllowed = (address) => allowed.allows(address);
@@ -119,15 +117,9 @@ export class Membership {
    * a newer one.
    */
   announceSelf(finished?: () => void): void {
-    const { delegates, options, table } = this.deps;
-    const meta = delegates.userData?.nodeMeta(metaBytesMax) ?? emptyBytes;
-    assert(meta.length <= metaBytesMax, `node meta has ${meta.length} bytes, more than ${metaBytesMax}`);
+    const { options, table } = this.deps;
     const row = table.find(options.nodeName);
-    const incarnation = incarnationToRefute(row < 0 ? 0 : table.incarnationOf(row), 0);
-    const { delegateProtocolMin: min, delegateProtocolMax: max, delegateProtocolCurrent: current } = options;
-    const versions = createVersionVector(options.protocolVersion, { min, max, current });
-    const { address, port } = this.deps.advertised();
-    const alive: Alive = { kind: "alive", incarnation, node: options.nodeName, address, port, meta, versions };
+    const alive = createOwnAlive(this.deps, incarnationToRefute(row < 0 ? 0 : table.incarnationOf(row), 0));
     this.judgeAlive(row < 0 ? alive : { ...alive, ...addressFormOf(this.self) }, "bootstrap", finished);
   }
 
@@ -167,23 +159,12 @@ export class Membership {
       logger.log("DEBUG", `memberlist: Blocked alive message: ${from.address} is not allowed from=${from.address}`);
       return;
     }
-    if (!this.isOutdated(alive.node, "alive", alive)) this.receiveAlive(alive);
+    if (!this.oldClaims.dismiss(alive.node, "alive", alive)) this.receiveAlive(alive);
   }
 
   receiveAlive(alive: Alive, source: AliveSource = "heard"): void {
     const port = this.deps.knownPort(alive.port);
     this.judgeAlive(port === alive.port ? alive : { ...alive, port }, source, undefined);
-  }
-
-  /** Gossip brings each message about ten times. This check finds the copies without allocating anything. */
-  private isOutdated(name: string, state: NodeState, claim: Endpoint & { readonly incarnation: number }): boolean {
-    const { options, table } = this.deps;
-    const row = table.find(name);
-    if (row < 0) return false;
-    const { address, port } = table.descriptorOf(row);
-    const samePlace = address === claim.address && port === this.deps.knownPort(claim.port);
-    const aboutUs = name === options.nodeName;
-    return isOutdated(state, claim.incarnation, table.stateOf(row), table.incarnationOf(row), samePlace, aboutUs);
   }
 
   receiveSuspect(suspect: Suspect): void {
@@ -241,11 +222,13 @@ export class Membership {
    * knew no other member before.
    */
   merge(record: NodeStateRecord, isIntroduction = false): boolean {
-    if (this.isOutdated(record.name, record.state, record)) return false;
+    if (this.oldClaims.dismiss(record.name, record.state, record)) return false;
     const message = messageOfRecord(record, this.deps.options.nodeName);
     if (message.kind === "alive") this.receiveAlive(message, isIntroduction ? "introduced" : "heard");
     else if (message.kind === "dead") this.receiveDead(message);
     else this.receiveSuspect(message);
+    // Unlike a leave in gossip, this one can be from long ago.
+    if (record.state === "left") this.oldClaims.notify(this.deps.table.find(record.name));
     return true;
   }
 

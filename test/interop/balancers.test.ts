@@ -29,6 +29,7 @@ async function startBench(
   plugin: typeof haproxy | typeof nginx,
   fileOptions: Readonly<Record<string, unknown>>,
   members: readonly BenchMember[] = [],
+  connect: () => "accepted" | "refused" = () => "refused",
 ): Promise<PluginBench> {
   const templates = await createPluginBench(template, { members }).start();
   cleanups.push(() => templates.stop());
@@ -37,6 +38,7 @@ async function startBench(
     instance: "web",
     time: "real",
     members,
+    connect,
     uses: { template: { render: (given: unknown) => templates.call("render", given) } },
   });
   cleanups.push(() => bench.stop());
@@ -169,6 +171,21 @@ describeBalancer("haproxy", ({ program }) => {
       expect(await readFile(config!, "utf8")).toBe(before);
     },
   );
+
+  test("the haproxy plugin closes the connections of a member that has left only when its agent is gone", async () => {
+    const [web, port] = [await WebServer.start("web1"), await sandbox.port()];
+    cleanups.push(() => web.close());
+    const member = { name: "web1", address: "127.0.0.1", tags: { role: "web", port: `${web.port}` } };
+    let answer: "accepted" | "refused" = "accepted";
+    const options = { program, bind: [`127.0.0.1:${port}`], drain: "100ms" };
+    const bench = await startBench(haproxy, options, [member], () => answer);
+    const slow = ask(port, "/slow").catch(String);
+    await waitFor(() => web.heldCount === 1, { what: "the request" });
+    bench.setMember({ ...member, status: "left" });
+    expect(await Promise.race([slow, sleep(1_500).then(() => "open")])).toBe("open");
+    answer = "refused";
+    expect(await slow).toMatch(/status 50\d|hang up/);
+  });
 
   test("the haproxy plugin repeats a refused reload only when the port is free", async () => {
     const folder = await sandbox.folder();

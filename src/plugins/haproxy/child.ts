@@ -17,6 +17,7 @@ export interface HaproxyPlace {
 /** Runs HAProxy. */
 export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   readonly socket: string;
+  readonly masterSocket: string;
   private readonly place: HaproxyPlace;
 
   /** Calls `ended` when HAProxy ends without a request. */
@@ -33,6 +34,7 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     super({ title: "HAProxy", stopSignal: "SIGUSR1", explain, log, ended }, processes);
     this.place = place;
     this.socket = place.socket;
+    this.masterSocket = place.masterSocket;
   }
 
   async load(): Promise<void> {

@@ -3,6 +3,8 @@
  * the rendered text, and therefore works with any template.
  */
 
+import { formatEndpoint } from "../../base/address.ts";
+
 /** A server line of a backend. */
 export interface ConfigServer {
   readonly backend: string;
@@ -15,6 +17,7 @@ export interface ConfigServer {
 }
 
 export interface ConfigText {
+  readonly text: string;
   /** Everything else, without comments. While this stays the same, the runtime socket can apply all changes. */
   readonly rest: string;
   /** The servers, by `backend/name`. */
@@ -46,7 +49,7 @@ export function readConfig(text: string, base = ""): ConfigText {
   const section = new Section();
   for (const line of base.split("\n")) section.read(line);
   for (const line of text.split("\n")) {
-    if (/^\s*(#|$)/.test(line)) continue;
+    if (isEmpty(line)) continue;
     section.read(line);
     const { backend } = section;
     const [keyword = "", name = "", count = ""] = wordsOf(line);
@@ -61,20 +64,55 @@ export function readConfig(text: string, base = ""): ConfigText {
     rest.push(line);
     for (const suffix of suffixesOf(keyword, count)) others.add(`${key}${suffix}`);
   }
-  return { rest: rest.join("\n"), servers, others, backends };
+  return { text, rest: rest.join("\n"), servers, others, backends };
 }
 
-/** Returns `loaded` with the wanted servers in the backends that both have. Other settings of a server need a reload. */
-export function withServersOf(wanted: ConfigText, loaded: ConfigText): ConfigText {
-  const kept = [...loaded.servers].filter(
-    ([key, { backend }]) => !wanted.backends.has(backend) || wanted.others.has(key),
-  );
-  const taken = [...wanted.servers]
-    .filter(([, { backend }]) => loaded.backends.has(backend))
-    .map(
-      ([key, server]) => [key, { ...server, settings: loaded.servers.get(key)?.settings ?? server.settings }] as const,
-    );
-  return { ...loaded, servers: new Map([...kept, ...taken]) };
+/**
+ * Returns the text of `loaded` with the wanted servers in the backends that both have. A server that both have takes only
+ * its address and weight, because other settings need a reload.
+ */
+export function withServersOf(wanted: ConfigText, loaded: ConfigText): string {
+  const added = linesOf(wanted).filter(({ key }) => wanted.servers.has(key) && !hasServer(loaded, key));
+  const lines = linesOf(loaded);
+  const lastLines = new Map(lines.filter(({ line }) => !isEmpty(line)).map((one) => [one.backend, one]));
+  const follow = ({ backend, key, line }: Line): string[] => {
+    const [before, server] = [loaded.servers.get(key), wanted.servers.get(key)];
+    if (before === undefined || !wanted.backends.has(backend) || wanted.others.has(key)) return [line];
+    if (server === undefined) return [];
+    const moved = line.replace(/^(\s*server\s+\S+\s+)\S+/, `$1${formatEndpoint(server)}`);
+    if (before.weight === server.weight) return [moved];
+    const weight = ` weight ${server.weight}`;
+    return [/\sweight\s+\d/.test(moved) ? moved.replace(/\sweight\s+\d+/g, weight) : moved.trimEnd() + weight];
+  };
+  const newAfter = (one: Line) =>
+    lastLines.get(one.backend) === one ? added.filter(({ backend }) => backend === one.backend) : [];
+  return lines.flatMap((one) => [...follow(one), ...newAfter(one).map(({ line }) => line)]).join("\n");
+}
+
+interface Line {
+  readonly line: string;
+  /** Empty outside of backends. */
+  readonly backend: string;
+  /** Empty unless it is the line of a server. */
+  readonly key: string;
+}
+
+function linesOf({ text }: ConfigText): Line[] {
+  const section = new Section();
+  return text.split("\n").map((line) => {
+    section.read(line);
+    const [keyword, name = ""] = wordsOf(line);
+    const { backend = "" } = section;
+    return { line, backend, key: keyword === "server" ? serverKey(backend, name) : "" };
+  });
+}
+
+function hasServer({ servers, others }: ConfigText, key: string): boolean {
+  return servers.has(key) || others.has(key);
+}
+
+function isEmpty(line: string): boolean {
+  return /^\s*(#|$)/.test(line);
 }
 
 /** The current section, with its `default-server` settings. */

@@ -4,24 +4,32 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginContext } from "../plugin.ts";
-import { type BalancerProcess, type BalancerProgram, type Departures, NotApplied } from "../shared/balancer-program.ts";
+import {
+  type BalancerProcess,
+  type BalancerProgram,
+  type Departures,
+  type FormerContent,
+  NotApplied,
+} from "../shared/balancer-program.ts";
 import { describeFailure } from "../shared/file-commands.ts";
-import { hasBlockedBind } from "./blocked-binds.ts";
+import { BlockedBinds } from "./blocked-binds.ts";
 import { type ConfigText, readConfig, withServersOf } from "./config-text.ts";
-import { explain } from "./master.ts";
+import { askThroughMaster, explain, noReason } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { Roster, type RosterNotes } from "./roster.ts";
-import { askSocket } from "./runtime-socket.ts";
+import { askSocket, readWorker } from "./runtime-socket.ts";
 
 /** An HAProxy that the plugin or another program runs. */
 export interface HaproxyProcess extends BalancerProcess {
   /** The socket for commands that change servers. Empty if there is none. */
   readonly socket: string;
+  /** The socket of its master process. Empty if there is none. */
+  readonly masterSocket: string;
   /** Starts HAProxy, or makes it read its files again. */
   load(): Promise<void>;
 }
 
-type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes" | "logger">;
+type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes" | "logger" | "dataDirectory">;
 
 /** HAProxy for the common code of load balancers. */
 export class Haproxy implements BalancerProgram {
@@ -32,16 +40,26 @@ export class Haproxy implements BalancerProgram {
   /** The configuration of the running worker. */
   private loaded: ConfigText | undefined;
   private base = "";
-  /** The process id of the worker at the last look. */
-  private worker: string | undefined;
-  /** Why the last reload did not take effect. */
-  private refusal: NotApplied | undefined;
+  /** The process id of the worker at the last look for an old state. */
+  private worker: number | undefined;
+  /** The base as it was when this worker was first seen. */
+  private loadedBase: { readonly worker: number | undefined; readonly text: string } | undefined;
+  /** HAProxy may have loaded something else than `loaded`, so the next change needs a reload. */
+  private isUncertain = false;
+  /**
+   * Without a socket, each change of servers is a reload. Once one was refused, they go through the master process. So
+   * they do if the failed worker has replaced the socket's file.
+   */
+  private usesMaster = false;
+  private readonly blocked: BlockedBinds;
 
   constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
     this.process = process;
     this.context = context;
+    this.blocked = new BlockedBinds(context);
     this.roster = new Roster({
-      ask: (command) => askSocket(process.socket, command),
+      ask: (command) =>
+        this.usesMaster ? askThroughMaster(process.masterSocket, command) : askSocket(process.socket, command),
       nowMs: () => performance.now(),
       drainMs: context.options.drainMs,
       notes,
@@ -53,7 +71,7 @@ export class Haproxy implements BalancerProgram {
   }
 
   private get hasSocket(): boolean {
-    return this.loaded !== undefined && this.process.runs && this.process.socket !== "";
+    return this.loaded !== undefined && this.process.runs && (this.process.socket !== "" || this.usesMaster);
   }
 
   /** Runs `haproxy -c`. Returns HAProxy's error message, or undefined. */
@@ -66,24 +84,23 @@ export class Haproxy implements BalancerProgram {
     return failure && (explain(result.stderr.split("\n")) || failure).replaceAll(path, config || "haproxy.cfg");
   }
 
-  async apply(text: string, isNew: boolean, before?: string): Promise<void> {
+  async apply(text: string, isNew: boolean, former?: FormerContent): Promise<void> {
     const haproxy = this.process;
     const base = await this.readBase();
     const wanted = readConfig(text, base);
-    const running = isNew ? before : text;
+    const running = isNew ? former?.text : text;
     if (!haproxy.runs) this.loaded = undefined;
-    else if (running !== undefined && !haproxy.isChild) this.loaded ??= readConfig(running, base);
-    const why = await this.change(wanted);
+    else if (running !== undefined && !haproxy.isChild && this.loaded === undefined) {
+      this.loaded = readConfig(running, base);
+      this.isUncertain = former?.isCertain === false;
+    }
+    await this.noteWorker();
+    const why = this.isUncertain ? "the last change was not confirmed" : await this.change(wanted);
     if (why === undefined) return;
     try {
-      // While HAProxy waits for an address, it closes all its ports for two seconds.
-      if (this.refusal && this.loaded && (await hasBlockedBind(wanted, this.loaded))) throw this.refusal;
-      if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
-      await this.reload(wanted);
+      await this.reload(wanted, why);
     } catch (error) {
-      // Servers leave over the socket in any case, so they must return too.
-      if (error instanceof NotApplied && this.loaded) await this.change(withServersOf(wanted, this.loaded));
-      throw error;
+      throw await this.followServers(wanted, error);
     }
   }
 
@@ -99,8 +116,7 @@ export class Haproxy implements BalancerProgram {
     if (!this.hasSocket || !/^\s*load-server-state-from-file\s+(global|local)/m.test(this.base + this.loaded!.rest))
       return false;
     const before = this.worker;
-    const info = await askSocket(this.process.socket, "show info").catch(() => "");
-    this.worker = /^Pid: (\d+)/m.exec(info)?.[1] ?? before;
+    this.worker = (await this.findWorker()) ?? before;
     if (this.worker === before) return false;
     this.roster.meetAnew();
     return true;
@@ -114,20 +130,59 @@ export class Haproxy implements BalancerProgram {
     if (!this.hasSocket) return this.roster.forget();
     const outcome = await this.roster.sweep(departures);
     if (outcome.kind === "done") return;
-    this.context.logger.info(`reloading HAProxy: ${outcome.why}`);
-    await this.reload(this.loaded!);
+    await this.reload(this.loaded!, outcome.why);
   }
 
-  private async reload(wanted: ConfigText): Promise<void> {
+  private async reload(wanted: ConfigText, why: string): Promise<void> {
+    const { blocked, loaded } = this;
+    const worker = await this.findWorker();
+    const whole = `${this.base}\n${wanted.rest}`;
+    const known = worker === undefined || loaded === undefined ? undefined : await blocked.find(worker, whole);
+    if (known !== undefined) throw new NotApplied(`HAProxy goes on with its old configuration: ${known}`);
+    if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
     const load = async (): Promise<void> => {
-      this.refusal = undefined;
-      await this.process.load().catch((error: unknown) => {
-        if (error instanceof NotApplied) this.refusal = error;
-        throw error;
+      await this.process.load().catch(async (error: unknown) => {
+        if (!(error instanceof NotApplied) || worker === undefined || loaded === undefined) throw error;
+        const reason = await blocked.noteRefusal(worker, whole, `${this.loadedBase?.text}\n${loaded.rest}`);
+        throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
       });
       this.loaded = wanted;
+      this.isUncertain = false;
+      this.usesMaster &&= this.process.socket === "";
+      await this.noteWorker();
     };
-    await this.roster.reload(this.loaded, wanted, load);
+    await this.roster.reload(loaded, wanted, load);
+  }
+
+  /** Servers leave over the socket even while reloads fail, so they must return too. Returns the error to report. */
+  private async followServers(wanted: ConfigText, error: unknown): Promise<unknown> {
+    if (this.loaded === undefined) return error;
+    const isRefusal = error instanceof NotApplied;
+    if (isRefusal) this.isUncertain = false;
+    if (isRefusal) this.usesMaster = await this.needsMaster();
+    const text = withServersOf(wanted, this.loaded);
+    const isFollowed = (await this.change(readConfig(text, this.base))) === undefined;
+    if (!isRefusal) return error;
+    if (isFollowed) return new NotApplied(error.message, text);
+    return new NotApplied(`${error.message}. Its servers do not follow the members`);
+  }
+
+  private async needsMaster(): Promise<boolean> {
+    const { masterSocket, socket } = this.process;
+    if (masterSocket === "" || (await workerAt(askSocket, socket)) !== undefined) return false;
+    // With a lower level, HAProxy would ignore the commands.
+    return (await askThroughMaster(masterSocket, "show cli level").catch(() => "")) === "admin";
+  }
+
+  private async findWorker(): Promise<number | undefined> {
+    const { masterSocket, socket } = this.process;
+    return (await workerAt(askSocket, socket)) ?? workerAt(askThroughMaster, masterSocket);
+  }
+
+  private async noteWorker(): Promise<void> {
+    const worker = await this.findWorker();
+    if (this.loadedBase === undefined || (worker !== undefined && worker !== this.loadedBase.worker))
+      this.loadedBase = { worker, text: this.base };
   }
 
   /**
@@ -159,6 +214,11 @@ export class Haproxy implements BalancerProgram {
     this.base = (await Promise.all(texts)).join("\n");
     return this.base;
   }
+}
+
+/** Returns the worker's process id, or undefined if there is no socket or no answer. */
+async function workerAt(ask: typeof askThroughMaster, socket: string): Promise<number | undefined> {
+  return socket === "" ? undefined : readWorker(await ask(socket, "show info").catch(() => ""));
 }
 
 function isSame(a: ConfigText, b: ConfigText): boolean {

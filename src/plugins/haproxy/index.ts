@@ -58,7 +58,7 @@ export const plugin = definePlugin({
       actions: { ...actions, servers },
       stop: async (ending) => {
         await stop(ending);
-        if (!process.isChild && ending === "stopped") await saveNotes(context, () => program.roster.takeNotes());
+        if (!process.isChild && ending === "stopped") await saveNotes(context, program.roster);
       },
     };
   },

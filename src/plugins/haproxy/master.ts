@@ -9,6 +9,7 @@ export const loadMsMax = 15_000;
 /** The time limit for an answer of a worker. A worker that is still starting never answers. */
 const workerMsMax = 250;
 const complaintLengthMax = 1_000;
+export const noReason = "its own log says why";
 
 /** Returns the error messages in HAProxy's output. */
 export function explain(lines: readonly string[]): string {
@@ -34,6 +35,11 @@ export async function hasWorker(socket: string, { workers: [worker] }: MasterSta
   return readWorker(answer) === worker;
 }
 
+/** Sends commands, which semicolons separate, to the current worker. */
+export function askThroughMaster(socket: string, commands: string): Promise<string> {
+  return askSocket(socket, `@1 ${commands.replaceAll("; ", "; @1 ")}`);
+}
+
 /**
  * Makes the master process read its files again. Resolves when a worker runs with them. Rejects with the error message
  * if HAProxy keeps its old configuration. `complaint` returns messages that did not come over the socket.
@@ -49,11 +55,10 @@ export async function reloadMaster(socket: string, complaint: () => string): Pro
       if (state === undefined || state.reloads === before.reloads) return undefined;
       if (state.failed <= before.failed && !answer.startsWith("Success=0"))
         return (await hasWorker(socket, state)) || undefined;
-      const words = complaint() || explain(answer.split("\n").slice(2)) || "its own log says why";
+      const words = complaint() || explain(answer.split("\n").slice(2)) || noReason;
       throw new NotApplied(`HAProxy goes on with its old configuration: ${words}`);
     },
     loadMsMax,
-    () =>
-      new NotApplied(`HAProxy has not reloaded within ${loadMsMax / 1000} s: ${complaint() || "its own log says why"}`),
+    () => new NotApplied(`HAProxy has not reloaded within ${loadMsMax / 1000} s: ${complaint() || noReason}`),
   );
 }

@@ -1,13 +1,8 @@
 /** Keeps the notes of the roster for the next process of the plugin. Without a data folder, there are none. */
 
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import * as v from "valibot";
-import type { PluginContext } from "../plugin.ts";
-import { writeFileChecked } from "../shared/checked-file.ts";
-import type { RosterNotes } from "./roster.ts";
-
-type Surroundings = Pick<PluginContext, "dataDirectory">;
+import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
+import type { Roster, RosterNotes } from "./roster.ts";
 
 const fileName = "roster.json";
 const setting = v.object({
@@ -18,21 +13,14 @@ const setting = v.object({
 const schema = v.object({ drained: v.array(v.string()), settings: v.array(v.tuple([v.string(), setting])) });
 
 /** Leaves empty notes behind: after a crash, the old ones would be out of date. */
-export async function takeSavedNotes(context: Surroundings): Promise<RosterNotes | undefined> {
-  const notes = await context
-    .dataDirectory()
-    .then(async (folder) => v.parse(schema, JSON.parse(await readFile(join(folder, fileName), "utf8"))))
-    .catch(() => undefined);
-  await saveNotes(context, async () => ({ drained: [], settings: [] }));
+export async function takeSavedNotes(context: NoteFolder): Promise<RosterNotes | undefined> {
+  const notes = await readNote(context, fileName, schema);
+  await saveNote(context, fileName, { drained: [], settings: [] });
   return notes;
 }
 
-/** Never rejects: the plugin works without notes. */
-export async function saveNotes(context: Surroundings, take: () => Promise<RosterNotes>): Promise<void> {
-  try {
-    const path = join(await context.dataDirectory(), fileName);
-    await writeFileChecked({ path, content: JSON.stringify(await take()), mode: 0o600 });
-  } catch {
-    // There is no folder, the disk is full, or HAProxy does not answer.
-  }
+/** Saves nothing if HAProxy does not answer. */
+export async function saveNotes(context: NoteFolder, roster: Roster): Promise<void> {
+  const notes = await roster.takeNotes().catch(() => undefined);
+  if (notes !== undefined) await saveNote(context, fileName, notes);
 }

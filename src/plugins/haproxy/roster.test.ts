@@ -45,8 +45,8 @@ class Worker {
 const one = config("a 10.0.0.1:80");
 const takeOut = "set server web/a weight 0; set server web/a state drain";
 
-function departures(status: "alive" | "left" | "failed", answers = false, isSilent = false) {
-  return { statusOf: () => status, answers: async () => answers, isSilent: async () => isSilent };
+function departures(status: "alive" | "left" | "failed", answers = false, mayBeBack = false) {
+  return { statusOf: () => status, answers: async () => answers, mayBeBack: async () => mayBeBack };
 }
 
 /** A server with one connection, which the roster has taken out. */

@@ -219,7 +219,7 @@ export class Roster {
     const { drainMs, nowMs } = this.options;
     const status = departures.statusOf(state.name);
     if (status !== "alive" && nowMs() < leaving.closeMs) return false;
-    if (status === "left" && !(await departures.isSilent(state.name))) return true;
+    if (status === "left" && !(await departures.mayBeBack(state.name))) return true;
     if (status !== "alive" && !(await departures.answers(state.address, state.port))) return true;
     leaving.closeMs = nowMs() + Math.max(drainMs, status === "alive" ? 0 : deleteAgainMs);
     return false;

@@ -5,7 +5,7 @@ import { NotApplied } from "../shared/balancer-program.ts";
 import { until } from "../shared/child-program.ts";
 import { runOn, signalPidFile } from "../shared/file-commands.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
-import { loadMsMax, reloadMaster } from "./master.ts";
+import { loadMsMax, noReason, reloadMaster } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { askSocket, readWorker } from "./runtime-socket.ts";
 
@@ -27,6 +27,10 @@ export class HaproxyService implements HaproxyProcess {
     return this.options.socket;
   }
 
+  get masterSocket(): string {
+    return this.options.masterSocket;
+  }
+
   async load(): Promise<void> {
     const { config, reload, pidFile, masterSocket } = this.options;
     if (masterSocket !== "") return reloadMaster(masterSocket, () => "");
@@ -42,7 +46,7 @@ export class HaproxyService implements HaproxyProcess {
         return worker === undefined || worker === before ? undefined : worker;
       },
       loadMsMax,
-      () => new NotApplied("HAProxy was told to reload, but goes on with its old configuration: its own log says why"),
+      () => new NotApplied(`HAProxy was told to reload, but goes on with its old configuration: ${noReason}`),
     );
   }
 

@@ -1,7 +1,22 @@
 /** What the common code of load balancers needs of HAProxy and nginx. */
 
 /** The program keeps its old configuration, although the check accepted the new one. Perhaps a port is in use. */
-export class NotApplied extends Error {}
+export class NotApplied extends Error {
+  /** The old configuration with the new servers, if the program has taken these without its file. */
+  readonly running: string | undefined;
+
+  constructor(message: string, running?: string) {
+    super(message);
+    this.running = running;
+  }
+}
+
+/** The content that a file had before a change. */
+export interface FormerContent {
+  readonly text: string;
+  /** False if a former process has made the change. The program may have loaded it or not. */
+  readonly isCertain: boolean;
+}
 
 /** The process of a load balancer: a child of the plugin, or a service that another program manages. */
 export interface BalancerProcess {
@@ -19,8 +34,8 @@ export interface Departures {
   /** "alive": it has only failed a check, is in maintenance, or has other tags. "failed" also if it is unknown. */
   statusOf(server: string): "alive" | "left" | "failed";
   answers(address: string, port: number): Promise<boolean>;
-  /** Nothing comes from the port of its agent. So a member that has left may be back without this node hearing of it. */
-  isSilent(server: string): Promise<boolean>;
+  /** The port of its agent does not refuse connections. So a member that has left may run again, and not have joined. */
+  mayBeBack(server: string): Promise<boolean>;
 }
 
 /** HAProxy or nginx, run by the plugin or as a service. */
@@ -34,10 +49,9 @@ export interface BalancerProgram {
   check(path: string): Promise<string | undefined>;
   /**
    * Makes the program use the current content of its file. `isNew` is false if the program has already read it. Rejects
-   * with the program's error message, and with a NotApplied if it keeps its old configuration. `before`: the content
-   * that it has loaded, if that is known.
+   * with the program's error message, and with a NotApplied if it keeps its old configuration.
    */
-  apply(text: string, isNew: boolean, before?: string): Promise<void>;
+  apply(text: string, isNew: boolean, former?: FormerContent): Promise<void>;
   /** Changes the servers of the running program, if it can do that without its file. */
   applyUnsaved?(text: string): Promise<void>;
   /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */

@@ -3,14 +3,13 @@
  * the program load it. Failures are reported, and the next attempt comes later.
  */
 
-import { readFile } from "node:fs/promises";
 import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/plural.ts";
 import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from "../plugin.ts";
 import type { TemplateApi } from "../template/api.ts";
-import { type BalancerProgram, type Departures, NotApplied } from "./balancer-program.ts";
-import { writeFileChecked } from "./checked-file.ts";
+import { BalancerFile, type BalancerFileOptions } from "./balancer-file.ts";
+import { type Departures, NotApplied } from "./balancer-program.ts";
 import type { Pace } from "./file-keeper.ts";
 import type { KnownMembers } from "./known-members.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
@@ -29,12 +28,7 @@ const settleMsMax = 2_000;
 const connectMsMax = 2_000;
 
 /** The differences between the plugins for load balancers. */
-export interface BalancerOptions {
-  readonly program: BalancerProgram;
-  /** The path of the configuration file. */
-  readonly config: string;
-  /** Its permissions. If undefined, they stay unchanged, and a new file has 0644. */
-  readonly mode?: number | undefined;
+export interface BalancerOptions extends BalancerFileOptions {
   /** The built-in template. */
   readonly template: string;
   model(members: readonly PluginMember[], further?: FurtherServers): PoolsModel;
@@ -59,10 +53,7 @@ export class Balancer {
   /** The servers in the last file, as `pool/name`. */
   private servers: ReadonlySet<string> = new Set();
   private status = "";
-  /** Whether a file has passed the check. */
-  private isAccepted = false;
-  /** Whether the file was written but the program has not loaded it yet. */
-  private isPending = false;
+  private readonly file: BalancerFile;
   private readonly known: KnownMembers;
   private readonly silent: SilentMembers;
   /** The servers of the existing file, while the saved members cannot replace them. */
@@ -79,6 +70,9 @@ export class Balancer {
     const { quietMs, waitMaxMs } = context.options;
     this.askUpdate = context.scheduler.debounce(() => this.update(), { quietMs, waitMaxMs });
     this.known = known;
+    this.file = new BalancerFile(options, context, (content) => {
+      if (this.written === undefined) known.wrote(options.config, content);
+    });
     this.silent = new SilentMembers(context, known, (member) =>
       options.model([member]).pools.flatMap(({ name, servers }) => servers.map(({ port }) => [name, port] as const)),
     );
@@ -89,6 +83,7 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
+    await this.file.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
     await this.known.noteOptions(this.context.options);
@@ -166,7 +161,7 @@ export class Balancer {
       this.context.setProblem(now.problems.join("; ") || undefined);
     } catch (error) {
       // A service that is not running yet reads the file when it starts.
-      const needsFile = isFirst && (program.process.isChild || !this.isAccepted);
+      const needsFile = isFirst && (program.process.isChild || !this.file.isAccepted);
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
       // So `serf plugin configure` returns to the former options.
       if (isFirst && error instanceof NotApplied && (await this.known.areNewOptions(this.context.options))) throw error;
@@ -196,42 +191,17 @@ export class Balancer {
   }
 
   private async replace(model: PoolsModel): Promise<void> {
-    const { program, config: path, mode } = this.options;
+    const { program } = this.options;
     const content = await this.render(model);
-    const before = await readIfThere(path);
-    const rights = mode === undefined ? {} : { mode };
-    const check = (file: string) => program.check(file);
-    const outcome = await writeFileChecked({ path, content, ...rights, check }).catch(async (error: unknown) => {
+    const problem = await this.file.write(content).catch(async (error: unknown) => {
       // A full disk must not freeze the pools.
       await program.applyUnsaved?.(content);
       this.servers = model.servers;
       throw error;
     });
-    const loaded = this.isPending ? undefined : before;
-    if (outcome.kind === "refused")
-      throw new Error(`${program.title} refuses the new configuration: ${outcome.problem}`);
-    this.isAccepted = true;
-    if (outcome.kind === "written") {
-      this.context.logger.info(`wrote ${path}`);
-      this.isPending = true;
-    }
+    if (problem !== undefined) throw new Error(`${program.title} refuses the new configuration: ${problem}`);
     this.servers = model.servers;
-    this.noteContent(content);
-    try {
-      await program.apply(content, this.isPending, loaded);
-    } catch (error) {
-      if (!(error instanceof NotApplied) || before === undefined || outcome.kind !== "written") throw error;
-      // Restore the old file, so that a restart of the program succeeds.
-      await writeFileChecked({ path, content: before, ...rights });
-      this.noteContent(before);
-      this.isPending = false;
-      throw error;
-    }
-    this.isPending = false;
-  }
-
-  private noteContent(content: string): void {
-    if (this.written === undefined) this.known.wrote(this.options.config, content);
+    await this.file.load(content);
   }
 
   /**
@@ -240,7 +210,7 @@ export class Balancer {
    */
   private async keepsOldFile(): Promise<boolean> {
     const { config } = this.options;
-    const text = this.known.isWaiting ? await readIfThere(config) : undefined;
+    const text = this.known.isWaiting ? await this.file.read() : undefined;
     const isUnknown = text !== undefined && this.known.mayHaveOtherServers(config, text);
     const written = isUnknown && this.context.options.template === "" ? readWrittenServers(text) : undefined;
     this.written = written?.size ? written : undefined;
@@ -260,22 +230,20 @@ export class Balancer {
   }
 
   /**
-   * A full disk must not keep the plugin down, and after a start of the agent, nor must a mistake in the template. Later
-   * the start fails, so that `serf plugin configure` refuses the mistake.
+   * A full disk must not keep the plugin down. After a start of the agent, nor must a mistake in the template, or new
+   * options with which a child does not start. Later the start fails, so that `serf plugin configure` refuses the mistake.
    */
   private async goesOnWithoutFile(error: unknown): Promise<boolean> {
+    const { file, known } = this;
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
-    return !this.isAccepted && this.known.isWaiting && !(await this.known.hasRunBefore()) && this.runOldFile();
+    if (!file.isAccepted) return known.isWaiting && !(await known.hasRunBefore()) && this.runOldFile();
+    if (!known.hasEverStarted || (await known.areNewOptions(this.context.options))) return false;
+    return (await file.restore()) && file.loadUnchanged();
   }
 
-  /** Returns false if there is no file, or the program refuses it. */
   private async runOldFile(): Promise<boolean> {
-    const { config, program } = this.options;
-    const text = await readIfThere(config);
-    if (text === undefined || (await program.check(config)) !== undefined) return false;
-    this.isAccepted = true;
-    await program.apply(text, false);
+    if (!(await this.file.loadUnchanged())) return false;
     this.status = `as before: ${this.known.reasonToWait}`;
     return true;
   }
@@ -296,15 +264,15 @@ export class Balancer {
 
   private departures(): Departures {
     const members = new Map(this.known.list().map((member) => [serverName(member.name), member]));
-    const isSilent = async (address: string, port: number) =>
-      (await this.context.pools!.connect(address, port, connectMsMax)) === "silent";
+    const connect = (address: string, port: number) => this.context.pools!.connect(address, port, connectMsMax);
     return {
       statusOf: (server) => {
         const status = members.get(server)?.status ?? "failed";
         return status === "leaving" ? "left" : status;
       },
-      answers: async (address, port) => !(await isSilent(address, port)),
-      isSilent: (server) => isSilent(members.get(server)!.address, members.get(server)!.port),
+      answers: async (address, port) => (await connect(address, port)) !== "silent",
+      mayBeBack: async (server) =>
+        (await connect(members.get(server)!.address, members.get(server)!.port)) !== "refused",
     };
   }
 
@@ -320,14 +288,5 @@ export class Balancer {
     const done = this.turn.then(() => (this.context.signal.aborted ? undefined : work()));
     this.turn = done.catch(() => undefined);
     return done;
-  }
-}
-
-async function readIfThere(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, "utf8");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
   }
 }

@@ -162,6 +162,11 @@ export class KnownMembers {
     return found !== undefined && found.mtimeMs > Date.now() - process.uptime() * 1_000;
   }
 
+  /** False for a new instance, even if a removed one has left its files. */
+  get hasEverStarted(): boolean {
+    return this.saved.options !== undefined;
+  }
+
   /** Whether an operator has just changed the options of a running instance to these. */
   async areNewOptions(options: object): Promise<boolean> {
     return this.saved.options !== digestOf(JSON.stringify(options)) && this.hasRunBefore();

@@ -1,0 +1,124 @@
+/** The configuration file of a load balancer. It must not keep a content with which the program could not start. */
+
+import { readFile } from "node:fs/promises";
+import * as v from "valibot";
+import type { PluginContext } from "../plugin.ts";
+import { type BalancerProgram, type FormerContent, NotApplied } from "./balancer-program.ts";
+import { type CheckedFile, type FileOutcome, writeFileChecked } from "./checked-file.ts";
+import { readNote, saveNote } from "./notes.ts";
+
+export interface BalancerFileOptions {
+  readonly program: BalancerProgram;
+  /** The path of the configuration file. */
+  readonly config: string;
+  /** Its permissions. If undefined, they stay unchanged, and a new file has 0644. */
+  readonly mode?: number | undefined;
+}
+
+type Context = Pick<PluginContext, "dataDirectory" | "logger">;
+
+/** Has the former content from before a write until the program confirms the new one. The agent can end meanwhile. */
+const noteName = "unconfirmed.json";
+const noteSchema = v.object({ config: v.string(), text: v.string() });
+
+/** Make only one call at a time. */
+export class BalancerFile {
+  /** Whether a content has passed the check. */
+  isAccepted = false;
+  private readonly options: BalancerFileOptions;
+  private readonly context: Context;
+  private readonly wrote: (content: string) => void;
+  /** Whether the file was written but the program has not loaded it yet. */
+  private isPending = false;
+  /** The content before the pending one. */
+  private former: FormerContent | undefined;
+
+  constructor(options: BalancerFileOptions, context: Context, wrote: (content: string) => void) {
+    this.options = options;
+    this.context = context;
+    this.wrote = wrote;
+  }
+
+  /** Takes over a change that the former process has not finished. */
+  async resume(): Promise<void> {
+    const note = await readNote(this.context, noteName, noteSchema);
+    if (note?.config !== this.options.config) return;
+    this.isPending = true;
+    this.former = { text: note.text, isCertain: false };
+  }
+
+  async read(): Promise<string | undefined> {
+    try {
+      return await readFile(this.options.config, "utf8");
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      throw error;
+    }
+  }
+
+  /** Returns the program's message if it refuses the content. Rejects with errors of the system. Call `load` next. */
+  async write(content: string): Promise<string | undefined> {
+    const { config } = this.options;
+    const text = this.isPending ? undefined : await this.read();
+    const outcome = await this.writeChecked(content, async () => {
+      if (text !== undefined) await saveNote(this.context, noteName, { config, text });
+      return undefined;
+    });
+    if (outcome.kind === "refused") return outcome.problem;
+    this.isAccepted = true;
+    if (outcome.kind === "written") {
+      this.context.logger.info(`wrote ${config}`);
+      this.isPending = true;
+      if (text !== undefined) this.former = { text, isCertain: true };
+    }
+    this.wrote(content);
+    return undefined;
+  }
+
+  /** Makes the program use the file, which has this content. */
+  async load(content: string): Promise<void> {
+    try {
+      await this.options.program.apply(content, this.isPending, this.former);
+    } catch (error) {
+      if (error instanceof NotApplied) await this.restore(error.running);
+      throw error;
+    }
+    await this.settle();
+  }
+
+  /** Runs the program with the file as it is. Returns false if there is none, or the program refuses it. */
+  async loadUnchanged(): Promise<boolean> {
+    const { config, program } = this.options;
+    const text = await this.read();
+    if (text === undefined || (await program.check(config)) !== undefined) return false;
+    this.isAccepted = true;
+    await this.load(text);
+    return true;
+  }
+
+  /** Replaces a pending content by `running`, or else by the former one. Returns whether it has done so. */
+  async restore(running?: string): Promise<boolean> {
+    if (this.former === undefined) return false;
+    const isWritten = running !== undefined && (await this.writeChecked(running)).kind !== "refused";
+    const content = isWritten ? running : this.former.text;
+    if (!isWritten) await writeFileChecked({ ...this.place, content });
+    this.wrote(content);
+    await this.settle();
+    return true;
+  }
+
+  private async settle(): Promise<void> {
+    if (this.isPending) await saveNote(this.context, noteName, undefined);
+    this.isPending = false;
+    this.former = undefined;
+  }
+
+  private get place(): Pick<CheckedFile, "path" | "mode"> {
+    const { config: path, mode } = this.options;
+    return mode === undefined ? { path } : { path, mode };
+  }
+
+  private writeChecked(content: string, confirm = async (): Promise<undefined> => undefined): Promise<FileOutcome> {
+    return writeFileChecked({ ...this.place, content, check: (file) => this.options.program.check(file), confirm });
+  }
+}

@@ -57,6 +57,7 @@ describe("old and new events at the event horizon", () => {
       true,
     ],
     ["close to the clock is new there", { blindUntilMs: 99 }, { ...gossiped(51, 98), clockTime: 20 }, false],
+    ["close to the clock is old there after a burst", { blindUntilMs: 99, hasSeenBurst: true }, gossiped(51, 98), true],
   ])("a gossiped event %s", (_, fields, event, expected) => {
     expect(isOld(event, { ...horizon, ...fields })).toBe(expected);
   });

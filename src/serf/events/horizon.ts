@@ -30,6 +30,8 @@ export interface Horizon {
    * ahead of its clock counts as a burst from before the start. A push/pull with the true ages ends the doubt.
    */
   readonly blindUntilMs?: number;
+  /** Such a burst has come. Its first events come last and are not far ahead, so all gossip counts as a part of it. */
+  readonly hasSeenBurst?: boolean;
   /** The members send no ages, and knew this node before its restart. What they gossip to it in this period is new. */
   readonly gossip?: {
     readonly fromMs: number;
@@ -59,7 +61,7 @@ export function isOld(event: Sighting, horizon: Horizon): boolean {
   if (lamportTime <= restoredTime || event.by === "introduction") return true;
   if (event.by === "gossip") {
     const isAhead = lamportTime >= (event.clockTime ?? lamportTime) + burstTimes;
-    if (isAhead && event.arrivedMs < (horizon.blindUntilMs ?? 0)) return true;
+    if ((isAhead || horizon.hasSeenBurst) && event.arrivedMs < (horizon.blindUntilMs ?? 0)) return true;
     if (lamportTime <= historyTime - backlogTimes) return true;
     const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
     const repeatedTime = Math.max(gossip?.repeats?.newest ?? 0, sinceTime - backlogTimes);
@@ -73,8 +75,10 @@ export function isOld(event: Sighting, horizon: Horizon): boolean {
 /** Returns the horizon after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
 export function noteRepeat(horizon: Horizon, lamportTime: number, arrivedMs: number): Horizon {
   const { blindUntilMs = 0, gossip } = horizon;
-  if (arrivedMs < blindUntilMs && lamportTime > burstTimes)
-    return { ...horizon, blindUntilMs: arrivedMs + burstRepeatMs };
+  if (arrivedMs < blindUntilMs && lamportTime > burstTimes) {
+    const isOfBurst = lamportTime > Math.max(horizon.restoredTime, horizon.sinceTime);
+    return { ...horizon, blindUntilMs: arrivedMs + burstRepeatMs, ...(isOfBurst && { hasSeenBurst: true }) };
+  }
   if (gossip === undefined || arrivedMs >= gossip.fromMs) return horizon;
   const { oldest = lamportTime, newest = lamportTime } = gossip.repeats ?? {};
   const repeats = { oldest: Math.min(oldest, lamportTime), newest: Math.max(newest, lamportTime) };

@@ -22,3 +22,9 @@ test("a join event that arrives after a poll has listed the member counts as an 
     ["member-join", ["failed", "unlisted", "new"]],
   ]);
 });
+
+test("a member that refutes an old leave right after its join has not joined twice", () => {
+  const members = new MemberMap();
+  members.apply({ kind: "member-join", members: [member("back", { status: "leaving" })] });
+  expect(members.replace([member("back")]).map(({ kind }) => kind)).toEqual(["member-update"]);
+});

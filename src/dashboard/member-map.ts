@@ -70,7 +70,7 @@ export class MemberMap {
     const kindFor = (member: Member) => {
       const old = before.get(member.name);
       // A poll can list a member before the agent reports its join.
-      const hasJoined = old?.status === "alive" && old.unlistedSinceMs === undefined;
+      const hasJoined = old !== undefined && isLiving(old) && old.unlistedSinceMs === undefined;
       return kind === "member-join" && hasJoined ? kindOf(old, member) : kind;
     };
     const found: ByKind = new Map();
@@ -132,8 +132,13 @@ const kindsByStatus: Readonly<Record<string, MemberChange["kind"]>> = {
 };
 
 function kindOf(before: Member | undefined, now: Member): MemberChange["kind"] {
+  if (before?.status === "leaving" && now.status === "alive") return "member-update";
   if (before?.status !== now.status) return kindsByStatus[now.status] ?? "member-update";
   return withoutSuspicion(before) === withoutSuspicion(now) ? "member-suspicion" : "member-update";
+}
+
+function isLiving({ status }: Member): boolean {
+  return status === "alive" || status === "leaving";
 }
 
 function withoutSuspicion({ suspicion: _, ...rest }: Member): string {

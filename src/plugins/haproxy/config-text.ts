@@ -4,6 +4,7 @@
  */
 
 import { formatEndpoint } from "../../base/address.ts";
+import type { Bind } from "../shared/blocked-binds.ts";
 
 /** A server line of a backend. */
 export interface ConfigServer {
@@ -87,6 +88,12 @@ export function withServersOf(wanted: ConfigText, loaded: ConfigText): string {
   const newAfter = (one: Line) =>
     lastLines.get(one.backend) === one ? added.filter(({ backend }) => backend === one.backend) : [];
   return lines.flatMap((one) => [...follow(one), ...newAfter(one).map(({ line }) => line)]).join("\n");
+}
+
+export function bindsOf(text: string): Bind[] {
+  return [...text.matchAll(/^[ \t]*bind[ \t]+(\S+)(.*)/gm)].flatMap(([, list = "", settings = ""]) =>
+    list.split(",").map((address) => ({ address, settings })),
+  );
 }
 
 interface Line {

@@ -11,9 +11,9 @@ import {
   type FormerContent,
   NotApplied,
 } from "../shared/balancer-program.ts";
+import { findBlocked, noteRefusal } from "../shared/blocked-binds.ts";
 import { describeFailure } from "../shared/file-commands.ts";
-import { BlockedBinds } from "./blocked-binds.ts";
-import { type ConfigText, readConfig, withServersOf } from "./config-text.ts";
+import { bindsOf, type ConfigText, readConfig, withServersOf } from "./config-text.ts";
 import { askThroughMaster, explain, noReason } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { Roster, type RosterNotes } from "./roster.ts";
@@ -51,12 +51,10 @@ export class Haproxy implements BalancerProgram {
    * they do if the failed worker has replaced the socket's file.
    */
   private usesMaster = false;
-  private readonly blocked: BlockedBinds;
 
   constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
     this.process = process;
     this.context = context;
-    this.blocked = new BlockedBinds(context);
     this.roster = new Roster({
       ask: (command) =>
         this.usesMaster ? askThroughMaster(process.masterSocket, command) : askSocket(process.socket, command),
@@ -134,16 +132,22 @@ export class Haproxy implements BalancerProgram {
   }
 
   private async reload(wanted: ConfigText, why: string): Promise<void> {
-    const { blocked, loaded } = this;
-    const worker = await this.findWorker();
-    const whole = `${this.base}\n${wanted.rest}`;
-    const known = worker === undefined || loaded === undefined ? undefined : await blocked.find(worker, whole);
+    const { context, loaded } = this;
+    const binds = loaded && {
+      // With these settings, HAProxy opens addresses that the agent cannot.
+      wanted: bindsOf(`${this.base}\n${wanted.rest}`).filter(
+        (one) => !/\s(transparent|namespace)\b/.test(one.settings),
+      ),
+      open: bindsOf(`${this.loadedBase?.text}\n${loaded.rest}`),
+      worker: await this.findWorker(),
+    };
+    const known = binds && (await findBlocked(context, binds));
     if (known !== undefined) throw new NotApplied(`HAProxy goes on with its old configuration: ${known}`);
     if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
     const load = async (): Promise<void> => {
       await this.process.load().catch(async (error: unknown) => {
-        if (!(error instanceof NotApplied) || worker === undefined || loaded === undefined) throw error;
-        const reason = await blocked.noteRefusal(worker, whole, `${this.loadedBase?.text}\n${loaded.rest}`);
+        if (!(error instanceof NotApplied) || binds === undefined) throw error;
+        const reason = await noteRefusal(context, binds);
         throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
       });
       this.loaded = wanted;
@@ -164,7 +168,9 @@ export class Haproxy implements BalancerProgram {
     const isFollowed = (await this.change(readConfig(text, this.base))) === undefined;
     if (!isRefusal) return error;
     if (isFollowed) return new NotApplied(error.message, text);
-    return new NotApplied(`${error.message}. Its servers do not follow the members`);
+    // A file that differs only in its servers would count as loaded.
+    const forFile = wanted.rest === this.loaded.rest ? undefined : text;
+    return new NotApplied(`${error.message}. Its servers do not follow the members`, forFile);
   }
 
   private async needsMaster(): Promise<boolean> {

@@ -4,9 +4,17 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PluginContext } from "../plugin.ts";
-import type { BalancerProcess, BalancerProgram } from "../shared/balancer-program.ts";
+import {
+  type BalancerProcess,
+  type BalancerProgram,
+  type FormerContent,
+  NotApplied,
+} from "../shared/balancer-program.ts";
+import { findBlocked, noteRefusal } from "../shared/blocked-binds.ts";
 import { describeFailure, runOn } from "../shared/file-commands.ts";
+import type { NoteFolder } from "../shared/notes.ts";
 import { quoteForNginx } from "../shared/quote.ts";
+import { listensOf, withUpstreamsOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
 import { explain } from "./workers.ts";
 
@@ -26,19 +34,43 @@ export class Nginx implements BalancerProgram {
   readonly process: NginxProcess;
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
+  private readonly notes: NoteFolder;
   private errorLog: readonly string[] | undefined;
 
   constructor(
     process: NginxProcess,
-    { options, processes }: Pick<PluginContext<NginxOptions>, "options" | "processes">,
+    { dataDirectory, options, processes }: Pick<PluginContext<NginxOptions>, "dataDirectory" | "options" | "processes">,
   ) {
     this.process = process;
     this.options = options;
     this.processes = processes;
+    this.notes = { dataDirectory };
   }
 
-  async apply(_text: string, isNew: boolean): Promise<void> {
-    if (isNew || !this.process.runs) await this.process.load(await this.findErrorLog());
+  async apply(text: string, isNew: boolean, former?: FormerContent): Promise<void> {
+    if (!isNew && this.process.runs) return;
+    if (former === undefined || (this.process.isChild && !this.process.runs)) return this.load();
+    const binds = { wanted: listensOf(text), open: listensOf(former.text) };
+    const refusal = (message: string) => {
+      const running = withUpstreamsOf(text, former.text);
+      // If only the servers differ, nginx has just refused that content.
+      return new NotApplied(message, running === text ? undefined : running);
+    };
+    const known = await findBlocked(this.notes, binds);
+    if (known !== undefined) throw refusal(`nginx goes on with its old configuration: ${known}`);
+    await this.load().catch(async (error: unknown) => {
+      if (!(error instanceof NotApplied)) throw error;
+      await noteRefusal(this.notes, binds);
+      throw refusal(error.message);
+    });
+  }
+
+  applyRestored(): Promise<void> {
+    return this.load();
+  }
+
+  private async load(): Promise<void> {
+    await this.process.load(await this.findErrorLog());
   }
 
   async check(path: string): Promise<string | undefined> {

@@ -99,12 +99,23 @@ export class BalancerFile {
   /** Replaces a pending content by `running`, or else by the former one. Returns whether it has done so. */
   async restore(running?: string): Promise<boolean> {
     if (this.former === undefined) return false;
-    const isWritten = running !== undefined && (await this.writeChecked(running)).kind !== "refused";
-    const content = isWritten ? running : this.former.text;
-    if (!isWritten) await writeFileChecked({ ...this.place, content });
-    this.wrote(content);
+    const { text } = this.former;
+    const isTaken = running !== undefined && running !== text && (await this.tryContent(running));
+    if (!isTaken) await writeFileChecked({ ...this.place, content: text });
+    this.wrote(isTaken ? running : text);
     await this.settle();
     return true;
+  }
+
+  private async tryContent(content: string): Promise<boolean> {
+    if ((await this.writeChecked(content)).kind === "refused") return false;
+    try {
+      await this.options.program.applyRestored?.();
+      return true;
+    } catch {
+      // The caller reports why the wanted content was refused.
+      return false;
+    }
   }
 
   private async settle(): Promise<void> {

@@ -2,7 +2,7 @@
 
 /** The program keeps its old configuration, although the check accepted the new one. Perhaps a port is in use. */
 export class NotApplied extends Error {
-  /** The old configuration with the new servers, if the program has taken these without its file. */
+  /** The old configuration with the new servers, for the file. */
   readonly running: string | undefined;
 
   constructor(message: string, running?: string) {
@@ -52,6 +52,8 @@ export interface BalancerProgram {
    * with the program's error message, and with a NotApplied if it keeps its old configuration.
    */
   apply(text: string, isNew: boolean, former?: FormerContent): Promise<void>;
+  /** Loads the file after it has got `running` of a NotApplied. Undefined if the program has taken the servers already. */
+  applyRestored?(): Promise<void>;
   /** Changes the servers of the running program, if it can do that without its file. */
   applyUnsaved?(text: string): Promise<void>;
   /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */

@@ -10,6 +10,7 @@ import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from ".
 import type { TemplateApi } from "../template/api.ts";
 import { BalancerFile, type BalancerFileOptions } from "./balancer-file.ts";
 import { type Departures, NotApplied } from "./balancer-program.ts";
+import { forgetRefusal } from "./blocked-binds.ts";
 import type { Pace } from "./file-keeper.ts";
 import type { KnownMembers } from "./known-members.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
@@ -112,6 +113,7 @@ export class Balancer {
     await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
     await this.options.program.process.stop();
     await this.options.remove();
+    if (ending === "removed") await forgetRefusal(this.context);
     await this.known.stop(ending);
   }
 

@@ -1,0 +1,90 @@
+/**
+ * A reload with an address that cannot be opened does harm. HAProxy closes all its ports for two seconds, and meanwhile
+ * neither program could start with its file. So after a refused reload, the plugin remembers which addresses were
+ * blocked, and looks at them before the next one.
+ *
+ * It cannot look before the first reload: the program may have an address itself, or open it in a way that the agent
+ * cannot. For the same reason, it tries again as soon as anything about these addresses has changed.
+ */
+
+import { connect, createServer } from "node:net";
+import * as v from "valibot";
+import { opened } from "../../checks/probes.ts";
+import { type NoteFolder, readNote, saveNote } from "./notes.ts";
+
+const connectMsMax = 1_000;
+const noteName = "blocked.json";
+const bindSchema = v.object({ address: v.string(), settings: v.string() });
+const noteSchema = v.object({ worker: v.optional(v.number()), binds: v.array(bindSchema) });
+
+/** `address` is `HOST:PORT`, with an empty host or `*` for all. */
+export type Bind = v.InferOutput<typeof bindSchema>;
+
+export interface Reload {
+  readonly wanted: readonly Bind[];
+  /** Those that the program has, as far as that is known. */
+  readonly open: readonly Bind[];
+  /** Identifies the running configuration. While it stays the same, the note knows better than `open`. */
+  readonly worker?: number | undefined;
+}
+
+interface Place {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** The program has kept its configuration. Returns the likely reason, if there is one. */
+export async function noteRefusal(folder: NoteFolder, { wanted, open, worker }: Reload): Promise<string | undefined> {
+  const added = wanted.filter((bind) => !isOpen(bind, open));
+  const reasons = await Promise.all(added.map(whyBlocked));
+  await saveNote(folder, noteName, { worker, binds: added.filter((_, index) => reasons[index] !== undefined) });
+  return reasons.find((reason) => reason !== undefined);
+}
+
+/** Returns why the reload would be refused again, or undefined. */
+export async function findBlocked(folder: NoteFolder, { wanted, open, worker }: Reload): Promise<string | undefined> {
+  const note = await readNote(folder, noteName, noteSchema);
+  if (note === undefined) return undefined;
+  const isSameWorker = worker !== undefined && worker === note.worker;
+  const isAdded = (bind: Bind) =>
+    wanted.some(({ address, settings }) => address === bind.address && settings === bind.settings) &&
+    (isSameWorker || !isOpen(bind, open));
+  if (!note.binds.every(isAdded)) return undefined;
+  const reasons = await Promise.all(note.binds.map(whyBlocked));
+  return reasons.includes(undefined) ? undefined : reasons[0];
+}
+
+export function forgetRefusal(folder: NoteFolder): Promise<void> {
+  return saveNote(folder, noteName, undefined);
+}
+
+function isOpen({ address }: Bind, open: readonly Bind[]): boolean {
+  return open.some((bind) => overlaps(placeOf(bind.address), placeOf(address)));
+}
+
+/** Undefined for other forms, such as host names and ranges of ports. They count as free. */
+function placeOf(address: string): Place | undefined {
+  const [, host, digits] = /^\[?([\da-f.:]*|\*)\]?:(\d{1,5})$/i.exec(address) ?? [];
+  if (host === undefined || Number(digits) > 65_535) return undefined;
+  return { host: host === "" || host === "*" ? "0.0.0.0" : host, port: Number(digits) };
+}
+
+function overlaps(one: Place | undefined, other: Place | undefined): boolean {
+  if (one === undefined || one.port !== other?.port) return false;
+  return one.host === other.host || [one, other].some(({ host }) => host === "0.0.0.0" || host === "::");
+}
+
+async function whyBlocked({ address }: Bind): Promise<string | undefined> {
+  const place = placeOf(address);
+  if (place === undefined) return undefined;
+  const code = await new Promise<string | undefined>((resolve) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once("error", (error: NodeJS.ErrnoException) => resolve(error.code));
+    server.listen(place, () => server.close(() => resolve(undefined)));
+  });
+  if (code === "EADDRNOTAVAIL") return `it cannot open ${address}, because this machine does not have that address`;
+  // HAProxy may open a low port that the agent's user may not.
+  const answers = () => opened(connect(place), "connect", connectMsMax, () => true).catch(() => false);
+  const isInUse = code === "EADDRINUSE" || (code === "EACCES" && (await answers()));
+  return isInUse ? `it cannot open ${address}, because that port is in use` : undefined;
+}

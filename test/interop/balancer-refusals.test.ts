@@ -1,0 +1,142 @@
+/** An address that HAProxy or nginx cannot open stays in its configuration, while members change and the agent restarts. */
+
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
+import { describeBalancer } from "../support/newest-balancers.ts";
+import { RunningProcess } from "../support/processes.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { ask, WebServer } from "../support/web.ts";
+import { askAgent, pluginsOf } from "./ask-agent.ts";
+
+const sandbox = useSandbox();
+
+/** One agent, which is also the only server of the pool. Its tag `port` chooses between two web servers. */
+async function startSite(
+  plugin: "haproxy" | "nginx",
+  program: string,
+  kind: "master_socket" | "both sockets" | "child",
+) {
+  const folder = await sandbox.folder();
+  const [config, base, socket, master] = [`${folder}/p.cfg`, `${folder}/b.cfg`, `${folder}/a`, `${folder}/m`];
+  const [port, takenPort] = [await sandbox.port(), await sandbox.port()];
+  const webs = [
+    await WebServer.start("one"),
+    await WebServer.start("two"),
+    await WebServer.start("", takenPort),
+  ] as const;
+  onTestFinished(async () => void (await Promise.all(webs.map((web) => web.close()))));
+  const [one, two, taken] = webs;
+  const options = [`program=${program}`, `bind=127.0.0.1:${port}`, "quiet=20ms"];
+  const masterState = () =>
+    waitFor(async () => readProcesses(await askSocket(master, "show proc")) ?? false, { what: "HAProxy" });
+  if (kind !== "child") {
+    writeFileSync(base, `global\nstats socket ${socket} level admin\ndefaults\ntimeout connect 5s\n`);
+    writeFileSync(config, "");
+    const haproxy = new RunningProcess(program, ["-W", "-S", master, "-f", base, "-f", config], { title: "HAProxy" });
+    onTestFinished(() => haproxy.kill());
+    await waitFor(() => askSocket(socket, "show info"), { what: "HAProxy" });
+    options.push("run=service", `config=${config}`, `base_config=${base}`, `master_socket=${master}`);
+    if (kind === "both sockets") options.push(`socket=${socket}`);
+  }
+  const args = [`-plugin-dir=${folder}/p`, `-tag=port=${one.port}`];
+  let agent = await sandbox.startAgent({ kind: "ours", name: "lb", args });
+  expect(await askAgent(agent, "plugin", "install", plugin, ...options)).toMatchObject({ code: 0 });
+  const state = async () => (await pluginsOf(agent)).find(({ instance }) => instance === plugin)!.problem;
+  const until = (what: string, holds: () => unknown) =>
+    waitFor(holds, { what, deadlineMs: 30_000, intervalMs: 100, witnesses: [agent] });
+  return {
+    one,
+    two,
+    taken,
+    takenPort,
+    base,
+    until,
+    file: () => readFileSync(config, "utf8"),
+    failedReloads: async () => (await masterState()).failed,
+    configure: (...words: string[]) => askAgent(agent, "plugin", "configure", plugin, ...words),
+    async reloadHaproxy() {
+      const { workers } = await masterState();
+      await askSocket(master, "reload").catch(() => "");
+      await until("a new worker", async () => ![undefined, ...workers].includes((await masterState()).workers[0]));
+    },
+    reports: (text: string) => until(text, async () => (await state()).includes(text)),
+    addTakenBind() {
+      const path = join(folder, "p", `${plugin}.json`);
+      const saved = JSON.parse(readFileSync(path, "utf8"));
+      saved.options.bind = [`127.0.0.1:${port}`, `127.0.0.1:${takenPort}`];
+      writeFileSync(path, JSON.stringify(saved));
+      agent.process.signal("SIGHUP");
+    },
+    async restart(signal: "SIGINT" | "SIGKILL") {
+      agent.process.signal(signal);
+      await agent.process.exited;
+      agent = await sandbox.startAgent({ kind: "ours", name: "lb", args });
+    },
+    async moveTo(web: WebServer, name: string) {
+      await askAgent(agent, "tags", "-set", `port=${web.port}`);
+      await until(`an answer of ${name}`, async () => (await ask(port)) === name);
+    },
+  };
+}
+
+describeBalancer("haproxy", ({ program }) => {
+  test("with only master_socket, a busy address in base_config costs one reload, and the pool follows", async () => {
+    const site = await startSite("haproxy", program, "master_socket");
+    appendFileSync(site.base, `frontend other\nbind 127.0.0.1:${site.takenPort}\n`);
+    await site.moveTo(site.two, "two");
+    await site.restart("SIGINT");
+    await site.moveTo(site.one, "one");
+    await site.moveTo(site.two, "two");
+    expect(await site.failedReloads()).toBe(1);
+  });
+
+  test("after the agent was killed during a failing reload, the file returns to one that HAProxy can load", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    const bind = `127.0.0.1:${site.takenPort}`;
+    site.addTakenBind();
+    await site.until("the new file", () => site.file().includes(bind));
+    await site.restart("SIGKILL");
+    await site.reports(bind);
+    await site.moveTo(site.two, "two");
+    const isRight = (text: string) => !text.includes(bind) && text.includes(`127.0.0.1:${site.two.port} `);
+    await site.until("the former bind with today's server", () => isRight(site.file()));
+
+    const failed = await site.failedReloads();
+    await site.restart("SIGINT");
+    await site.reports(bind);
+    expect(await site.failedReloads()).toBe(failed);
+    await site.reloadHaproxy();
+    const failedSince = await site.failedReloads();
+    await site.moveTo(site.one, "one");
+    await site.moveTo(site.two, "two");
+    expect(await site.failedReloads()).toBe(failedSince);
+    await site.taken.close();
+    await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
+  });
+
+  test("an address that this machine lacks is refused, and then accepted with the setting transparent", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    const floating = `bind=192.0.2.1:${site.takenPort + 1}`;
+    expect(await site.configure(floating)).toMatchObject({ code: 1 });
+    expect(await site.configure(`${floating} transparent`)).toMatchObject({ code: 0 });
+  });
+});
+
+for (const plugin of ["haproxy", "nginx"] as const)
+  describeBalancer(plugin, ({ program }) => {
+    test("a child whose edited file was refused serves its pool after the agent's next start", async () => {
+      const site = await startSite(plugin, program, "child");
+      site.addTakenBind();
+      await site.reports("the changed file is not applied");
+      await site.restart("SIGINT");
+      await site.moveTo(site.two, "two");
+      await site.reports(`${site.takenPort}`);
+      await site.moveTo(site.one, "one");
+      await site.moveTo(site.two, "two");
+      await site.taken.close();
+      await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
+    });
+  });

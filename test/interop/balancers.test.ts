@@ -270,6 +270,38 @@ describeBalancer("nginx", ({ version, program }) => {
     await expect(startBench(nginx, wrong)).rejects.toThrow('invalid parameter "fast"');
   });
 
+  test.skipIf(version === "newest")("the nginx plugin takes a refused port after another site has got it", async () => {
+    const [folder, port] = [await sandbox.folder(), await sandbox.port()];
+    const [main, config, other] = [`${folder}/nginx.conf`, `${folder}/serf.conf`, `${folder}/other.conf`];
+    for (const path of [config, other]) await writeFile(path, "");
+    const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
+    const http = `access_log off; ${paths.join(" ")} include ${config}; include ${other};`;
+    await writeFile(main, `daemon off; pid pid; error_log error.log; events {} http { ${http} }\n`);
+    const service = run(program, "-p", folder, "-c", main);
+    await waitFor(async () => (await readFile(`${folder}/pid`, "utf8")) !== "", { what: "nginx" });
+    const taken = await WebServer.start("taken", port);
+    const { start } = nginx;
+    const plugin = {
+      ...nginx,
+      start: (context) => start({ ...context, dataDirectory: async () => folder }),
+    } as typeof nginx;
+    const options = {
+      program,
+      bind: [`127.0.0.1:${port}`],
+      run: "service",
+      config,
+      reload: `kill -HUP ${service.pid}`,
+    };
+    const first = await startBench(plugin, options);
+    expect(first.problem).toContain("goes on with its old configuration");
+    await first.stop();
+    await taken.close();
+    await writeFile(other, `server { listen 127.0.0.1:${port}; server_name other; return 200 other; }`);
+    service.kill("SIGHUP");
+    await waitFor(async () => (await ask(port)) === "other", { what: "the other site" });
+    expect((await startBench(plugin, options)).problem).toBeUndefined();
+  });
+
   // The newest is run by a loader of its own, and then cannot name its processes, by which the plugin finds a service.
   test.skipIf(version === "newest")(
     "the nginx plugin reports a failed reload, and keeps the working file",

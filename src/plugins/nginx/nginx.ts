@@ -18,6 +18,9 @@ import { listensOf, withUpstreamsOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
 import { explain } from "./workers.ts";
 
+/** Another site of the same nginx can get a blocked address. Only a reload shows that, so it is held back no longer. */
+const holdMsMax = 5 * 60_000;
+
 /** An nginx that the plugin or another program runs. */
 export interface NginxProcess extends BalancerProcess {
   /** The folder for the files of a child. Empty for a service. */
@@ -35,6 +38,8 @@ export class Nginx implements BalancerProgram {
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
   private readonly notes: NoteFolder;
+  /** A new process tries at once, because an operator may have mended the cause. */
+  private refused: { readonly atMs: number; readonly message: string } | undefined;
   private errorLog: readonly string[] | undefined;
 
   constructor(
@@ -56,10 +61,12 @@ export class Nginx implements BalancerProgram {
       // If only the servers differ, nginx has just refused that content.
       return new NotApplied(message, running === text ? undefined : running);
     };
-    const known = await findBlocked(this.notes, binds);
-    if (known !== undefined) throw refusal(`nginx goes on with its old configuration: ${known}`);
+    const { refused } = this;
+    if (refused && performance.now() - refused.atMs < holdMsMax && (await findBlocked(this.notes, binds)))
+      throw refusal(refused.message);
     await this.load().catch(async (error: unknown) => {
       if (!(error instanceof NotApplied)) throw error;
+      this.refused = { atMs: performance.now(), message: error.message };
       await noteRefusal(this.notes, binds);
       throw refusal(error.message);
     });

@@ -80,8 +80,10 @@ export class BalancerFile {
     try {
       await this.options.program.apply(content, this.isPending, this.former);
     } catch (error) {
-      if (error instanceof NotApplied) await this.restore(error.running);
-      throw error;
+      if (!(error instanceof NotApplied)) throw error;
+      const restored = await this.restore(error.running);
+      const isStale = restored !== undefined && restored !== (error.running ?? restored);
+      throw isStale ? new NotApplied(`${error.message}. Its servers do not follow the members`) : error;
     }
     await this.settle();
   }
@@ -96,15 +98,16 @@ export class BalancerFile {
     return true;
   }
 
-  /** Replaces a pending content by `running`, or else by the former one. Returns whether it has done so. */
-  async restore(running?: string): Promise<boolean> {
-    if (this.former === undefined) return false;
+  /** Replaces a pending content by `running`, or else by the former one. Returns that content, if there is one. */
+  async restore(running?: string): Promise<string | undefined> {
+    if (this.former === undefined) return undefined;
     const { text } = this.former;
     const isTaken = running !== undefined && running !== text && (await this.tryContent(running));
     if (!isTaken) await writeFileChecked({ ...this.place, content: text });
-    this.wrote(isTaken ? running : text);
+    const content = isTaken ? running : text;
+    this.wrote(content);
     await this.settle();
-    return true;
+    return content;
   }
 
   private async tryContent(content: string): Promise<boolean> {

@@ -241,7 +241,7 @@ export class Balancer {
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
     if (!file.isAccepted) return known.isWaiting && !(await known.hasRunBefore()) && this.runOldFile();
     if (!known.hasEverStarted || (await known.areNewOptions(this.context.options))) return false;
-    return (await file.restore()) && file.loadUnchanged();
+    return (await file.restore()) !== undefined && file.loadUnchanged();
   }
 
   private async runOldFile(): Promise<boolean> {

@@ -43,6 +43,8 @@ async function startSite(
   }
   const args = [`-plugin-dir=${folder}/p`, `-tag=port=${one.port}`];
   let agent = await sandbox.startAgent({ kind: "ours", name: "lb", args });
+  // The sandbox would kill the agent, and its child would stay.
+  onTestFinished(async () => void (await agent.leave()));
   expect(await askAgent(agent, "plugin", "install", plugin, ...options)).toMatchObject({ code: 0 });
   const state = async () => (await pluginsOf(agent)).find(({ instance }) => instance === plugin)!.problem;
   const until = (what: string, holds: () => unknown) =>

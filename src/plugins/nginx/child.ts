@@ -38,8 +38,7 @@ export class NginxChild extends ChildProgram implements NginxProcess {
     if (pid === undefined) {
       await this.endFormer();
       const command = [program, "-p", folder, ...errorLog, "-c", config] as const;
-      // nginx starts its first worker after it has opened its ports.
-      return this.start(command, async (master) => (await workersOf([master]))?.size !== 0);
+      return this.start(command, hasStarted);
     }
     this.forget();
     const workers = () => workersOf([pid]);
@@ -56,5 +55,17 @@ export class NginxChild extends ChildProgram implements NginxProcess {
     process.kill(pid, "SIGQUIT");
     const ended = async () => (await commandOf(pid)) === "" || undefined;
     await until(ended, formerMsMax, () => new Error("an nginx from before does not end")).catch(() => undefined);
+  }
+}
+
+/** nginx starts its first worker after it has opened its ports. */
+async function hasStarted(master: number): Promise<boolean> {
+  const workers = await workersOf([master]);
+  if (workers !== undefined) return workers.size > 0;
+  // Either the system does not list workers, or nginx has ended and the plugin has not heard of that yet.
+  try {
+    return process.kill(master, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ESRCH";
   }
 }

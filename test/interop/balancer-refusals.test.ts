@@ -54,6 +54,7 @@ async function startSite(
     two,
     taken,
     takenPort,
+    port,
     base,
     until,
     file: () => readFileSync(config, "utf8"),
@@ -72,9 +73,10 @@ async function startSite(
       writeFileSync(path, JSON.stringify(saved));
       agent.process.signal("SIGHUP");
     },
-    async restart(signal: "SIGINT" | "SIGKILL") {
+    async restart(signal: "SIGINT" | "SIGKILL", meanwhile = async () => {}) {
       agent.process.signal(signal);
       await agent.process.exited;
+      await meanwhile();
       agent = await sandbox.startAgent({ kind: "ours", name: "lb", args });
     },
     async moveTo(web: WebServer, name: string) {
@@ -117,6 +119,28 @@ describeBalancer("haproxy", ({ program }) => {
     expect(await site.failedReloads()).toBe(failedSince);
     await site.taken.close();
     await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
+  });
+
+  test("a child with a refused file returns to its former one, also if that fails at the first attempt", async () => {
+    const site = await startSite("haproxy", program, "child");
+    site.addTakenBind();
+    await site.reports("the changed file is not applied");
+    let stranger: WebServer | undefined;
+    await site.restart("SIGINT", async () => {
+      stranger = await WebServer.start("stranger", site.port);
+    });
+    await site.reports("does not start").finally(() => stranger?.close());
+    await site.moveTo(site.two, "two");
+  });
+
+  test("serf plugin configure fails for a busy address, also after a restart that has changed no member", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    // The first restart can still change the saved members.
+    for (let restart = 0; restart < 2; restart++) {
+      await site.restart("SIGKILL");
+      await site.configure("quiet=20ms");
+    }
+    expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
   });
 
   test("an address that this machine lacks is refused, and then accepted with the setting transparent", async () => {

@@ -84,6 +84,8 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
+    // The options of the agent's start are no change by an operator, even if the first attempt with them fails.
+    if (this.known.hasEverStarted && !(await this.known.hasRunBefore())) this.known.expectOptions(this.context.options);
     await this.file.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { readFile, rm, stat } from "node:fs/promises";
+import { readFile, rm, stat, utimes } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import * as v from "valibot";
@@ -172,9 +172,14 @@ export class KnownMembers {
     return this.saved.options !== digestOf(JSON.stringify(options)) && this.hasRunBefore();
   }
 
+  /** These options no longer count as new. The next `save` keeps that. */
+  expectOptions(options: object): void {
+    this.saved.options = digestOf(JSON.stringify(options));
+  }
+
   /** The start with these options has succeeded. */
   noteOptions(options: object): Promise<void> {
-    this.saved.options = digestOf(JSON.stringify(options));
+    this.expectOptions(options);
     return this.save();
   }
 
@@ -183,7 +188,10 @@ export class KnownMembers {
     this.saving = this.saving.then(async () => {
       if (this.path === undefined) return;
       try {
-        await writeFileChecked({ path: this.path, content: JSON.stringify(this.toSave()), mode: 0o600 });
+        const { path } = this;
+        const { kind } = await writeFileChecked({ path, content: JSON.stringify(this.toSave()), mode: 0o600 });
+        // `hasRunBefore` reads the time of the file.
+        if (kind === "unchanged") await utimes(path, new Date(), new Date());
       } catch (error) {
         if (!this.hasWarned) this.context.logger.warn(`cannot save the members for a restart: ${messageOf(error)}`);
         this.hasWarned = true;

@@ -18,7 +18,7 @@ import { listensOf, withUpstreamsOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
 import { explain } from "./workers.ts";
 
-/** Another site of the same nginx can get a blocked address. Only a reload shows that, so it is held back no longer. */
+/** The longest wait between attempts. Another site of this nginx can get a blocked address, and only a reload shows that. */
 const holdMsMax = 5 * 60_000;
 
 /** An nginx that the plugin or another program runs. */

@@ -13,11 +13,21 @@ import { askAgent, pluginsOf } from "./ask-agent.ts";
 
 const sandbox = useSandbox();
 
-/** One agent, which is also the only server of the pool. Its tag `port` chooses between two web servers. */
+/** Returns the topmost HAProxy or nginx below `pid`. */
+function findProgram(pid: number): number | undefined {
+  if (/\/(haproxy\.cfg|nginx\.conf)/.test(readFileSync(`/proc/${pid}/cmdline`, "utf8"))) return pid;
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
+  return children.map(Number).map(findProgram).find(Boolean);
+}
+
+/**
+ * One agent, which is also the only server of the pool. Its tag `port` chooses between two web servers, and its tag
+ * `other_port` names a third.
+ */
 async function startSite(
   plugin: "haproxy" | "nginx",
   program: string,
-  kind: "master_socket" | "both sockets" | "child",
+  kind: "master_socket" | "both sockets" | "command" | "child",
 ) {
   const folder = await sandbox.folder();
   const [config, base, socket, master] = [`${folder}/p.cfg`, `${folder}/b.cfg`, `${folder}/a`, `${folder}/m`];
@@ -26,9 +36,10 @@ async function startSite(
     await WebServer.start("one"),
     await WebServer.start("two"),
     await WebServer.start("", takenPort),
+    await WebServer.start("other"),
   ] as const;
   onTestFinished(async () => void (await Promise.all(webs.map((web) => web.close()))));
-  const [one, two, taken] = webs;
+  const [one, two, taken, other] = webs;
   const options = [`program=${program}`, `bind=127.0.0.1:${port}`, "quiet=20ms"];
   const masterState = () =>
     waitFor(async () => readProcesses(await askSocket(master, "show proc")) ?? false, { what: "HAProxy" });
@@ -38,10 +49,11 @@ async function startSite(
     const haproxy = new RunningProcess(program, ["-W", "-S", master, "-f", base, "-f", config], { title: "HAProxy" });
     onTestFinished(() => haproxy.kill());
     await waitFor(() => askSocket(socket, "show info"), { what: "HAProxy" });
-    options.push("run=service", `config=${config}`, `base_config=${base}`, `master_socket=${master}`);
-    if (kind === "both sockets") options.push(`socket=${socket}`);
+    options.push("run=service", `config=${config}`, `base_config=${base}`);
+    options.push(kind === "command" ? `reload=kill -USR2 ${haproxy.pid}` : `master_socket=${master}`);
+    if (kind !== "master_socket") options.push(`socket=${socket}`);
   }
-  const args = [`-plugin-dir=${folder}/p`, `-tag=port=${one.port}`];
+  const args = [`-plugin-dir=${folder}/p`, `-tag=port=${one.port}`, `-tag=other_port=${other.port}`];
   let agent = await sandbox.startAgent({ kind: "ours", name: "lb", args });
   // The sandbox would kill the agent, and its child would stay.
   onTestFinished(async () => void (await agent.leave()));
@@ -66,10 +78,12 @@ async function startSite(
       await until("a new worker", async () => ![undefined, ...workers].includes((await masterState()).workers[0]));
     },
     reports: (text: string) => until(text, async () => (await state()).includes(text)),
-    addTakenBind() {
+    killChild: () => process.kill(findProgram(agent.process.pid)!, "SIGTERM"),
+    addTakenBind(further = {}) {
       const path = join(folder, "p", `${plugin}.json`);
       const saved = JSON.parse(readFileSync(path, "utf8"));
       saved.options.bind = [`127.0.0.1:${port}`, `127.0.0.1:${takenPort}`];
+      Object.assign(saved.options, further);
       writeFileSync(path, JSON.stringify(saved));
       agent.process.signal("SIGHUP");
     },
@@ -79,6 +93,7 @@ async function startSite(
       await meanwhile();
       agent = await sandbox.startAgent({ kind: "ours", name: "lb", args });
     },
+    setTag: (tag: string) => askAgent(agent, "tags", "-set", tag),
     async moveTo(web: WebServer, name: string) {
       await askAgent(agent, "tags", "-set", `port=${web.port}`);
       await until(`an answer of ${name}`, async () => (await ask(port)) === name);
@@ -143,6 +158,31 @@ describeBalancer("haproxy", ({ program }) => {
     expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
   });
 
+  test("a refused change of bind and port_tag never sends the old port's clients to the new servers", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    const change = [`bind=127.0.0.1:${site.takenPort}`, "port_tag=other_port"];
+    const answers = new Set<string>();
+    let isDone = false;
+    const configured = site.configure(...change).finally(() => {
+      isDone = true;
+    });
+    while (!isDone) answers.add(await ask(site.port).catch(() => "one"));
+    expect(await configured).toMatchObject({ code: 1 });
+    expect([...answers]).toEqual(["one"]);
+  });
+
+  test("while the reload command fails, the former options choose the servers until an operator reloads", async () => {
+    const site = await startSite("haproxy", program, "command");
+    await site.taken.close();
+    await site.configure(`bind=127.0.0.1:${site.takenPort}`, "port_tag=other_port", "reload=false");
+    await site.moveTo(site.two, "two");
+    await site.restart("SIGINT");
+    await site.moveTo(site.one, "one");
+    await site.reloadHaproxy();
+    await site.setTag(`other_port=${site.two.port}`);
+    await site.until("the new choice", async () => (await ask(site.takenPort)) === "two");
+  });
+
   test("an address that this machine lacks is refused, and then accepted with the setting transparent", async () => {
     const site = await startSite("haproxy", program, "both sockets");
     const floating = `bind=192.0.2.1:${site.takenPort + 1}`;
@@ -164,5 +204,37 @@ for (const plugin of ["haproxy", "nginx"] as const)
       await site.moveTo(site.two, "two");
       await site.taken.close();
       await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
+    });
+
+    test.each([
+      ["port_tag", { port_tag: "other_port" }, "other"],
+      ["name", { name: "renamed" }, "two"],
+    ])("a child that refuses a new bind and %s keeps its former choice of servers", async (_, further, answer) => {
+      const site = await startSite(plugin, program, "child");
+      site.addTakenBind(further);
+      await site.reports("the changed file is not applied");
+      await site.restart("SIGINT");
+      await site.reports(`${site.takenPort}`);
+      await site.moveTo(site.two, "two");
+      await site.moveTo(site.one, "one");
+      await site.moveTo(site.two, "two");
+      await site.taken.close();
+      await site.until("the freed address", async () => (await ask(site.takenPort)) === answer);
+    });
+
+    test("a child that ends while its new options are refused starts again with its former file", async () => {
+      const site = await startSite(plugin, program, "child");
+      site.addTakenBind();
+      await site.reports("the changed file is not applied");
+      await site.restart("SIGINT");
+      await site.moveTo(site.two, "two");
+      site.killChild();
+      await site.until("the child's end", () =>
+        ask(site.port).then(
+          () => false,
+          () => true,
+        ),
+      );
+      await site.moveTo(site.one, "one");
     });
   });

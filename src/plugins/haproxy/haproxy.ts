@@ -7,6 +7,7 @@ import type { PluginContext } from "../plugin.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
+  type Content,
   type Departures,
   type FormerContent,
   NotApplied,
@@ -82,7 +83,7 @@ export class Haproxy implements BalancerProgram {
     return failure && (explain(result.stderr.split("\n")) || failure).replaceAll(path, config || "haproxy.cfg");
   }
 
-  async apply(text: string, isNew: boolean, former?: FormerContent): Promise<void> {
+  async apply({ text, withFormerPools }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
     const haproxy = this.process;
     const base = await this.readBase();
     const wanted = readConfig(text, base);
@@ -98,7 +99,9 @@ export class Haproxy implements BalancerProgram {
     try {
       await this.reload(wanted, why);
     } catch (error) {
-      throw await this.followServers(wanted, error);
+      // Without a refusal, the new content stays in the file. So any new worker has loaded it.
+      const isOld = error instanceof NotApplied || former?.worker === (await this.findWorker());
+      throw await this.followServers(wanted, isOld ? readConfig(withFormerPools, base) : wanted, error);
     }
   }
 
@@ -108,6 +111,11 @@ export class Haproxy implements BalancerProgram {
     const saved = this.process.isChild ? undefined : await readFile(config, "utf8").catch(() => undefined);
     if (saved !== undefined) this.loaded ??= readConfig(saved, base);
     await this.change(readConfig(text, base));
+  }
+
+  async findWorker(): Promise<number | undefined> {
+    const { masterSocket, socket } = this.process;
+    return (await workerAt(askSocket, socket)) ?? workerAt(askThroughMaster, masterSocket);
   }
 
   async hasLoadedOldState(): Promise<boolean> {
@@ -159,12 +167,12 @@ export class Haproxy implements BalancerProgram {
   }
 
   /** Servers leave over the socket even while reloads fail, so they must return too. Returns the error to report. */
-  private async followServers(wanted: ConfigText, error: unknown): Promise<unknown> {
+  private async followServers(wanted: ConfigText, chosen: ConfigText, error: unknown): Promise<unknown> {
     if (this.loaded === undefined) return error;
     const isRefusal = error instanceof NotApplied;
     if (isRefusal) this.isUncertain = false;
     if (isRefusal) this.usesMaster = await this.needsMaster();
-    const text = withServersOf(wanted, this.loaded);
+    const text = withServersOf(chosen, this.loaded);
     const isFollowed = (await this.change(readConfig(text, this.base))) === undefined;
     if (!isRefusal) return error;
     if (isFollowed) return new NotApplied(error.message, text);
@@ -178,11 +186,6 @@ export class Haproxy implements BalancerProgram {
     if (masterSocket === "" || (await workerAt(askSocket, socket)) !== undefined) return false;
     // With a lower level, HAProxy would ignore the commands.
     return (await askThroughMaster(masterSocket, "show cli level").catch(() => "")) === "admin";
-  }
-
-  private async findWorker(): Promise<number | undefined> {
-    const { masterSocket, socket } = this.process;
-    return (await workerAt(askSocket, socket)) ?? workerAt(askThroughMaster, masterSocket);
   }
 
   private async noteWorker(): Promise<void> {

@@ -10,7 +10,14 @@ import { quoteForHaproxy } from "../shared/quote.ts";
 import { HaproxyChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { Haproxy, type HaproxyProcess } from "./haproxy.ts";
-import { checkHaproxyOptions, type HaproxyOptions, haproxyOptions, serverSettings, templatePools } from "./options.ts";
+import {
+  checkHaproxyOptions,
+  type HaproxyOptions,
+  haproxyOptions,
+  poolsOptions,
+  serverSettings,
+  templatePools,
+} from "./options.ts";
 import { saveNotes, takeSavedNotes } from "./roster-notes.ts";
 import { askSocket } from "./runtime-socket.ts";
 import { HaproxyService } from "./service.ts";
@@ -42,9 +49,14 @@ export const plugin = definePlugin({
         template: defaultTemplate,
         // The file can contain the password of the statistics page.
         mode: process.isChild ? 0o600 : undefined,
-        model: (members, further) => modelOf(members, templatePools(options, instance), serverSettings, further),
-        variables: (isShown) =>
-          variablesOf(isShown && options.statsAuth !== "" ? { ...options, statsAuth: "(set)" } : options, process),
+        poolsOptions,
+        model: (members, further, former) =>
+          modelOf(members, templatePools({ ...options, ...former }, instance), serverSettings, further),
+        variables: (isShown, former) =>
+          variablesOf(
+            { ...options, ...former, ...(isShown && options.statsAuth !== "" && { statsAuth: "(set)" }) },
+            process,
+          ),
       },
       context,
       await KnownMembers.load(context, options.startWaitMs),

@@ -25,13 +25,17 @@ const poolFields = {
 
 export type HaproxyPool = ResolvedOptions<typeof poolFields>;
 
-export const haproxyOptions = {
+export const poolsOptions = {
   ...poolFields,
   pools: option(
     records(poolFields, 64),
     [],
     "Several pools in one HAProxy. Each has the options above, which then have no effect on their own.",
   ),
+} as const;
+
+export const haproxyOptions = {
+  ...poolsOptions,
   stats: option(line(), "", 'Address of HAProxy\'s statistics page: "127.0.0.1:8404". Default: off.'),
   statsPath: option(line(), "/", "Path of the statistics page."),
   statsAuth: option(secret(line()), "", 'User and password for the statistics page: "USER:PASSWORD".'),

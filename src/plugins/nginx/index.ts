@@ -10,7 +10,14 @@ import { quoteForNginx } from "../shared/quote.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { Nginx } from "./nginx.ts";
-import { checkNginxOptions, type NginxOptions, nginxOptions, serverSettings, templatePools } from "./options.ts";
+import {
+  checkNginxOptions,
+  type NginxOptions,
+  nginxOptions,
+  poolsOptions,
+  serverSettings,
+  templatePools,
+} from "./options.ts";
 import { NginxService } from "./service.ts";
 
 export const plugin = definePlugin({
@@ -34,7 +41,9 @@ export const plugin = definePlugin({
         config,
         remove,
         template: defaultTemplate,
-        model: (members, further) => modelOf(members, templatePools(options, instance), serverSettings, further),
+        poolsOptions,
+        model: (members, further, former) =>
+          modelOf(members, templatePools({ ...options, ...former }, instance), serverSettings, further),
         variables: () => ({ folder: process.folder, quoted: { user } }),
       },
       context,

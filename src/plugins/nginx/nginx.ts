@@ -7,6 +7,7 @@ import type { PluginContext } from "../plugin.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
+  type Content,
   type FormerContent,
   NotApplied,
 } from "../shared/balancer-program.ts";
@@ -52,12 +53,12 @@ export class Nginx implements BalancerProgram {
     this.notes = { dataDirectory };
   }
 
-  async apply(text: string, isNew: boolean, former?: FormerContent): Promise<void> {
+  async apply({ text, withFormerPools }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
     if (!isNew && this.process.runs) return;
     if (former === undefined || (this.process.isChild && !this.process.runs)) return this.load();
     const binds = { wanted: listensOf(text), open: listensOf(former.text) };
     const refusal = (message: string) => {
-      const running = withUpstreamsOf(text, former.text);
+      const running = withUpstreamsOf(withFormerPools, former.text);
       // If only the servers differ, nginx has just refused that content.
       return new NotApplied(message, running === text ? undefined : running);
     };

@@ -22,13 +22,17 @@ const poolFields = {
 
 export type NginxPool = ResolvedOptions<typeof poolFields>;
 
-export const nginxOptions = {
+export const poolsOptions = {
   ...poolFields,
   pools: option(
     records(poolFields, 64),
     [],
     "Several pools in one nginx. Each has the options above, which then have no effect on their own.",
   ),
+} as const;
+
+export const nginxOptions = {
+  ...poolsOptions,
   timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
   timeoutServerMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive server connections."),
   user: option(line(), "", "User of nginx's workers, if the agent is root and runs nginx. Default: nobody."),

@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import * as v from "valibot";
 import type { PluginContext } from "../plugin.ts";
-import { type BalancerProgram, type FormerContent, NotApplied } from "./balancer-program.ts";
+import { type BalancerProgram, type Content, type FormerContent, NotApplied } from "./balancer-program.ts";
 import { type CheckedFile, type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { readNote, saveNote } from "./notes.ts";
 
@@ -19,7 +19,7 @@ type Context = Pick<PluginContext, "dataDirectory" | "logger">;
 
 /** Has the former content from before a write until the program confirms the new one. The agent can end meanwhile. */
 const noteName = "unconfirmed.json";
-const noteSchema = v.object({ config: v.string(), text: v.string() });
+const noteSchema = v.object({ config: v.string(), text: v.string(), worker: v.optional(v.number()) });
 
 /** Make only one call at a time. */
 export class BalancerFile {
@@ -44,7 +44,7 @@ export class BalancerFile {
     const note = await readNote(this.context, noteName, noteSchema);
     if (note?.config !== this.options.config) return;
     this.isPending = true;
-    this.former = { text: note.text, isCertain: false };
+    this.former = { text: note.text, isCertain: false, worker: note.worker };
   }
 
   async read(): Promise<string | undefined> {
@@ -58,10 +58,12 @@ export class BalancerFile {
 
   /** Returns the program's message if it refuses the content. Rejects with errors of the system. Call `load` next. */
   async write(content: string): Promise<string | undefined> {
-    const { config } = this.options;
+    const { config, program } = this.options;
     const text = this.isPending ? undefined : await this.read();
+    let worker: number | undefined;
     const outcome = await this.writeChecked(content, async () => {
-      if (text !== undefined) await saveNote(this.context, noteName, { config, text });
+      worker = await program.findWorker?.();
+      if (text !== undefined) await saveNote(this.context, noteName, { config, text, worker });
       return undefined;
     });
     if (outcome.kind === "refused") return outcome.problem;
@@ -69,14 +71,14 @@ export class BalancerFile {
     if (outcome.kind === "written") {
       this.context.logger.info(`wrote ${config}`);
       this.isPending = true;
-      if (text !== undefined) this.former = { text, isCertain: true };
+      if (text !== undefined) this.former = { text, isCertain: true, worker };
     }
     this.wrote(content);
     return undefined;
   }
 
   /** Makes the program use the file, which has this content. */
-  async load(content: string): Promise<void> {
+  async load(content: Content): Promise<void> {
     try {
       await this.options.program.apply(content, this.isPending, this.former);
     } catch (error) {
@@ -94,7 +96,7 @@ export class BalancerFile {
     const text = await this.read();
     if (text === undefined || (await program.check(config)) !== undefined) return false;
     this.isAccepted = true;
-    await this.load(text);
+    await this.load({ text, withFormerPools: text });
     return true;
   }
 

@@ -11,11 +11,20 @@ export class NotApplied extends Error {
   }
 }
 
+/** A content for the file. */
+export interface Content {
+  readonly text: string;
+  /** Has the servers for the old configuration, in case the program keeps it. See `LoadedPools`. */
+  readonly withFormerPools: string;
+}
+
 /** The content that a file had before a change. */
 export interface FormerContent {
   readonly text: string;
   /** False if a former process has made the change. The program may have loaded it or not. */
   readonly isCertain: boolean;
+  /** From `findWorker`, before the change. */
+  readonly worker?: number | undefined;
 }
 
 /** The process of a load balancer: a child of the plugin, or a service that another program manages. */
@@ -51,7 +60,9 @@ export interface BalancerProgram {
    * Makes the program use the current content of its file. `isNew` is false if the program has already read it. Rejects
    * with the program's error message, and with a NotApplied if it keeps its old configuration.
    */
-  apply(text: string, isNew: boolean, former?: FormerContent): Promise<void>;
+  apply(content: Content, isNew: boolean, former?: FormerContent): Promise<void>;
+  /** Returns a number that changes with each reload, or undefined. Never rejects. */
+  findWorker?(): Promise<number | undefined>;
   /** Loads the file after it has got `running` of a NotApplied. Undefined if the program has taken the servers already. */
   applyRestored?(): Promise<void>;
   /** Changes the servers of the running program, if it can do that without its file. */

@@ -5,6 +5,7 @@
 
 import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
+import type { OptionDeclarations } from "../../base/options.ts";
 import { plural } from "../../base/plural.ts";
 import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from "../plugin.ts";
 import type { TemplateApi } from "../template/api.ts";
@@ -13,6 +14,7 @@ import { type Departures, NotApplied } from "./balancer-program.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
 import type { Pace } from "./file-keeper.ts";
 import type { KnownMembers } from "./known-members.ts";
+import { LoadedPools } from "./loaded-pools.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
 import { SilentMembers } from "./silent-members.ts";
 import { readWrittenServers, type WrittenServers } from "./written-servers.ts";
@@ -27,17 +29,22 @@ const healthyMs = 60_000;
 /** How long to wait for unfinished work when the plugin stops. A plugin has ten seconds in total. */
 const settleMsMax = 2_000;
 const connectMsMax = 2_000;
+/** `SilentMembers` judges the former pools beside the new ones. No pool's name has a colon. */
+const formerMark = "former:";
 
 /** The differences between the plugins for load balancers. */
 export interface BalancerOptions extends BalancerFileOptions {
   /** The built-in template. */
   readonly template: string;
-  model(members: readonly PluginMember[], further?: FurtherServers): PoolsModel;
+  /** The options that describe pools. */
+  readonly poolsOptions: OptionDeclarations;
+  /** `former` replaces the values of `poolsOptions`, here and in `variables`. */
+  model(members: readonly PluginMember[], further?: FurtherServers, former?: object): PoolsModel;
   /**
    * Returns the variables of the template besides the pools. With `isShown`, the output is for operators, and must not
    * contain secrets.
    */
-  variables(isShown: boolean): Readonly<Record<string, unknown>>;
+  variables(isShown: boolean, former?: object): Readonly<Record<string, unknown>>;
   /** Removes the files that only this run needed. */
   remove(): Promise<void>;
 }
@@ -51,10 +58,11 @@ export class Balancer {
   private readonly askUpdate: () => void;
   /** Settles when the last change of the program is complete. Changes run one after another. */
   private turn: Promise<unknown> = Promise.resolve();
-  /** The servers in the last file, as `pool/name`. */
+  /** The servers that the program was last given, as `pool/name`. */
   private servers: ReadonlySet<string> = new Set();
   private status = "";
   private readonly file: BalancerFile;
+  private readonly loaded: LoadedPools;
   private readonly known: KnownMembers;
   private readonly silent: SilentMembers;
   /** The servers of the existing file, while the saved members cannot replace them. */
@@ -74,9 +82,14 @@ export class Balancer {
     this.file = new BalancerFile(options, context, (content) => {
       if (this.written === undefined) known.wrote(options.config, content);
     });
-    this.silent = new SilentMembers(context, known, (member) =>
-      options.model([member]).pools.flatMap(({ name, servers }) => servers.map(({ port }) => [name, port] as const)),
-    );
+    this.loaded = new LoadedPools(context, options.config, options.poolsOptions, context.options);
+    this.silent = new SilentMembers(context, known, (member) => {
+      const { former } = this.loaded;
+      const seatsOf = ({ pools }: PoolsModel, mark = "") =>
+        pools.flatMap(({ name, servers }) => servers.map(({ port }) => [mark + name, port] as const));
+      const seats = seatsOf(options.model([member]));
+      return former ? [...seats, ...seatsOf(options.model([member], {}, former), formerMark)] : seats;
+    });
   }
 
   /**
@@ -87,6 +100,7 @@ export class Balancer {
     // The options of the agent's start are no change by an operator, even if the first attempt with them fails.
     if (this.known.hasEverStarted && !(await this.known.hasRunBefore())) this.known.expectOptions(this.context.options);
     await this.file.resume();
+    await this.loaded.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
     await this.known.noteOptions(this.context.options);
@@ -115,7 +129,7 @@ export class Balancer {
     await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
     await this.options.program.process.stop();
     await this.options.remove();
-    if (ending === "removed") await forgetRefusal(this.context);
+    if (ending === "removed") await Promise.all([forgetRefusal(this.context), this.loaded.forget()]);
     await this.known.stop(ending);
   }
 
@@ -136,7 +150,7 @@ export class Balancer {
   /** Stops new connections to members that leave, without waiting until the member list is quiet. */
   private async changeAtOnce(): Promise<void> {
     const { program } = this.options;
-    const { servers } = this.model();
+    const { servers } = this.model(this.loaded.former);
     const gone = [...this.servers].filter((server) => !servers.has(server));
     if (gone.length === 0) return;
     // The servers that replace them must come at the same time.
@@ -169,6 +183,8 @@ export class Balancer {
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
       // So `serf plugin configure` returns to the former options.
       if (isFirst && error instanceof NotApplied && (await this.known.areNewOptions(this.context.options))) throw error;
+      // The first error says more.
+      if (!isFirst && !program.process.runs) await this.runFormerFile().catch(() => false);
       this.fail(messageOf(error));
     } finally {
       this.showStatus();
@@ -177,20 +193,21 @@ export class Balancer {
     }
   }
 
-  private model(): PoolsModel {
+  /** With `former`, these options choose the servers. */
+  private model(former?: object): PoolsModel {
     const { options, known, written } = this;
-    return written && known.isWaiting
-      ? options.model(this.context.members.list(), { former: written })
-      : options.model(known.list(), { kept: this.silent.pools });
+    if (written && known.isWaiting) return options.model(this.context.members.list(), { former: written }, former);
+    const kept = (pool: string) => this.silent.pools.get(former ? formerMark + pool : pool);
+    return options.model(known.list(), { kept }, former);
   }
 
-  private render({ pools }: PoolsModel, isShown = false): Promise<string> {
+  private render({ pools }: PoolsModel, isShown = false, former?: object): Promise<string> {
     const { instance, options } = this.context;
     const source =
       options.template === ""
         ? { text: this.options.template }
         : { source: options.template, members: this.known.list() };
-    const data = { instance, pools, options, ...this.options.variables(isShown) };
+    const data = { instance, pools, options: { ...options, ...former }, ...this.options.variables(isShown, former) };
     return this.context.use<TemplateApi>("template").render({ ...source, data });
   }
 
@@ -204,8 +221,15 @@ export class Balancer {
       throw error;
     });
     if (problem !== undefined) throw new Error(`${program.title} refuses the new configuration: ${problem}`);
+    const { former } = this.loaded;
+    const old = former ? this.model(former) : model;
+    // A template that fails for the former pools must not prevent the change. An empty text changes no server.
+    const withFormerPools = former ? await this.render(old, false, former).catch(() => "") : content;
+    this.servers = old.servers;
+    await this.file.load({ text: content, withFormerPools });
     this.servers = model.servers;
-    await this.file.load(content);
+    await this.loaded.confirm();
+    if (former) void this.silent.settle();
   }
 
   /**
@@ -243,7 +267,12 @@ export class Balancer {
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
     if (!file.isAccepted) return known.isWaiting && !(await known.hasRunBefore()) && this.runOldFile();
     if (!known.hasEverStarted || (await known.areNewOptions(this.context.options))) return false;
-    return (await file.restore()) !== undefined && file.loadUnchanged();
+    return this.runFormerFile();
+  }
+
+  /** Starts a child that does not start with the new content. */
+  private async runFormerFile(): Promise<boolean> {
+    return (await this.file.restore()) !== undefined && this.file.loadUnchanged();
   }
 
   private async runOldFile(): Promise<boolean> {

@@ -137,7 +137,7 @@ export interface FurtherServers {
   /** They count only if no member has their name. */
   readonly former?: ReadonlyMap<string, readonly PoolServer[]>;
   /** Failed members, as they were alive. */
-  readonly kept?: ReadonlyMap<string, readonly PluginMember[]>;
+  readonly kept?: (pool: string) => readonly PluginMember[] | undefined;
 }
 
 /**
@@ -151,7 +151,7 @@ export function modelOf<P extends PoolChoice>(
 ): PoolsModel<P> {
   const names = new Set(former.size === 0 ? [] : members.map(({ name }) => serverName(name)));
   const found = pools.map((pool) => {
-    const { servers, problems } = serversOf([...members, ...(kept?.get(pool.name) ?? [])], pool);
+    const { servers, problems } = serversOf([...members, ...(kept?.(pool.name) ?? [])], pool);
     const further = (former.get(pool.name) ?? []).filter(({ name }) => !names.has(name));
     return { pool, servers: [...servers, ...further].sort(byName), problems };
   });

@@ -97,6 +97,16 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
     return fresh;
   };
 
+  const linesAbout = (name: string): string =>
+    history
+      .flatMap((agent) =>
+        agent.log
+          .split("\n")
+          .filter((line) => new RegExp(` ${name}\\b|Refuting`).test(line))
+          .map((line) => `${agent.name} (${agent.kind}): ${line.trim()}`),
+      )
+      .join("\n");
+
   const end = async (name: Name): Promise<void> => {
     const agent = running.get(name)!;
     // An event that arrives as the process ends may be noted in the snapshot, and its script never run: so with either kind.
@@ -124,8 +134,8 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
     await start(kind, name, []);
     await waitForView([...running.values()], allAlive);
     const failures = newFailures();
-    if (endings[name] === "leaves") expect([...failures]).toEqual([]);
-    else expect([[], [name]]).toContainEqual([...failures]);
+    const wrong = [...failures].filter((one) => one !== name || endings[name] === "leaves");
+    expect(wrong, wrong.map(linesAbout).join("\n")).toEqual([]);
   };
 
   const expectTags = async (tags: (name: Name) => Record<string, string>): Promise<void> => {

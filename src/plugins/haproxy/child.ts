@@ -1,9 +1,14 @@
 /** HAProxy as a child in master-worker mode. The master process survives every reload. */
 
+import * as v from "valibot";
 import type { PluginContext } from "../plugin.ts";
-import { ChildProgram } from "../shared/child-program.ts";
+import { ChildProgram, commandOf } from "../shared/child-program.ts";
+import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { askMaster, explain, hasWorker, reloadMaster } from "./master.ts";
+
+/** Has the master process that a killed agent has left. A failed start replaces its sockets. */
+const noteName = "orphan.json";
 
 /** The files and sockets of a child. */
 export interface HaproxyPlace {
@@ -19,11 +24,12 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   readonly socket: string;
   readonly masterSocket: string;
   private readonly place: HaproxyPlace;
+  private readonly notes: NoteFolder;
 
   /** Calls `ended` when HAProxy ends without a request. */
   constructor(
     place: HaproxyPlace,
-    { processes, logger }: Pick<PluginContext, "processes" | "logger">,
+    { processes, logger, dataDirectory }: Pick<PluginContext, "processes" | "logger" | "dataDirectory">,
     ended: (why: string) => void,
   ) {
     const log = (line: string): void => {
@@ -33,24 +39,38 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     };
     super({ title: "HAProxy", stopSignal: "SIGUSR1", explain, log, ended }, processes);
     this.place = place;
+    this.notes = { dataDirectory };
     this.socket = place.socket;
     this.masterSocket = place.masterSocket;
   }
 
   async load(): Promise<void> {
-    const { program, files, masterSocket, socket } = this.place;
+    const { program, files, masterSocket } = this.place;
     if (this.runs) {
       this.forget();
       return reloadMaster(masterSocket, () => this.complaint);
     }
-    // If the agent was killed, its HAProxy may still run. It then passes its ports to the new one, and ends after its
-    // last client.
-    const former = await askMaster(masterSocket);
-    const takeover = former === undefined ? [] : ["-x", socket, "-sf", String(former.pid)];
-    const command = [program, "-W", "-S", `${masterSocket},mode,600`, ...takeover] as const;
+    const command = [program, "-W", "-S", `${masterSocket},mode,600`, ...(await this.findTakeover())] as const;
     await this.start([...command, ...files.flatMap((file) => ["-f", file])], async (pid) => {
       const state = await askMaster(masterSocket);
       return state?.pid === pid && (await hasWorker(masterSocket, state));
     });
+    await saveNote(this.notes, noteName, undefined);
+  }
+
+  /**
+   * If the agent was killed, its HAProxy may still run. With these arguments, it passes its ports to the new one, and
+   * ends after its last client.
+   */
+  private async findTakeover(): Promise<readonly string[]> {
+    const { masterSocket, socket } = this.place;
+    const former = await askMaster(masterSocket);
+    if (former !== undefined) {
+      await saveNote(this.notes, noteName, { pid: former.pid });
+      return ["-x", socket, "-sf", String(former.pid)];
+    }
+    const note = await readNote(this.notes, noteName, v.object({ pid: v.number() }));
+    // Another process may have this id now.
+    return note !== undefined && (await commandOf(note.pid)).includes(masterSocket) ? ["-sf", String(note.pid)] : [];
   }
 }

@@ -2,9 +2,9 @@
 
 import { readFile } from "node:fs/promises";
 import type { PluginContext } from "../plugin.ts";
-import { ChildProgram, until } from "../shared/child-program.ts";
+import { ChildProgram, commandOf, until } from "../shared/child-program.ts";
 import type { NginxProcess } from "./nginx.ts";
-import { commandOf, confirmReload, explain, workersOf } from "./workers.ts";
+import { confirmReload, explain, workersOf } from "./workers.ts";
 
 const formerMsMax = 7_000;
 

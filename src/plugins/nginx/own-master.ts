@@ -2,8 +2,9 @@
 
 import { readdir, readFile, stat } from "node:fs/promises";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { commandOf } from "../shared/child-program.ts";
 import { fitsGlob } from "../shared/glob.ts";
-import { commandOf, findMasters } from "./workers.ts";
+import { findMasters } from "./workers.ts";
 
 /** Beyond this number of files, it stays unknown what a configuration includes. */
 const filesMax = 4_096;

@@ -5,7 +5,7 @@
 
 import { readdir, readFile } from "node:fs/promises";
 import { NotApplied } from "../shared/balancer-program.ts";
-import { until } from "../shared/child-program.ts";
+import { commandOf, until } from "../shared/child-program.ts";
 
 const reloadMsMax = 15_000;
 /** If the processes are not visible, a reload counts as successful after this time without an error. */
@@ -17,11 +17,6 @@ const bindMsMax = 5_000;
 export function explain(lines: readonly string[]): string {
   const emergencies = lines.filter((line) => line.includes("[emerg]"));
   return [...new Set(emergencies.map((line) => line.replace(/^.*\[emerg\] ([\d#]+: )?/, "")))].join("; ");
-}
-
-/** Returns the command line of a process, or an empty string if it does not exist. */
-export async function commandOf(pid: number): Promise<string> {
-  return readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
 }
 
 /** Returns the visible master processes of nginx. */

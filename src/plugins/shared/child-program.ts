@@ -1,6 +1,6 @@
 /** A load balancer that runs as long as its plugin. When it is stopped, it first serves its remaining clients. */
 
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PluginContext, StartedProcess } from "../plugin.ts";
@@ -117,6 +117,11 @@ export async function until<T>(ask: () => Promise<T | undefined>, timeoutMs: num
     if (performance.now() >= giveUpAtMs) throw error();
     await new Promise((resolve) => setTimeout(resolve, 25));
   }
+}
+
+/** Returns the command line of a process, or an empty string if it does not exist. */
+export async function commandOf(pid: number): Promise<string> {
+  return readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
 }
 
 /** Returns a folder for the files of a child: the data folder of the instance, or else a temporary one. */

@@ -223,7 +223,8 @@ export class PluginAdmin {
     await instance.halt(config.enabled ? "stopped" : "removed");
     instance.config = config;
     try {
-      if (config.enabled) instance.begin();
+      const isChange = before.enabled && JSON.stringify(before.options) !== JSON.stringify(config.options);
+      if (config.enabled) instance.begin(isChange);
       const problem = await instance.settled();
       if (problem !== undefined) throw new SerfError("PLUGIN_FAILED", problem);
       if (saves) this.save(config);

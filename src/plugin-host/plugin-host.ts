@@ -50,7 +50,7 @@ export class PluginHost {
   add(config: InstanceConfig, automatic = false): PluginInstance {
     const instance = new PluginInstance(config, automatic, {
       timers: this.options.timers,
-      createSession: (current, listener) => this.createSession(current, listener),
+      createSession: (current, listener, isChange) => this.createSession(current, listener, isChange),
       changed: () => this.review(),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });
@@ -134,11 +134,11 @@ export class PluginHost {
     for (const { session } of this.instances.values()) if (session !== undefined) act(session);
   }
 
-  private createSession(config: InstanceConfig, listener: SessionListener): PluginSession {
+  private createSession(config: InstanceConfig, listener: SessionListener, isChange: boolean): PluginSession {
     if (this.stopping) throw new SerfError("NOT_RUNNING", "the agent is stopping");
     const { agent, rpcAccess, spawn, timers, files } = this.options;
     const source = sourceOf(config, files?.packagesFolder(config.name));
-    const setup = { source, instance: config.name, options: config.options };
+    const setup = { source, instance: config.name, options: config.options, isChange };
     const deps = {
       spawn,
       timers,

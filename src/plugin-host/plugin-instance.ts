@@ -22,7 +22,7 @@ const linesOfOneMax = 32;
 export interface InstanceDeps {
   readonly timers: TimerSource;
   /** Starts a thread for the instance. Throws if there is no such plugin or the agent is stopping. */
-  createSession(config: InstanceConfig, listener: SessionListener): PluginSession;
+  createSession(config: InstanceConfig, listener: SessionListener, isChange: boolean): PluginSession;
   /** Called after each change of state. */
   changed(): void;
   log(level: LogLevel, line: string): void;
@@ -64,7 +64,7 @@ export class PluginInstance {
   }
 
   /** Loads the plugin in a thread, where it waits for `proceed`. Does nothing if there is a thread already. */
-  begin(): void {
+  begin(isChange = false): void {
     if (this.session !== undefined) return;
     this.cancelRetry?.();
     this.wanted = true;
@@ -73,7 +73,7 @@ export class PluginInstance {
     this.problem = "";
     this.enter("loading");
     try {
-      this.session = this.deps.createSession(this.config, this.createListener());
+      this.session = this.deps.createSession(this.config, this.createListener(), isChange);
     } catch (error) {
       this.receiveEnd(messageOf(error));
     }

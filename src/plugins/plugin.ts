@@ -125,6 +125,8 @@ export interface PluginContext<O = unknown> {
   readonly processes: PluginProcesses;
   /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
   readonly pools?: {
+    /** An operator has just changed the options. If this start fails, the agent returns to the former ones. */
+    readonly isChange: boolean;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     /** Names the failed members that stay in its pools, for the doctor and the metrics. */

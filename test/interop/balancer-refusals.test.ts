@@ -1,7 +1,7 @@
 /** An address that HAProxy or nginx cannot open stays in its configuration, while members change and the agent restarts. */
 
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { describeBalancer } from "../support/newest-balancers.ts";
@@ -72,13 +72,19 @@ async function startSite(
     file: () => readFileSync(config, "utf8"),
     failedReloads: async () => (await masterState()).failed,
     configure: (...words: string[]) => askAgent(agent, "plugin", "configure", plugin, ...words),
+    plugin: (command: string) => askAgent(agent, "plugin", command, plugin),
+    /** Leaves the data directory as an earlier version does. */
+    async forgetPools() {
+      const paths = readdirSync(folder, { recursive: true, encoding: "utf8" });
+      rmSync(join(folder, paths.find((path) => basename(path) === "pools.json")!));
+    },
+    child: () => findProgram(agent.process.pid)!,
     async reloadHaproxy() {
       const { workers } = await masterState();
       await askSocket(master, "reload").catch(() => "");
       await until("a new worker", async () => ![undefined, ...workers].includes((await masterState()).workers[0]));
     },
-    reports: (text: string) => until(text, async () => (await state()).includes(text)),
-    killChild: () => process.kill(findProgram(agent.process.pid)!, "SIGTERM"),
+    reports: (text: string) => until(text, async () => expect(await state()).toContain(text)),
     addTakenBind(further = {}) {
       const path = join(folder, "p", `${plugin}.json`);
       const saved = JSON.parse(readFileSync(path, "utf8"));
@@ -148,13 +154,49 @@ describeBalancer("haproxy", ({ program }) => {
     await site.moveTo(site.two, "two");
   });
 
-  test("serf plugin configure fails for a busy address, also after a restart that has changed no member", async () => {
+  test("a child that has outlived its agent is replaced, also if the first attempt to start fails", async () => {
+    const site = await startSite("haproxy", program, "child");
+    site.addTakenBind();
+    await site.reports("the changed file is not applied");
+    const orphan = site.child();
+    const runs = () => existsSync(`/proc/${orphan}/cwd`);
+    onTestFinished(() => void (runs() && process.kill(orphan, "SIGTERM")));
+    await site.restart("SIGKILL");
+    await site.until("the orphan's end", () => !runs());
+    await site.moveTo(site.two, "two");
+  });
+
+  test("the former options choose the servers after disable and enable, and unknown ones change none", async () => {
     const site = await startSite("haproxy", program, "both sockets");
-    // The first restart can still change the saved members.
-    for (let restart = 0; restart < 2; restart++) {
-      await site.restart("SIGKILL");
-      await site.configure("quiet=20ms");
-    }
+    site.addTakenBind({ port_tag: "other_port" });
+    await site.reports("the changed file is not applied");
+    await site.restart("SIGINT");
+    await site.plugin("disable");
+    await site.plugin("enable");
+    await site.moveTo(site.two, "two");
+    await site.until("the server in the file", () => site.file().includes(`:${site.two.port} `));
+    await site.restart("SIGKILL", site.forgetPools);
+    await site.reports("Its servers do not follow the members");
+    expect(await ask(site.port)).toBe("two");
+  });
+
+  test("unknown former options do not stop a pool whose servers are the same with the new ones", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    site.addTakenBind();
+    await site.reports("the changed file is not applied");
+    await site.restart("SIGKILL", site.forgetPools);
+    await site.reports(`${site.takenPort}`);
+    await site.moveTo(site.two, "two");
+  });
+
+  test("serf plugin configure fails for a busy address, also right after the agent's start", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    // The check of a file then takes so long that the plugin is still starting.
+    const slow = join(await sandbox.folder(), "haproxy");
+    writeFileSync(slow, `#!/bin/sh\nsleep 2\nexec ${program} "$@"\n`, { mode: 0o755 });
+    expect(await site.configure(`program=${slow}`)).toMatchObject({ code: 0 });
+    await site.moveTo(site.two, "two");
+    await site.restart("SIGKILL");
     expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
   });
 
@@ -228,7 +270,7 @@ for (const plugin of ["haproxy", "nginx"] as const)
       await site.reports("the changed file is not applied");
       await site.restart("SIGINT");
       await site.moveTo(site.two, "two");
-      site.killChild();
+      process.kill(site.child(), "SIGTERM");
       await site.until("the child's end", () =>
         ask(site.port).then(
           () => false,

@@ -11,6 +11,7 @@ import {
   type Departures,
   type FormerContent,
   NotApplied,
+  withStaleServers,
 } from "../shared/balancer-program.ts";
 import { findBlocked, noteRefusal } from "../shared/blocked-binds.ts";
 import { describeFailure } from "../shared/file-commands.ts";
@@ -83,7 +84,7 @@ export class Haproxy implements BalancerProgram {
     return failure && (explain(result.stderr.split("\n")) || failure).replaceAll(path, config || "haproxy.cfg");
   }
 
-  async apply({ text, withFormerPools }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
+  async apply({ text, withFormerPools = "" }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
     const haproxy = this.process;
     const base = await this.readBase();
     const wanted = readConfig(text, base);
@@ -178,7 +179,7 @@ export class Haproxy implements BalancerProgram {
     if (isFollowed) return new NotApplied(error.message, text);
     // A file that differs only in its servers would count as loaded.
     const forFile = wanted.rest === this.loaded.rest ? undefined : text;
-    return new NotApplied(`${error.message}. Its servers do not follow the members`, forFile);
+    return new NotApplied(withStaleServers(error.message), forFile);
   }
 
   private async needsMaster(): Promise<boolean> {

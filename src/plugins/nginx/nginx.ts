@@ -53,7 +53,7 @@ export class Nginx implements BalancerProgram {
     this.notes = { dataDirectory };
   }
 
-  async apply({ text, withFormerPools }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
+  async apply({ text, withFormerPools = "" }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
     if (!isNew && this.process.runs) return;
     if (former === undefined || (this.process.isChild && !this.process.runs)) return this.load();
     const binds = { wanted: listensOf(text), open: listensOf(former.text) };

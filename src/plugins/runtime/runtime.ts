@@ -23,6 +23,7 @@ export interface RuntimeOptions<D extends OptionDeclarations = OptionDeclaration
   readonly plugin: Plugin<D>;
   readonly instance: string;
   readonly options: ResolvedOptions<D>;
+  readonly isChange?: boolean;
   readonly selfName: string;
   readonly members: readonly PluginMember[];
   readonly link: PluginLink;
@@ -160,6 +161,7 @@ export class PluginRuntime {
       scheduler: this.scheduler,
       processes: this.processes,
       pools: {
+        isChange: this.options.isChange ?? false,
         connect: (address, port, timeoutMs) =>
           link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
         reportKept: (names) => link.notify({ kind: "kept", names }),

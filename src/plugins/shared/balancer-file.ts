@@ -3,7 +3,13 @@
 import { readFile } from "node:fs/promises";
 import * as v from "valibot";
 import type { PluginContext } from "../plugin.ts";
-import { type BalancerProgram, type Content, type FormerContent, NotApplied } from "./balancer-program.ts";
+import {
+  type BalancerProgram,
+  type Content,
+  type FormerContent,
+  NotApplied,
+  withStaleServers,
+} from "./balancer-program.ts";
 import { type CheckedFile, type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { readNote, saveNote } from "./notes.ts";
 
@@ -37,6 +43,11 @@ export class BalancerFile {
     this.options = options;
     this.context = context;
     this.wrote = wrote;
+  }
+
+  /** The content before one that the program has not loaded yet. */
+  get formerText(): string | undefined {
+    return this.former?.text;
   }
 
   /** Takes over a change that the former process has not finished. */
@@ -84,8 +95,9 @@ export class BalancerFile {
     } catch (error) {
       if (!(error instanceof NotApplied)) throw error;
       const restored = await this.restore(error.running);
-      const isStale = restored !== undefined && restored !== (error.running ?? restored);
-      throw isStale ? new NotApplied(`${error.message}. Its servers do not follow the members`) : error;
+      const isStale =
+        content.withFormerPools === undefined || (restored !== undefined && restored !== (error.running ?? restored));
+      throw isStale ? new NotApplied(withStaleServers(error.message)) : error;
     }
     await this.settle();
   }

@@ -11,11 +11,17 @@ export class NotApplied extends Error {
   }
 }
 
+/** Adds to the message of a NotApplied that the old configuration also keeps its servers. */
+export function withStaleServers(message: string): string {
+  const ending = ". Its servers do not follow the members";
+  return message.endsWith(ending) ? message : message + ending;
+}
+
 /** A content for the file. */
 export interface Content {
   readonly text: string;
-  /** Has the servers for the old configuration, in case the program keeps it. See `LoadedPools`. */
-  readonly withFormerPools: string;
+  /** Has the servers for the old configuration, in case the program keeps it. If undefined, they stay as they are. */
+  readonly withFormerPools: string | undefined;
 }
 
 /** The content that a file had before a change. */

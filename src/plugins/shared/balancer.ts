@@ -17,7 +17,7 @@ import type { KnownMembers } from "./known-members.ts";
 import { LoadedPools } from "./loaded-pools.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
 import { SilentMembers } from "./silent-members.ts";
-import { readWrittenServers, type WrittenServers } from "./written-servers.ts";
+import { mayHaveOtherChoice, readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
 /** How often to check whether the leaving servers still have connections. */
 const watchMs = 2_000;
@@ -97,13 +97,11 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
-    // The options of the agent's start are no change by an operator, even if the first attempt with them fails.
-    if (this.known.hasEverStarted && !(await this.known.hasRunBefore())) this.known.expectOptions(this.context.options);
     await this.file.resume();
     await this.loaded.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
-    await this.known.noteOptions(this.context.options);
+    await this.known.noteStart();
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -129,7 +127,7 @@ export class Balancer {
     await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
     await this.options.program.process.stop();
     await this.options.remove();
-    if (ending === "removed") await Promise.all([forgetRefusal(this.context), this.loaded.forget()]);
+    if (ending === "removed") await forgetRefusal(this.context);
     await this.known.stop(ending);
   }
 
@@ -182,7 +180,7 @@ export class Balancer {
       const needsFile = isFirst && (program.process.isChild || !this.file.isAccepted);
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
       // So `serf plugin configure` returns to the former options.
-      if (isFirst && error instanceof NotApplied && (await this.known.areNewOptions(this.context.options))) throw error;
+      if (isFirst && error instanceof NotApplied && this.context.pools!.isChange) throw error;
       // The first error says more.
       if (!isFirst && !program.process.runs) await this.runFormerFile().catch(() => false);
       this.fail(messageOf(error));
@@ -222,14 +220,23 @@ export class Balancer {
     });
     if (problem !== undefined) throw new Error(`${program.title} refuses the new configuration: ${problem}`);
     const { former } = this.loaded;
-    const old = former ? this.model(former) : model;
-    // A template that fails for the former pools must not prevent the change. An empty text changes no server.
-    const withFormerPools = former ? await this.render(old, false, former).catch(() => "") : content;
-    this.servers = old.servers;
-    await this.file.load({ text: content, withFormerPools });
+    this.servers = (former ? this.model(former) : model).servers;
+    await this.file.load({ text: content, withFormerPools: await this.renderFormerPools(model, content) });
     this.servers = model.servers;
     await this.loaded.confirm();
     if (former) void this.silent.settle();
+  }
+
+  /** `content` is made from `model`. Returns undefined if the former pools are unknown. */
+  private async renderFormerPools(model: PoolsModel, content: string): Promise<string | undefined> {
+    const { former, isKnown } = this.loaded;
+    // A template that fails for the former pools must not prevent the change.
+    if (former) return this.render(this.model(former), false, former).catch(() => undefined);
+    if (isKnown) return content;
+    // Servers that come from the file itself would prove nothing.
+    if (this.written || mayHaveOtherChoice(this.file.formerText ?? content, model)) return undefined;
+    await this.loaded.confirm();
+    return content;
   }
 
   /**
@@ -265,9 +272,8 @@ export class Balancer {
     const { file, known } = this;
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
-    if (!file.isAccepted) return known.isWaiting && !(await known.hasRunBefore()) && this.runOldFile();
-    if (!known.hasEverStarted || (await known.areNewOptions(this.context.options))) return false;
-    return this.runFormerFile();
+    if (this.context.pools!.isChange) return false;
+    return file.isAccepted ? known.hasEverStarted && this.runFormerFile() : known.isWaiting && this.runOldFile();
   }
 
   /** Starts a child that does not start with the new content. */

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { readFile, rm, stat, utimes } from "node:fs/promises";
+import { readFile, rm } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import * as v from "valibot";
@@ -45,8 +45,7 @@ const savedSchema = v.object({
   restart: v.optional(v.object({ atMs: v.number(), self: memberSchema })),
   /** The digests of the files that were made from these members, by path. */
   files: stringsSchema,
-  /** The digest of the options with which the instance last started. */
-  options: v.optional(v.string()),
+  hasStarted: v.optional(v.boolean()),
 });
 
 type Saved = v.InferOutput<typeof savedSchema>;
@@ -156,30 +155,14 @@ export class KnownMembers {
     this.digests.set(path, digestOf(content));
   }
 
-  /** Whether the instance has run since the agent's process started, for example before its options were changed. */
-  async hasRunBefore(): Promise<boolean> {
-    const found = this.path === undefined ? undefined : await stat(this.path).catch(() => undefined);
-    return found !== undefined && found.mtimeMs > Date.now() - process.uptime() * 1_000;
-  }
-
   /** False for a new instance, even if a removed one has left its files. */
   get hasEverStarted(): boolean {
-    return this.saved.options !== undefined;
+    return this.saved.hasStarted === true;
   }
 
-  /** Whether an operator has just changed the options of a running instance to these. */
-  async areNewOptions(options: object): Promise<boolean> {
-    return this.saved.options !== digestOf(JSON.stringify(options)) && this.hasRunBefore();
-  }
-
-  /** These options no longer count as new. The next `save` keeps that. */
-  expectOptions(options: object): void {
-    this.saved.options = digestOf(JSON.stringify(options));
-  }
-
-  /** The start with these options has succeeded. */
-  noteOptions(options: object): Promise<void> {
-    this.expectOptions(options);
+  /** The instance has started. */
+  noteStart(): Promise<void> {
+    this.saved.hasStarted = true;
     return this.save();
   }
 
@@ -188,10 +171,7 @@ export class KnownMembers {
     this.saving = this.saving.then(async () => {
       if (this.path === undefined) return;
       try {
-        const { path } = this;
-        const { kind } = await writeFileChecked({ path, content: JSON.stringify(this.toSave()), mode: 0o600 });
-        // `hasRunBefore` reads the time of the file.
-        if (kind === "unchanged") await utimes(path, new Date(), new Date());
+        await writeFileChecked({ path: this.path, content: JSON.stringify(this.toSave()), mode: 0o600 });
       } catch (error) {
         if (!this.hasWarned) this.context.logger.warn(`cannot save the members for a restart: ${messageOf(error)}`);
         this.hasWarned = true;
@@ -232,7 +212,7 @@ export class KnownMembers {
       this.keptNames.has(one.name) ? { ...one, status: "failed" as const } : [],
     );
     const members = [...this.list().filter((one) => one.name !== self.name), ...unmet];
-    return { members, restart, files, options: this.saved.options };
+    return { members, restart, files, hasStarted: this.saved.hasStarted };
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * The options of the pools that a load balancer has loaded. While it does not load new ones, these go on choosing its
  * servers. Otherwise the clients of an old address would reach the service that was meant for a new one.
+ * The note describes the program, and so stays when the instance is disabled or removed.
  */
 
 import * as v from "valibot";
@@ -27,6 +28,11 @@ export class LoadedPools {
     this.wanted = resolveOptions(declarations, Object.fromEntries(own));
   }
 
+  /** False after an upgrade from a version that did not save them. */
+  get isKnown(): boolean {
+    return this.isSaved || this.former !== undefined;
+  }
+
   async resume(): Promise<void> {
     const options = v.pipe(
       v.record(v.string(), v.unknown()),
@@ -42,9 +48,5 @@ export class LoadedPools {
     this.former = undefined;
     if (!this.isSaved) await saveNote(this.folder, noteName, { config: this.config, options: this.wanted });
     this.isSaved = true;
-  }
-
-  forget(): Promise<void> {
-    return saveNote(this.folder, noteName, undefined);
   }
 }

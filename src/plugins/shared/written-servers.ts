@@ -1,7 +1,7 @@
 /** Reads the servers back from a file of the built-in template for HAProxy or nginx, of any version. */
 
 import { parseEndpoint } from "../../base/address.ts";
-import type { PoolServer } from "./pools.ts";
+import type { PoolServer, PoolsModel } from "./pools.ts";
 
 /** The servers by the name of their pool. */
 export type WrittenServers = ReadonlyMap<string, readonly PoolServer[]>;
@@ -28,6 +28,17 @@ export function readWrittenServers(text: string): WrittenServers | undefined {
     pools.get(pool)!.push(server);
   }
   return pools;
+}
+
+/** False if the text has no servers, or each of its pools shares some with the model, and all at the same ports. */
+export function mayHaveOtherChoice(text: string, { pools }: PoolsModel): boolean {
+  const written = readWrittenServers(text);
+  if (written === undefined) return /^\s*server [^{]/m.test(text);
+  return [...written].some(([pool, servers]) => {
+    const ports = new Map(pools.find(({ name }) => name === pool)?.servers.map(({ name, port }) => [name, port]));
+    const shared = servers.filter(({ name }) => ports.has(name));
+    return shared.length === 0 || shared.some(({ name, port }) => ports.get(name) !== port);
+  });
 }
 
 function readServer(line: string): PoolServer | undefined {

@@ -21,6 +21,8 @@ export interface ThreadSetup {
   readonly texts?: readonly (readonly [key: string, text: string])[];
   /** Only describes the plugin, even if required options are missing. */
   readonly describeOnly?: boolean;
+  /** See `PluginContext.pools`. */
+  readonly isChange?: boolean;
 }
 
 /** The description of a plugin for other threads and for clients. */

@@ -72,6 +72,7 @@ async function startSite(
     file: () => readFileSync(config, "utf8"),
     failedReloads: async () => (await masterState()).failed,
     configure: (...words: string[]) => askAgent(agent, "plugin", "configure", plugin, ...words),
+    template: () => askAgent(agent, "plugin", plugin, "template"),
     plugin: (command: string) => askAgent(agent, "plugin", command, plugin),
     /** Leaves the data directory as an earlier version does. */
     async forgetPools() {
@@ -262,6 +263,18 @@ for (const plugin of ["haproxy", "nginx"] as const)
       await site.moveTo(site.two, "two");
       await site.taken.close();
       await site.until("the freed address", async () => (await ask(site.takenPort)) === answer);
+    });
+
+    test("a child that ends while its template has a mistake starts again with its file", async () => {
+      const site = await startSite(plugin, program, "child");
+      const template = join(await sandbox.folder(), "template");
+      writeFileSync(template, (await site.template()).stdout);
+      expect(await site.configure(`template=${template}`)).toMatchObject({ code: 0 });
+      writeFileSync(template, "{{#if");
+      const ended = site.child();
+      process.kill(ended, "SIGTERM");
+      await site.until("the child's end", () => !existsSync(`/proc/${ended}`));
+      await site.until("a new child", async () => (await ask(site.port)) === "one");
     });
 
     test("a child that ends while its new options are refused starts again with its former file", async () => {

@@ -273,12 +273,14 @@ export class Balancer {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
     if (this.context.pools!.isChange) return false;
-    return file.isAccepted ? known.hasEverStarted && this.runFormerFile() : known.isWaiting && this.runOldFile();
+    if (!file.isAccepted) return known.isWaiting && this.runOldFile();
+    return known.hasEverStarted && file.formerText !== undefined && this.runFormerFile();
   }
 
-  /** Starts a child that does not start with the new content. */
+  /** Starts a child if the new content cannot be made or loaded. */
   private async runFormerFile(): Promise<boolean> {
-    return (await this.file.restore()) !== undefined && this.file.loadUnchanged();
+    await this.file.restore();
+    return this.file.loadUnchanged();
   }
 
   private async runOldFile(): Promise<boolean> {

@@ -104,7 +104,7 @@ export class PluginAdmin {
       this.expectWholeFile(instance);
       this.save({ ...instance.config, enabled: true });
       instance.config = { ...instance.config, enabled: true };
-      instance.begin();
+      instance.begin("addition");
       await instance.settled();
       return instance;
     });
@@ -168,7 +168,7 @@ export class PluginAdmin {
     const instance = this.host.instances.get(config.name);
     if (instance === undefined) {
       const added = this.host.add(config);
-      if (config.enabled) added.begin();
+      if (config.enabled) added.begin("addition");
       return;
     }
     instance.fileProblem = "";
@@ -194,7 +194,7 @@ export class PluginAdmin {
 
   private async addNew(config: InstanceConfig): Promise<PluginInstance> {
     const instance = this.host.add(config);
-    instance.begin();
+    instance.begin("addition");
     try {
       const problem = await instance.settled();
       if (problem !== undefined)
@@ -224,7 +224,7 @@ export class PluginAdmin {
     instance.config = config;
     try {
       const isChange = before.enabled && JSON.stringify(before.options) !== JSON.stringify(config.options);
-      if (config.enabled) instance.begin(isChange);
+      if (config.enabled) instance.begin(isChange ? "change" : "addition");
       const problem = await instance.settled();
       if (problem !== undefined) throw new SerfError("PLUGIN_FAILED", problem);
       if (saves) this.save(config);

@@ -3,7 +3,7 @@
 import { SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
 import { Programs } from "../host/programs.ts";
-import type { PluginMember, PluginSignal, RpcAccess } from "../plugins/plugin.ts";
+import type { PluginMember, PluginSignal, RpcAccess, StartCause } from "../plugins/plugin.ts";
 import type { PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { PluginInstanceView } from "../rpc/plugin-actions.ts";
@@ -50,7 +50,7 @@ export class PluginHost {
   add(config: InstanceConfig, automatic = false): PluginInstance {
     const instance = new PluginInstance(config, automatic, {
       timers: this.options.timers,
-      createSession: (current, listener, isChange) => this.createSession(current, listener, isChange),
+      createSession: (current, listener, cause) => this.createSession(current, listener, cause),
       changed: () => this.review(),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });
@@ -134,11 +134,11 @@ export class PluginHost {
     for (const { session } of this.instances.values()) if (session !== undefined) act(session);
   }
 
-  private createSession(config: InstanceConfig, listener: SessionListener, isChange: boolean): PluginSession {
+  private createSession(config: InstanceConfig, listener: SessionListener, cause: StartCause): PluginSession {
     if (this.stopping) throw new SerfError("NOT_RUNNING", "the agent is stopping");
     const { agent, rpcAccess, spawn, timers, files } = this.options;
     const source = sourceOf(config, files?.packagesFolder(config.name));
-    const setup = { source, instance: config.name, options: config.options, isChange };
+    const setup = { source, instance: config.name, options: config.options, cause };
     const deps = {
       spawn,
       timers,

@@ -3,7 +3,7 @@ import { Backoff } from "../base/backoff.ts";
 import { messageOf } from "../base/errors.ts";
 import type { LogLevel } from "../base/host.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
-import type { PluginEnding, PluginMember } from "../plugins/plugin.ts";
+import type { PluginEnding, PluginMember, StartCause } from "../plugins/plugin.ts";
 import type { PluginNotice } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
@@ -22,7 +22,7 @@ const linesOfOneMax = 32;
 export interface InstanceDeps {
   readonly timers: TimerSource;
   /** Starts a thread for the instance. Throws if there is no such plugin or the agent is stopping. */
-  createSession(config: InstanceConfig, listener: SessionListener, isChange: boolean): PluginSession;
+  createSession(config: InstanceConfig, listener: SessionListener, cause: StartCause): PluginSession;
   /** Called after each change of state. */
   changed(): void;
   log(level: LogLevel, line: string): void;
@@ -64,7 +64,7 @@ export class PluginInstance {
   }
 
   /** Loads the plugin in a thread, where it waits for `proceed`. Does nothing if there is a thread already. */
-  begin(isChange = false): void {
+  begin(cause: StartCause = "restart"): void {
     if (this.session !== undefined) return;
     this.cancelRetry?.();
     this.wanted = true;
@@ -73,7 +73,7 @@ export class PluginInstance {
     this.problem = "";
     this.enter("loading");
     try {
-      this.session = this.deps.createSession(this.config, this.createListener(), isChange);
+      this.session = this.deps.createSession(this.config, this.createListener(), cause);
     } catch (error) {
       this.receiveEnd(messageOf(error));
     }

@@ -85,6 +85,15 @@ export interface RunningPlugin {
 }
 
 /**
+ * @internal Why a plugin starts.
+ *
+ * - "change": an operator has changed its options. If the start fails, the agent returns to the former ones.
+ * - "addition": an operator has installed or enabled it.
+ * - "restart": nobody waits for the result. The agent has started, or the plugin has failed.
+ */
+export type StartCause = "change" | "addition" | "restart";
+
+/**
  * Why a plugin must stop.
  *
  * - "removed": the operator disabled or removed the instance. Undo changes in files that the plugin does not own.
@@ -125,8 +134,7 @@ export interface PluginContext<O = unknown> {
   readonly processes: PluginProcesses;
   /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
   readonly pools?: {
-    /** An operator has just changed the options. If this start fails, the agent returns to the former ones. */
-    readonly isChange: boolean;
+    readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     /** Names the failed members that stay in its pools, for the doctor and the metrics. */

@@ -75,9 +75,13 @@ async function startSite(
     template: () => askAgent(agent, "plugin", plugin, "template"),
     plugin: (command: string) => askAgent(agent, "plugin", command, plugin),
     /** Leaves the data directory as an earlier version does. */
-    async forgetPools() {
-      const paths = readdirSync(folder, { recursive: true, encoding: "utf8" });
-      rmSync(join(folder, paths.find((path) => basename(path) === "pools.json")!));
+    async forgetNotes() {
+      for (const path of readdirSync(folder, { recursive: true, encoding: "utf8" }))
+        if (["pools.json", "members.json"].includes(basename(path))) rmSync(join(folder, path));
+    },
+    /** As an earlier version does after a rollback, it changes the file and none of the notes. */
+    async rewriteFile() {
+      writeFileSync(config, readFileSync(config, "utf8").replace(`:${one.port} `, `:${other.port} `));
     },
     child: () => findProgram(agent.process.pid)!,
     async reloadHaproxy() {
@@ -176,16 +180,52 @@ describeBalancer("haproxy", ({ program }) => {
     await site.plugin("enable");
     await site.moveTo(site.two, "two");
     await site.until("the server in the file", () => site.file().includes(`:${site.two.port} `));
-    await site.restart("SIGKILL", site.forgetPools);
+    await site.restart("SIGKILL", site.forgetNotes);
     await site.reports("Its servers do not follow the members");
     expect(await ask(site.port)).toBe("two");
+  });
+
+  test("the saved options do not choose the servers after another program has written the file", async () => {
+    const site = await startSite("haproxy", program, "both sockets");
+    site.addTakenBind({ port_tag: "other_port" });
+    await site.reports("the changed file is not applied");
+    await site.restart("SIGKILL", async () => {
+      await site.rewriteFile();
+      await site.reloadHaproxy();
+    });
+    await site.reports(`${site.takenPort}`);
+    await site.setTag(`other_port=${site.two.port}`);
+    await site.until("an answer of two", async () => (await ask(site.port)) === "two");
+  });
+
+  test("a child whose edited file was refused serves its pool after an upgrade", async () => {
+    const site = await startSite("haproxy", program, "child");
+    site.addTakenBind();
+    await site.reports("the changed file is not applied");
+    await site.restart("SIGINT", site.forgetNotes);
+    await site.moveTo(site.two, "two");
+  });
+
+  test("a child starts with its file if the template has a mistake when the agent starts", async () => {
+    const site = await startSite("haproxy", program, "child");
+    const template = join(await sandbox.folder(), "template");
+    writeFileSync(template, (await site.template()).stdout);
+    expect(await site.configure(`template=${template}`, "start_wait=0s")).toMatchObject({ code: 0 });
+    writeFileSync(template, "{{#if");
+    const orphan = site.child();
+    await site.restart("SIGKILL", async () => {
+      process.kill(orphan, "SIGTERM");
+      await site.until("the child's end", () => !existsSync(`/proc/${orphan}/cwd`));
+    });
+    await site.until("a new child", async () => (await ask(site.port)) === "one");
+    await site.reports(template);
   });
 
   test("unknown former options do not stop a pool whose servers are the same with the new ones", async () => {
     const site = await startSite("haproxy", program, "both sockets");
     site.addTakenBind();
     await site.reports("the changed file is not applied");
-    await site.restart("SIGKILL", site.forgetPools);
+    await site.restart("SIGKILL", site.forgetNotes);
     await site.reports(`${site.takenPort}`);
     await site.moveTo(site.two, "two");
   });

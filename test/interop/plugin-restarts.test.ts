@@ -1,6 +1,6 @@
 /** Plugins that start while their agent looks for its cluster keep their servers, and obey their options. */
 
-import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { plugin as dns } from "../../src/plugins/dns/index.ts";
@@ -9,6 +9,7 @@ import { plugin as hosts } from "../../src/plugins/hosts/index.ts";
 import { type BenchMember, createPluginBench, type Plugin, type PluginBench } from "../../src/plugins/index.ts";
 import { plugin as monitoring } from "../../src/plugins/monitoring/index.ts";
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
+import type { StartCause } from "../../src/plugins/plugin.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -26,12 +27,21 @@ const stopAll = async () => {
 afterEach(stopAll);
 
 /** Stops the last run, and starts the plugin with its data in `folder`. */
-async function restart(plugin: unknown, folder: string, fileOptions: Options, members: readonly BenchMember[]) {
+async function restart(
+  plugin: unknown,
+  folder: string,
+  fileOptions: Options,
+  members: readonly BenchMember[],
+  cause: StartCause = "addition",
+) {
   await stopAll();
   const { start, ...declared } = plugin as Plugin;
   const templates = await createPluginBench(template).start();
   const bench = createPluginBench(
-    { ...declared, start: (context) => start({ ...context, dataDirectory: async () => folder }) },
+    {
+      ...declared,
+      start: (context) => start({ ...context, pools: { ...context.pools!, cause }, dataDirectory: async () => folder }),
+    },
     { fileOptions, members, uses: { template: { render: (given: unknown) => templates.call("render", given) } } },
   );
   benches.push(templates, bench);
@@ -218,9 +228,8 @@ for (const [name, plugin] of [
       const { folder, first, kept } = await afterFirstRun();
       writeFileSync(join(folder, "template"), "{{unknown}}");
       const options = { ...first, template: join(folder, "template") };
-      await expect(restart(plugin, folder, options, searching)).rejects.toThrow('has no "unknown"');
-      utimesSync(join(folder, "members.json"), 0, 0);
-      const bench = await restart(plugin, folder, options, searching);
+      await expect(restart(plugin, folder, options, searching, "change")).rejects.toThrow('has no "unknown"');
+      const bench = await restart(plugin, folder, options, searching, "restart");
       expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining('has no "unknown"')]);
     });
 

@@ -11,6 +11,7 @@ import type {
   PluginMember,
   PluginQuery,
   RunningPlugin,
+  StartCause,
 } from "../plugin.ts";
 import { ChildProcesses } from "./child-processes.ts";
 import { cut, type PluginLink, type PluginLogLevel, type PluginUpdate, textLengthMax } from "./link.ts";
@@ -23,7 +24,8 @@ export interface RuntimeOptions<D extends OptionDeclarations = OptionDeclaration
   readonly plugin: Plugin<D>;
   readonly instance: string;
   readonly options: ResolvedOptions<D>;
-  readonly isChange?: boolean;
+  /** @internal */
+  readonly cause?: StartCause | undefined;
   readonly selfName: string;
   readonly members: readonly PluginMember[];
   readonly link: PluginLink;
@@ -161,7 +163,7 @@ export class PluginRuntime {
       scheduler: this.scheduler,
       processes: this.processes,
       pools: {
-        isChange: this.options.isChange ?? false,
+        cause: this.options.cause ?? "addition",
         connect: (address, port, timeoutMs) =>
           link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
         reportKept: (names) => link.notify({ kind: "kept", names }),

@@ -98,10 +98,10 @@ export class Balancer {
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
     await this.file.resume();
-    await this.loaded.resume();
+    const text = this.file.formerText === undefined ? await this.file.read().catch(() => undefined) : undefined;
+    await this.loaded.resume(text !== undefined && this.known.isRewritten(this.options.config, text));
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
-    await this.known.noteStart();
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -180,7 +180,7 @@ export class Balancer {
       const needsFile = isFirst && (program.process.isChild || !this.file.isAccepted);
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;
       // So `serf plugin configure` returns to the former options.
-      if (isFirst && error instanceof NotApplied && this.context.pools!.isChange) throw error;
+      if (isFirst && error instanceof NotApplied && this.context.pools!.cause === "change") throw error;
       // The first error says more.
       if (!isFirst && !program.process.runs) await this.runFormerFile().catch(() => false);
       this.fail(messageOf(error));
@@ -234,7 +234,8 @@ export class Balancer {
     if (former) return this.render(this.model(former), false, former).catch(() => undefined);
     if (isKnown) return content;
     // Servers that come from the file itself would prove nothing.
-    if (this.written || mayHaveOtherChoice(this.file.formerText ?? content, model)) return undefined;
+    const live = this.written ? this.options.model(this.context.members.list()) : model;
+    if (mayHaveOtherChoice(this.file.formerText ?? content, live)) return undefined;
     await this.loaded.confirm();
     return content;
   }
@@ -266,18 +267,19 @@ export class Balancer {
 
   /**
    * A full disk must not keep the plugin down. After a start of the agent, nor must a mistake in the template, or new
-   * options with which a child does not start. Later the start fails, so that `serf plugin configure` refuses the mistake.
+   * options with which a child does not start. After a command the start fails, so that the operator learns of it.
    */
   private async goesOnWithoutFile(error: unknown): Promise<boolean> {
     const { file, known } = this;
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
-    if (this.context.pools!.isChange) return false;
-    if (!file.isAccepted) return known.isWaiting && this.runOldFile();
-    return known.hasEverStarted && file.formerText !== undefined && this.runFormerFile();
+    const { cause } = this.context.pools!;
+    if (cause !== "change" && !file.isAccepted && known.isWaiting) return this.runOldFile();
+    const hasOtherContent = !file.isAccepted || file.formerText !== undefined;
+    return cause === "restart" && hasOtherContent && this.runFormerFile();
   }
 
-  /** Starts a child if the new content cannot be made or loaded. */
+  /** Runs the program if the new content cannot be made or loaded. */
   private async runFormerFile(): Promise<boolean> {
     await this.file.restore();
     return this.file.loadUnchanged();

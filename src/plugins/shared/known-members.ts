@@ -45,7 +45,6 @@ const savedSchema = v.object({
   restart: v.optional(v.object({ atMs: v.number(), self: memberSchema })),
   /** The digests of the files that were made from these members, by path. */
   files: stringsSchema,
-  hasStarted: v.optional(v.boolean()),
 });
 
 type Saved = v.InferOutput<typeof savedSchema>;
@@ -155,15 +154,9 @@ export class KnownMembers {
     this.digests.set(path, digestOf(content));
   }
 
-  /** False for a new instance, even if a removed one has left its files. */
-  get hasEverStarted(): boolean {
-    return this.saved.hasStarted === true;
-  }
-
-  /** The instance has started. */
-  noteStart(): Promise<void> {
-    this.saved.hasStarted = true;
-    return this.save();
+  /** Whether the file was saved as made from the members, and now has this other content. */
+  isRewritten(path: string, content: string): boolean {
+    return (this.saved.files[path] ?? digestOf(content)) !== digestOf(content);
   }
 
   /** Saves the members for the next start. Never rejects. */
@@ -212,7 +205,7 @@ export class KnownMembers {
       this.keptNames.has(one.name) ? { ...one, status: "failed" as const } : [],
     );
     const members = [...this.list().filter((one) => one.name !== self.name), ...unmet];
-    return { members, restart, files, hasStarted: this.saved.hasStarted };
+    return { members, restart, files };
   }
 }
 

@@ -33,7 +33,9 @@ export class LoadedPools {
     return this.isSaved || this.former !== undefined;
   }
 
-  async resume(): Promise<void> {
+  /** With `isOutdated`, another program has written the file since, such as an earlier version after a rollback. */
+  async resume(isOutdated: boolean): Promise<void> {
+    if (isOutdated) return saveNote(this.folder, noteName, undefined);
     const options = v.pipe(
       v.record(v.string(), v.unknown()),
       v.transform((saved) => resolveOptions(this.declarations, saved)),

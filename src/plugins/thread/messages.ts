@@ -2,7 +2,7 @@
 
 import { isErrorCode, messageOf, SerfError } from "../../base/errors.ts";
 import type { KeyedOptions, OptionView } from "../../base/keyed-options.ts";
-import type { PluginAction, PluginEnding, PluginMember, PluginQuery } from "../plugin.ts";
+import type { PluginAction, PluginEnding, PluginMember, PluginQuery, StartCause } from "../plugin.ts";
 import type { PluginNotice, PluginUpdate, RequestInput, RequestName } from "../runtime/link.ts";
 
 /** The location of a plugin's code. */
@@ -21,8 +21,7 @@ export interface ThreadSetup {
   readonly texts?: readonly (readonly [key: string, text: string])[];
   /** Only describes the plugin, even if required options are missing. */
   readonly describeOnly?: boolean;
-  /** See `PluginContext.pools`. */
-  readonly isChange?: boolean;
+  readonly cause?: StartCause;
 }
 
 /** The description of a plugin for other threads and for clients. */

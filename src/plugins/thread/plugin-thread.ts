@@ -87,9 +87,9 @@ export class PluginThread {
 
   private async start({ selfName, members }: Extract<ToThread, { kind: "start" }>): Promise<void> {
     if (this.loaded === undefined) return;
-    const { instance, isChange = false } = this.setup;
+    const { instance, cause } = this.setup;
     const { link, timers } = this;
-    this.runtime = new PluginRuntime({ ...this.loaded, instance, isChange, selfName, members, link, timers });
+    this.runtime = new PluginRuntime({ ...this.loaded, instance, cause, selfName, members, link, timers });
     try {
       await this.runtime.start();
       // Send the status first: it is shown as soon as the start is complete.

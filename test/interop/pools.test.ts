@@ -1,6 +1,6 @@
 /** The short form of `npm test -- faults pools`. */
 
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { whyNoPools } from "../faults/available.ts";
 import { Site } from "../faults/pools/site.ts";
@@ -38,6 +38,9 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
     await expect.poll(() => readFileSync(file, "utf8").match(/server web-/g), { timeout: 20_000 }).toHaveLength(2);
     // So that the plugin has to write at its start, however soon the agent joins.
     appendFileSync(file, "# edited\n");
+    // After that edit, the plugin would delete this note, and so make room on the disk.
+    const paths = readdirSync(site.balancer.server.outside(""), { recursive: true, encoding: "utf8" });
+    rmSync(site.balancer.server.outside(paths.find((path) => path.endsWith("/pools.json"))!));
     site.balancer.server.fillDisk();
     await one.serf("maint", "-enable");
     await expectPool(two);

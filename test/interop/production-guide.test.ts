@@ -105,7 +105,9 @@ describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, time
   });
 
   test("concurrent clients lose no request while a web server refuses connections", async () => {
-    await run("web-2", "nft insert rule inet serf input tcp dport 8000 tcp flags syn reject with tcp reset");
+    // Only the balancer is refused. If web-2's own check failed, it would still be down in the next test.
+    const rule = "ip saddr 10.0.0.1 tcp dport 8000 tcp flags syn reject with tcp reset";
+    await run("web-2", `nft insert rule inet serf input ${rule}`);
     await run("lb-1", "seq 40 | xargs -P 8 -I@ curl -sf -o /dev/null http://10.0.0.1/");
     await run("web-2", "systemctl restart nftables");
     await expectAnswers("web-1 1.0", "web-2 1.0");

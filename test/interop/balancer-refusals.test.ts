@@ -61,7 +61,10 @@ async function startSite(
   const state = async () => (await pluginsOf(agent)).find(({ instance }) => instance === plugin)!.problem;
   const until = (what: string, holds: () => unknown) =>
     waitFor(holds, { what, deadlineMs: 30_000, intervalMs: 100, witnesses: [agent] });
+  const notes = (...names: string[]) =>
+    readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((path) => names.includes(basename(path)));
   return {
+    notes,
     one,
     two,
     taken,
@@ -76,8 +79,7 @@ async function startSite(
     plugin: (command: string) => askAgent(agent, "plugin", command, plugin),
     /** Leaves the data directory as an earlier version does. */
     async forgetNotes() {
-      for (const path of readdirSync(folder, { recursive: true, encoding: "utf8" }))
-        if (["pools.json", "members.json"].includes(basename(path))) rmSync(join(folder, path));
+      for (const path of notes("pools.json", "members.json")) rmSync(join(folder, path));
     },
     /** As an earlier version does after a rollback, it changes the file and none of the notes. */
     async rewriteFile() {
@@ -180,6 +182,8 @@ describeBalancer("haproxy", ({ program }) => {
     await site.plugin("enable");
     await site.moveTo(site.two, "two");
     await site.until("the server in the file", () => site.file().includes(`:${site.two.port} `));
+    // Until then a note has the file with the former server. An earlier version leaves no such note.
+    await site.until("the end of the change", () => site.notes("unconfirmed.json").length === 0);
     await site.restart("SIGKILL", site.forgetNotes);
     await site.reports("Its servers do not follow the members");
     expect(await ask(site.port)).toBe("two");

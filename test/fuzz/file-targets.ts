@@ -19,7 +19,7 @@ import { parseRecords } from "../../src/dashboard/history/record-file.ts";
 import { readOutput } from "../../src/dashboard/page/output.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
 import { includesIn } from "../../src/plugins/nginx/own-master.ts";
-import { readWrittenServers } from "../../src/plugins/shared/written-servers.ts";
+import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/shared/written-servers.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import type { FuzzTarget } from "./fuzz.ts";
@@ -64,10 +64,14 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
   "written-servers": {
     ...shortText,
     seeds: [
-      "backend web\n    server web-1 10.0.0.1:80 weight 1 check\n",
+      "frontend in\n    bind *:80\n    default_backend web\nbackend web\n    server web-1 10.0.0.1:80 weight 1 check\n",
       "upstream web {\n    server [fd00::1]:80 weight=2 max_fails=1; # web-1\n}\nserver {\n",
     ].map((text) => utf8Encode(`# Written by the plugin web of serf from the members\n${text}`)),
-    decode: (input) => readWrittenServers(utf8Decode(input)),
+    decode: (input) => {
+      const text = utf8Decode(input);
+      mayHaveOtherChoice(text, "", { pools: [], problems: [], servers: new Set() });
+      return readWrittenServers(text);
+    },
     isRefusal: (result) => result === undefined,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },

@@ -13,6 +13,7 @@ import type { StartCause } from "../../src/plugins/plugin.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { waitFor } from "../support/wait-for.ts";
 import { ask, WebServer } from "../support/web.ts";
 
 type Options = Record<string, unknown>;
@@ -228,9 +229,32 @@ for (const [name, plugin] of [
       const { folder, first, kept } = await afterFirstRun();
       writeFileSync(join(folder, "template"), "{{unknown}}");
       const options = { ...first, template: join(folder, "template") };
-      await expect(restart(plugin, folder, options, searching, "change")).rejects.toThrow('has no "unknown"');
+      for (const cause of ["change", "addition"] as const)
+        await expect(restart(plugin, folder, options, searching, cause)).rejects.toThrow('has no "unknown"');
       const bench = await restart(plugin, folder, options, searching, "restart");
       expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining('has no "unknown"')]);
+    });
+
+    test("a new load balancer plugin does not open the ports of a removed one with its name", async () => {
+      const { folder, first, kept } = await afterFirstRun({ config: "" });
+      await benches.pop()!.stop("removed");
+      writeFileSync(join(folder, "template"), "{{unknown}}");
+      const options = { ...first, template: join(folder, "template") };
+      await expect(restart(plugin, folder, options, searching, "restart")).rejects.toThrow('has no "unknown"');
+      await expect(ask(kept.port)).rejects.toThrow("ECONNREFUSED");
+    });
+
+    test("an empty pool of an earlier version does not get the servers that are meant for a busy address", async () => {
+      const { folder, options, kept } = await afterFirstRun();
+      await restart(plugin, folder, { ...options, ...kept.options, tag: "role=none" }, [web]);
+      const api = await WebServer.start("api");
+      sandbox.onClose(() => api.close());
+      const members = [{ ...web, address: "127.0.0.1", tags: { role: "api", port: String(api.port) } }];
+      const moved = { ...options, name: "kept", tag: "role=api", bind: [`127.0.0.1:${api.port}`] };
+      const bench = await restart(plugin, await sandbox.folder(), moved, members, "restart");
+      await bench.advance(500);
+      await waitFor(() => expect(bench.problem).toContain("Its servers do not follow"), { what: "the report" });
+      expect(await ask(kept.port).catch(() => "")).not.toBe("api");
     });
 
     test("a restarted load balancer plugin passes its former members to a custom template", async () => {

@@ -45,8 +45,8 @@ export interface BalancerOptions extends BalancerFileOptions {
    * contain secrets.
    */
   variables(isShown: boolean, former?: object): Readonly<Record<string, unknown>>;
-  /** Removes the files that only this run needed. */
-  remove(): Promise<void>;
+  /** Removes the files that the next start must not find. */
+  remove(ending: PluginEnding): Promise<void>;
 }
 
 type Context = PluginContext<Pace & { readonly template: string; readonly keepSilent: boolean }>;
@@ -126,7 +126,7 @@ export class Balancer {
   private async stop(ending: PluginEnding): Promise<void> {
     await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
     await this.options.program.process.stop();
-    await this.options.remove();
+    await this.options.remove(ending);
     if (ending === "removed") await forgetRefusal(this.context);
     await this.known.stop(ending);
   }
@@ -235,7 +235,7 @@ export class Balancer {
     if (isKnown) return content;
     // Servers that come from the file itself would prove nothing.
     const live = this.written ? this.options.model(this.context.members.list()) : model;
-    if (mayHaveOtherChoice(this.file.formerText ?? content, live)) return undefined;
+    if (mayHaveOtherChoice(this.file.formerText ?? content, content, live)) return undefined;
     await this.loaded.confirm();
     return content;
   }
@@ -273,10 +273,10 @@ export class Balancer {
     const { file, known } = this;
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
-    const { cause } = this.context.pools!;
-    if (cause !== "change" && !file.isAccepted && known.isWaiting) return this.runOldFile();
+    if (this.context.pools!.cause !== "restart") return false;
+    if (!file.isAccepted && known.isWaiting) return this.runOldFile();
     const hasOtherContent = !file.isAccepted || file.formerText !== undefined;
-    return cause === "restart" && hasOtherContent && this.runFormerFile();
+    return hasOtherContent && this.runFormerFile();
   }
 
   /** Runs the program if the new content cannot be made or loaded. */

@@ -30,15 +30,38 @@ export function readWrittenServers(text: string): WrittenServers | undefined {
   return pools;
 }
 
-/** False if the text has no servers, or each of its pools shares some with the model, and all at the same ports. */
-export function mayHaveOtherChoice(text: string, { pools }: PoolsModel): boolean {
-  const written = readWrittenServers(text);
-  if (written === undefined) return /^\s*server [^{]/m.test(text);
-  return [...written].some(([pool, servers]) => {
+/**
+ * Whether the servers of the model, from which `content` is made, may be wrong for the clients of the `former` text.
+ * A pool that gives up an address must have the same servers as before. Any other pool must share some, or have had none.
+ */
+export function mayHaveOtherChoice(former: string, content: string, { pools }: PoolsModel): boolean {
+  const routes = routesOf(content);
+  const moved = new Set([...routesOf(former)].filter(([route]) => !routes.has(route)).map(([, pool]) => pool));
+  const written = readWrittenServers(former);
+  if (written === undefined) return moved.size > 0 || /^\s*server [^{]/m.test(former);
+  return [...new Set([...written.keys(), ...moved])].some((pool) => {
+    const servers = written.get(pool) ?? [];
     const ports = new Map(pools.find(({ name }) => name === pool)?.servers.map(({ name, port }) => [name, port]));
     const shared = servers.filter(({ name }) => ports.has(name));
+    if (moved.has(pool) && shared.length < Math.max(servers.length, ports.size)) return true;
     return shared.length === 0 || shared.some(({ name, port }) => ports.get(name) !== port);
   });
+}
+
+/** Returns the pools by "ADDRESS POOL", for each address at which their clients come in. */
+function routesOf(text: string): ReadonlyMap<string, string> {
+  const routes = new Map<string, string>();
+  let addresses: string[] = [];
+  for (const line of text.split("\n")) {
+    const [keyword, word = ""] = line.trim().split(/[\s;]+/);
+    // The statistics page has an address and no pool.
+    if (keyword === "frontend") addresses = [];
+    if (keyword === "bind" || keyword === "listen") addresses.push(word);
+    if (keyword !== "default_backend" && keyword !== "proxy_pass") continue;
+    const pool = word.replace("http://", "");
+    for (const address of addresses.splice(0)) routes.set(`${address} ${pool}`, pool);
+  }
+  return routes;
 }
 
 function readServer(line: string): PoolServer | undefined {

@@ -1,0 +1,67 @@
+import { describe, expect, test } from "vitest";
+import type { PoolsModel } from "./pools.ts";
+import { mayHaveOtherChoice } from "./written-servers.ts";
+
+type Pool = readonly [name: string, ports: readonly number[], servers: readonly string[]];
+
+const header = "# Written by the plugin web of serf from the members";
+const forms = {
+  HAProxy: ([name, ports, servers]: Pool) => [
+    `frontend ${name}:in`,
+    ...ports.map((port) => `    bind *:${port}`),
+    `    default_backend ${name}`,
+    `backend ${name}`,
+    ...servers.map((server) => `    server ${server} 10.0.0.1:80 weight 1 check`),
+  ],
+  nginx: ([name, ports, servers]: Pool) => [
+    `upstream ${name} {`,
+    ...servers.map((server) => `    server 10.0.0.1:80 weight=1 max_fails=1; # ${server}`),
+    "}\nserver {",
+    ...ports.map((port) => `    listen *:${port};`),
+    `        proxy_pass http://${name};\n}`,
+  ],
+};
+
+function comparing(linesOf: (pool: Pool) => readonly string[]) {
+  return (before: readonly Pool[], after: readonly Pool[], tops = [header, header]) => {
+    const [former, content] = [before, after].map((pools, index) =>
+      [tops[index], ...pools.flatMap(linesOf)].join("\n"),
+    );
+    const pools = after.map(([name, , servers]) => ({ name, servers: servers.map((name) => ({ name, port: 80 })) }));
+    return mayHaveOtherChoice(former!, content!, { pools } as unknown as PoolsModel);
+  };
+}
+
+describe.each(Object.entries(forms))("in a file of %s", (_, linesOf) => {
+  const differs = comparing(linesOf);
+
+  test("a pool that keeps its addresses fits if it was empty or shares a server", () => {
+    expect(differs([["web", [80], []]], [["web", [80, 81], ["a"]]])).toBe(false);
+    expect(differs([["web", [80], ["a", "b"]]], [["web", [80, 81], ["b", "c"]]])).toBe(false);
+    expect(differs([["web", [80], ["a"]]], [["web", [80, 81], ["b"]]])).toBe(true);
+  });
+
+  test("a pool that gives up an address fits only if it has the same servers", () => {
+    expect(differs([["web", [80], ["a", "b"]]], [["web", [81], ["a", "b"]]])).toBe(false);
+    expect(differs([["web", [80], ["a"]]], [["web", [81], ["a", "b"]]])).toBe(true);
+    expect(differs([["web", [80], ["a", "b"]]], [["web", [81], ["a"]]])).toBe(true);
+    expect(differs([["web", [80], []]], [["web", [81], ["a"]]])).toBe(true);
+    expect(differs([["web", [80], []]], [["web", [81], []]])).toBe(true);
+  });
+
+  test("an address that goes to another pool counts as given up", () => {
+    const heir: Pool = ["web", [80], ["a"]];
+    expect(differs([["main", [80], []]], [["main", [81], ["b"]], heir])).toBe(true);
+  });
+
+  test("a file of another template fits only if it has no servers and keeps its addresses", () => {
+    expect(differs([["web", [80], []]], [["web", [80, 81], ["a"]]], [])).toBe(false);
+    expect(differs([["web", [80], []]], [["web", [81], ["a"]]], [])).toBe(true);
+    expect(differs([["web", [80], ["a"]]], [["web", [80], ["a"]]], [])).toBe(true);
+  });
+});
+
+test("a new address of HAProxy's statistics page does not concern the pools", () => {
+  const tops = [8404, 8405].map((port) => `${header}\nfrontend serf-statistics\n    bind *:${port}`);
+  expect(comparing(forms.HAProxy)([["web", [80], []]], [["web", [80], ["a"]]], tops)).toBe(false);
+});

@@ -244,6 +244,29 @@ for (const [name, plugin] of [
       await expect(ask(kept.port)).rejects.toThrow("ECONNREFUSED");
     });
 
+    test("a load balancer plugin keeps its servers if it is disabled and enabled before the join", async () => {
+      const { folder, first, kept } = await afterFirstRun({ config: "" });
+      await benches.pop()!.stop("removed");
+      await restart(plugin, folder, first, searching);
+      expect(await ask(kept.port)).toBe("web-1");
+    });
+
+    test("the options of a removed load balancer plugin choose no servers for an earlier version's file", async () => {
+      const { folder, options, kept } = await afterFirstRun();
+      const api = await WebServer.start("api");
+      sandbox.onClose(() => api.close());
+      const members = [{ ...web, address: "127.0.0.1", tags: { role: "api", port: String(api.port) } }];
+      const forApi = { ...options, ...kept.options, tag: "role=api" };
+      const earlier = read(options.config);
+      await restart(plugin, folder, forApi, members);
+      await benches.pop()!.stop("removed");
+      writeFileSync(options.config, earlier);
+      const bench = await restart(plugin, folder, { ...forApi, bind: [`127.0.0.1:${api.port}`] }, members, "restart");
+      await bench.advance(500);
+      await waitFor(() => expect(bench.problem).toContain("Its servers do not follow"), { what: "the report" });
+      expect(await ask(kept.port)).toBe("web-1");
+    });
+
     test("an empty pool of an earlier version does not get the servers that are meant for a busy address", async () => {
       const { folder, options, kept } = await afterFirstRun();
       await restart(plugin, folder, { ...options, ...kept.options, tag: "role=none" }, [web]);

@@ -91,8 +91,8 @@ async function findProcess(context: PluginContext<HaproxyOptions>, ended: (why: 
   const { run, config } = options;
   if (run === "service")
     return { config, process: new HaproxyService(options, context.processes), remove: () => Promise.resolve() };
-  const { folder, file: ownFile, remove } = await childFolder("HAProxy", "haproxy.cfg", dataDirectory);
-  const file = config || ownFile;
+  const { folder, remove } = await childFolder("HAProxy", dataDirectory);
+  const file = config === "" ? join(folder, "haproxy.cfg") : config;
   const socket = join(folder, "admin.sock");
   if (Buffer.byteLength(socket) > socketPathBytesMax)
     throw new Error(`HAProxy cannot have a socket at ${socket}: choose a plugin directory with a shorter path`);

@@ -1,5 +1,6 @@
 /** Balances requests between members with nginx. Writes its configuration, and by default also runs it. */
 
+import { join } from "node:path";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { Balancer } from "../shared/balancer.ts";
 import { childFolder } from "../shared/child-program.ts";
@@ -58,7 +59,7 @@ async function findProcess(context: PluginContext<NginxOptions>, ended: (why: st
   const { run, program } = options;
   if (run === "service")
     return { config: options.config, process: new NginxService(options, processes), remove: () => Promise.resolve() };
-  const { folder, file, remove } = await childFolder("nginx", "nginx.conf", dataDirectory);
-  const config = options.config || file;
+  const { folder, remove } = await childFolder("nginx", dataDirectory);
+  const config = options.config === "" ? join(folder, "nginx.conf") : options.config;
   return { config, process: new NginxChild({ program, config, folder }, context, ended), remove };
 }

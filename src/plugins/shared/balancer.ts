@@ -16,6 +16,7 @@ import type { Pace } from "./file-keeper.ts";
 import type { KnownMembers } from "./known-members.ts";
 import { LoadedPools } from "./loaded-pools.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
+import { readRetiredText, saveRetiredText } from "./retired-file.ts";
 import { SilentMembers } from "./silent-members.ts";
 import { mayHaveOtherChoice, readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
@@ -45,8 +46,8 @@ export interface BalancerOptions extends BalancerFileOptions {
    * contain secrets.
    */
   variables(isShown: boolean, former?: object): Readonly<Record<string, unknown>>;
-  /** Removes the files that the next start must not find. */
-  remove(ending: PluginEnding): Promise<void>;
+  /** Removes the files that only this run needed. */
+  remove(): Promise<void>;
 }
 
 type Context = PluginContext<Pace & { readonly template: string; readonly keepSilent: boolean }>;
@@ -68,6 +69,8 @@ export class Balancer {
   /** The servers of the existing file, while the saved members cannot replace them. */
   private written: WrittenServers | undefined;
   private isFileKept = false;
+  /** At the start, the file was that of a removed instance. A child would open its ports again. */
+  private isFileRetired = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
   private retryIsSet = false;
@@ -97,11 +100,10 @@ export class Balancer {
    * or does not start.
    */
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
-    await this.file.resume();
-    const text = this.file.formerText === undefined ? await this.file.read().catch(() => undefined) : undefined;
-    await this.loaded.resume(text !== undefined && this.known.isRewritten(this.options.config, text));
+    await this.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
+    await saveRetiredText(this.context, undefined);
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -122,12 +124,27 @@ export class Balancer {
     };
   }
 
+  /** Reads the notes of the former process. */
+  private async resume(): Promise<void> {
+    const { context, file, known, options } = this;
+    await file.resume();
+    const text = file.formerText === undefined ? await file.read().catch(() => undefined) : undefined;
+    const retired = await readRetiredText(context);
+    await this.loaded.resume(text !== undefined && known.isRewritten(options.config, text, retired));
+    // After `enable`, the file belongs to this instance again, also if this start fails.
+    if (context.pools!.cause === "addition") await saveRetiredText(context, undefined);
+    else this.isFileRetired = retired !== undefined && retired === (file.formerText ?? text);
+  }
+
   /** Waits for unfinished work before it stops the program. Otherwise that work would start the program again. */
   private async stop(ending: PluginEnding): Promise<void> {
     await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
     await this.options.program.process.stop();
-    await this.options.remove(ending);
-    if (ending === "removed") await forgetRefusal(this.context);
+    await this.options.remove();
+    if (ending === "removed") {
+      await forgetRefusal(this.context);
+      await saveRetiredText(this.context, await this.file.read().catch(() => undefined));
+    }
     await this.known.stop(ending);
   }
 
@@ -271,6 +288,7 @@ export class Balancer {
    */
   private async goesOnWithoutFile(error: unknown): Promise<boolean> {
     const { file, known } = this;
+    if (this.isFileRetired && this.options.program.process.isChild) return false;
     const { code } = error as NodeJS.ErrnoException;
     if (code === "ENOSPC" || code === "EDQUOT") return !this.options.program.process.isChild || this.runOldFile();
     if (this.context.pools!.cause !== "restart") return false;

@@ -3,7 +3,7 @@
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { PluginContext, PluginEnding, StartedProcess } from "../plugin.ts";
+import type { PluginContext, StartedProcess } from "../plugin.ts";
 import type { BalancerProcess } from "./balancer-program.ts";
 
 const startMsMax = 15_000;
@@ -127,18 +127,14 @@ export async function commandOf(pid: number): Promise<string> {
 /** Returns a folder for the files of a child: the data folder of the instance, or else a temporary one. */
 export async function childFolder(
   title: string,
-  configName: string,
   dataDirectory: PluginContext["dataDirectory"],
-): Promise<{ readonly folder: string; readonly file: string; remove(ending: PluginEnding): Promise<void> }> {
+): Promise<{ readonly folder: string; remove(): Promise<void> }> {
   const kept = await dataDirectory().catch(() => undefined);
   const folder = kept ?? (await mkdtemp(join(tmpdir(), `serf-${title.toLowerCase()}-`)));
   if (!/^[\w./-]+$/.test(folder))
     throw new Error(`${title} needs a plugin directory with a plain path, and not ${folder}`);
-  const file = join(folder, configName);
-  const remove = async (ending: PluginEnding): Promise<void> => {
-    if (kept === undefined) await rm(folder, { recursive: true, force: true });
-    // A later instance with this name would fall back on the file, and open its ports.
-    else if (ending === "removed") await rm(file, { force: true });
+  return {
+    folder,
+    remove: async () => (kept === undefined ? rm(folder, { recursive: true, force: true }) : undefined),
   };
-  return { folder, file, remove };
 }

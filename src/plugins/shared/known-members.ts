@@ -154,9 +154,9 @@ export class KnownMembers {
     this.digests.set(path, digestOf(content));
   }
 
-  /** Whether the file was saved as made from the members, and now has this other content. */
-  isRewritten(path: string, content: string): boolean {
-    return (this.saved.files[path] ?? digestOf(content)) !== digestOf(content);
+  /** Whether the content differs from the one that was saved as made from the members, or else from `last`. */
+  isRewritten(path: string, content: string, last = content): boolean {
+    return (this.saved.files[path] ?? digestOf(last)) !== digestOf(content);
   }
 
   /** Saves the members for the next start. Never rejects. */

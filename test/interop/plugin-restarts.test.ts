@@ -200,14 +200,27 @@ for (const [name, plugin] of [
     });
 
     test("a load balancer plugin reads its servers from an earlier version's file, and applies changed pools", async () => {
-      const { options, poolOf, removed } = await afterFirstRun();
+      const { options, poolOf, kept, removed } = await afterFirstRun();
       const folder = await sandbox.folder();
-      for (const moved of [await poolOf("kept"), await poolOf("kept")]) {
+      for (const moved of [kept, await poolOf("kept"), await poolOf("kept")]) {
         const bench = await restart(plugin, folder, { ...options, pools: [moved.options] }, searching);
         expect(await ask(moved.port)).toBe("web-1");
         expect(bench.status).toContain("1 server in 1 pool, with the servers from before the start");
       }
       await expect(ask(removed.port)).rejects.toThrow("ECONNREFUSED");
+    });
+
+    test.each([
+      ["an earlier version", false],
+      ["a removed instance", true],
+    ])("a new address does not get the servers in the file of %s for another tag", async (_, isKnown) => {
+      const { folder, options, poolOf, kept } = await afterFirstRun();
+      await benches.pop()!.stop("removed");
+      const moved = await poolOf("kept");
+      const other = { ...options, pools: [{ ...moved.options, tag: "role=api" }] };
+      const bench = await restart(plugin, isKnown ? folder : await sandbox.folder(), other, searching);
+      await expect(ask(moved.port)).rejects.toThrow("ECONNREFUSED");
+      expect([await ask(kept.port), bench.status]).toEqual(["web-1", expect.stringMatching(/^as before/)]);
     });
 
     test("a load balancer plugin keeps serving a pool from an earlier version's file if the pool is renamed", async () => {
@@ -240,8 +253,20 @@ for (const [name, plugin] of [
       await benches.pop()!.stop("removed");
       writeFileSync(join(folder, "template"), "{{unknown}}");
       const options = { ...first, template: join(folder, "template") };
-      await expect(restart(plugin, folder, options, searching, "restart")).rejects.toThrow('has no "unknown"');
+      for (const cause of ["restart", "addition", "restart"] as const)
+        await expect(restart(plugin, folder, options, searching, cause)).rejects.toThrow('has no "unknown"');
       await expect(ask(kept.port)).rejects.toThrow("ECONNREFUSED");
+    });
+
+    test("a load balancer plugin that is enabled with its former options falls back on its file", async () => {
+      const { bench, folder, first, kept } = await afterFirstRun();
+      const options = { ...first, template: join(folder, "template") };
+      writeFileSync(options.template, String(await bench.action("template")));
+      await restart(plugin, folder, options, searching);
+      await benches.pop()!.stop("removed");
+      writeFileSync(options.template, "{{unknown}}");
+      await restart(plugin, folder, options, searching, "restart");
+      expect(await ask(kept.port)).toBe("web-1");
     });
 
     test("a load balancer plugin keeps its servers if it is disabled and enabled before the join", async () => {

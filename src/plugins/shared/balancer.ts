@@ -16,9 +16,14 @@ import type { Pace } from "./file-keeper.ts";
 import type { KnownMembers } from "./known-members.ts";
 import { LoadedPools } from "./loaded-pools.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
-import { readRetiredText, saveRetiredText } from "./retired-file.ts";
+import { readRetired, saveRetired } from "./retired-file.ts";
 import { SilentMembers } from "./silent-members.ts";
-import { mayHaveOtherChoice, readWrittenServers, type WrittenServers } from "./written-servers.ts";
+import {
+  mayHaveOtherChoice,
+  mayServeOtherClients,
+  readWrittenServers,
+  type WrittenServers,
+} from "./written-servers.ts";
 
 /** How often to check whether the leaving servers still have connections. */
 const watchMs = 2_000;
@@ -69,7 +74,7 @@ export class Balancer {
   /** The servers of the existing file, while the saved members cannot replace them. */
   private written: WrittenServers | undefined;
   private isFileKept = false;
-  /** At the start, the file was that of a removed instance. A child would open its ports again. */
+  /** At the start, the file was that of a removed instance with other options. A child would open its ports again. */
   private isFileRetired = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
@@ -103,7 +108,7 @@ export class Balancer {
     await this.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
-    await saveRetiredText(this.context, undefined);
+    await saveRetired(this.context, undefined);
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -129,11 +134,10 @@ export class Balancer {
     const { context, file, known, options } = this;
     await file.resume();
     const text = file.formerText === undefined ? await file.read().catch(() => undefined) : undefined;
-    const retired = await readRetiredText(context);
-    await this.loaded.resume(text !== undefined && known.isRewritten(options.config, text, retired));
-    // After `enable`, the file belongs to this instance again, also if this start fails.
-    if (context.pools!.cause === "addition") await saveRetiredText(context, undefined);
-    else this.isFileRetired = retired !== undefined && retired === (file.formerText ?? text);
+    const retired = await readRetired(context);
+    await this.loaded.resume(text !== undefined && known.isRewritten(options.config, text, retired?.text));
+    const isOther = retired !== undefined && retired.options !== JSON.stringify(context.options);
+    this.isFileRetired = isOther && retired.text === (file.formerText ?? text);
   }
 
   /** Waits for unfinished work before it stops the program. Otherwise that work would start the program again. */
@@ -143,7 +147,8 @@ export class Balancer {
     await this.options.remove();
     if (ending === "removed") {
       await forgetRefusal(this.context);
-      await saveRetiredText(this.context, await this.file.read().catch(() => undefined));
+      const text = await this.file.read().catch(() => undefined);
+      if (text !== undefined) await saveRetired(this.context, { text, options: JSON.stringify(this.context.options) });
     }
     await this.known.stop(ending);
   }
@@ -265,7 +270,8 @@ export class Balancer {
     const { config } = this.options;
     const text = this.known.isWaiting ? await this.file.read() : undefined;
     const isUnknown = text !== undefined && this.known.mayHaveOtherServers(config, text);
-    const written = isUnknown && this.context.options.template === "" ? readWrittenServers(text) : undefined;
+    const mayFit = isUnknown && this.context.options.template === "" && !this.mayBeForOthers(text);
+    const written = mayFit ? readWrittenServers(text) : undefined;
     this.written = written?.size ? written : undefined;
     const isReadable = written !== undefined && !this.mayBeRenamed(written);
     if (!isUnknown || isReadable || text === (await this.render(this.model()))) return false;
@@ -273,6 +279,12 @@ export class Balancer {
     if (!this.isFileKept) this.context.logger.info(this.known.whyFileStays(config));
     this.isFileKept = true;
     return true;
+  }
+
+  private mayBeForOthers(text: string): boolean {
+    const { former, isKnown } = this.loaded;
+    const { model } = this.options;
+    return mayServeOtherClients(text, model([]), isKnown ? model([], {}, former) : undefined);
   }
 
   /** A new pool in the place of a former one may be the same. The file does not show that, and it would be empty. */

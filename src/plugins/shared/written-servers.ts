@@ -1,7 +1,7 @@
 /** Reads the servers back from a file of the built-in template for HAProxy or nginx, of any version. */
 
 import { parseEndpoint } from "../../base/address.ts";
-import type { PoolServer, PoolsModel } from "./pools.ts";
+import type { PoolChoice, PoolServer, PoolsModel } from "./pools.ts";
 
 /** The servers by the name of their pool. */
 export type WrittenServers = ReadonlyMap<string, readonly PoolServer[]>;
@@ -45,6 +45,20 @@ export function mayHaveOtherChoice(former: string, content: string, { pools }: P
     const shared = servers.filter(({ name }) => ports.has(name));
     if (moved.has(pool) && shared.length < Math.max(servers.length, ports.size)) return true;
     return shared.length === 0 || shared.some(({ name, port }) => ports.get(name) !== port);
+  });
+}
+
+/**
+ * Whether the servers in the text may be wrong for the pools of the same names. They are if the `former` pools chose
+ * another service. If those are unknown, a new address may be meant for another one.
+ */
+export function mayServeOtherClients(text: string, { pools }: PoolsModel, former: PoolsModel | undefined): boolean {
+  const [written, routes] = [readWrittenServers(text), routesOf(text)];
+  const choiceOf = (pool?: PoolChoice) => pool && JSON.stringify([pool.service, pool.tag, pool.port, pool.portTag]);
+  return pools.some((pool) => {
+    if (!written?.has(pool.name)) return false;
+    if (former !== undefined) return choiceOf(pool) !== choiceOf(former.pools.find(({ name }) => name === pool.name));
+    return pool.bind.some((bind) => !routes.has(`${bind.trim().split(" ")[0]} ${pool.name}`));
   });
 }
 

@@ -103,8 +103,9 @@ export class PluginAdmin {
       const instance = this.find(name);
       this.expectWholeFile(instance);
       this.save({ ...instance.config, enabled: true });
+      const cause = instance.config.enabled ? instance.cause : "addition";
       instance.config = { ...instance.config, enabled: true };
-      instance.begin("addition");
+      instance.begin(cause);
       await instance.settled();
       return instance;
     });
@@ -213,7 +214,7 @@ export class PluginAdmin {
    * started automatically then counts as installed.
    */
   private async replace(instance: PluginInstance, config: InstanceConfig, saves: boolean): Promise<void> {
-    const before = instance.config;
+    const { config: before, cause } = instance;
     let { automatic } = instance;
     const dependants = this.host.dependantsOf(instance);
     // Its dependants are about to stop, and an automatic instance without dependants would be removed.
@@ -232,7 +233,7 @@ export class PluginAdmin {
     } catch (error) {
       await instance.halt();
       instance.config = before;
-      if (before.enabled) instance.begin();
+      if (before.enabled) instance.begin(cause);
       await instance.settled();
       const problem = `Cannot change ${config.name}: ${messageOf(error)}. It keeps its former options`;
       throw new SerfError("PLUGIN_FAILED", problem, { cause: error });

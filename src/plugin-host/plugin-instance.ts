@@ -41,6 +41,8 @@ export class PluginInstance {
   kept: readonly string[] = [];
   problem = "";
   restarts = 0;
+  /** Why it starts. Further attempts have the same cause, until one succeeds. */
+  cause: StartCause = "restart";
   /** The problem with the instance's file, or an empty string. */
   fileProblem = "";
   readonly logs = new LogBuffer(512, 4096);
@@ -64,8 +66,9 @@ export class PluginInstance {
   }
 
   /** Loads the plugin in a thread, where it waits for `proceed`. Does nothing if there is a thread already. */
-  begin(cause: StartCause = "restart"): void {
+  begin(cause = this.cause): void {
     if (this.session !== undefined) return;
+    this.cause = cause;
     this.cancelRetry?.();
     this.wanted = true;
     this.status = "";
@@ -138,6 +141,7 @@ export class PluginInstance {
         if (this.state === "loading") this.enter("waiting");
       },
       started: () => {
+        this.cause = "restart";
         this.runningSinceMs = this.deps.timers.nowMs();
         this.enter("running");
         this.log("INFO", "running");

@@ -88,8 +88,8 @@ export interface RunningPlugin {
  * @internal Why a plugin starts.
  *
  * - "change": an operator has changed its options. If the start fails, the agent returns to the former ones.
- * - "addition": an operator has installed or enabled it.
- * - "restart": nobody waits for the result. The agent has started, or the plugin has failed.
+ * - "addition": an operator has installed or enabled it, and it has not run since.
+ * - "restart": nobody waits for the result. The agent has started, or the running plugin has failed.
  */
 export type StartCause = "change" | "addition" | "restart";
 

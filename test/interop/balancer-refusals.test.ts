@@ -85,6 +85,7 @@ async function startSite(
     async rewriteFile() {
       writeFileSync(config, readFileSync(config, "utf8").replace(`:${one.port} `, `:${other.port} `));
     },
+    restarts: async () => (await pluginsOf(agent)).find(({ instance }) => instance === plugin)!.restarts,
     child: () => findProgram(agent.process.pid)!,
     async reloadHaproxy() {
       const { workers } = await masterState();
@@ -223,6 +224,18 @@ describeBalancer("haproxy", ({ program }) => {
     });
     await site.until("a new child", async () => (await ask(site.port)) === "one");
     await site.reports(template);
+  });
+
+  test("a child stays down while the agent repeats an enable that has failed", async () => {
+    const site = await startSite("haproxy", program, "child");
+    const template = join(await sandbox.folder(), "template");
+    writeFileSync(template, (await site.template()).stdout);
+    expect(await site.configure(`template=${template}`, "start_wait=0s")).toMatchObject({ code: 0 });
+    await site.plugin("disable");
+    writeFileSync(template, "{{#if");
+    expect(await site.plugin("enable")).toMatchObject({ code: 1 });
+    await site.until("a second repetition", async () => (await site.restarts()) >= 2);
+    await expect(ask(site.port)).rejects.toThrow("ECONNREFUSED");
   });
 
   test("unknown former options do not stop a pool whose servers are the same with the new ones", async () => {

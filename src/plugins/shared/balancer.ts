@@ -74,7 +74,7 @@ export class Balancer {
   /** The servers of the existing file, while the saved members cannot replace them. */
   private written: WrittenServers | undefined;
   private isFileKept = false;
-  /** At the start, the file was that of a removed instance with other options. A child would open its ports again. */
+  /** The file is still that of a removed instance with other options. A child would open its ports again. */
   private isFileRetired = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
@@ -108,7 +108,7 @@ export class Balancer {
     await this.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
-    await saveRetired(this.context, undefined);
+    if (!this.isFileRetired) await saveRetired(this.context, undefined);
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -148,7 +148,8 @@ export class Balancer {
     if (ending === "removed") {
       await forgetRefusal(this.context);
       const text = await this.file.read().catch(() => undefined);
-      if (text !== undefined) await saveRetired(this.context, { text, options: JSON.stringify(this.context.options) });
+      const options = JSON.stringify(this.context.options);
+      if (text !== undefined && !this.isFileRetired) await saveRetired(this.context, { text, options });
     }
     await this.known.stop(ending);
   }
@@ -246,6 +247,8 @@ export class Balancer {
     await this.file.load({ text: content, withFormerPools: await this.renderFormerPools(model, content) });
     this.servers = model.servers;
     await this.loaded.confirm();
+    if (this.isFileRetired) await saveRetired(this.context, undefined);
+    this.isFileRetired = false;
     if (former) void this.silent.settle();
   }
 

@@ -253,7 +253,10 @@ describeBalancer("haproxy", ({ program }) => {
     const slow = join(await sandbox.folder(), "haproxy");
     writeFileSync(slow, `#!/bin/sh\nsleep 2\nexec ${program} "$@"\n`, { mode: 0o755 });
     expect(await site.configure(`program=${slow}`)).toMatchObject({ code: 0 });
-    await site.moveTo(site.two, "two");
+    await site.setTag(`port=${site.two.port}`);
+    // The agent dies as the change ends. Its notes must already show that it wrote this file.
+    const hasEnded = () => site.file().includes(`:${site.two.port} `) && site.notes("unconfirmed.json").length === 0;
+    for (const endMs = Date.now() + 30_000; !hasEnded(); ) expect(Date.now()).toBeLessThan(endMs);
     await site.restart("SIGKILL");
     expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
   });

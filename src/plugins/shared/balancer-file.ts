@@ -23,6 +23,13 @@ export interface BalancerFileOptions {
 
 type Context = Pick<PluginContext, "dataDirectory" | "logger">;
 
+/** Remembers which content is the plugin's own. */
+interface Authorship {
+  wrote(content: string): void;
+  /** Never rejects. */
+  save(): Promise<void>;
+}
+
 /** Has the former content from before a write until the program confirms the new one. The agent can end meanwhile. */
 const noteName = "unconfirmed.json";
 const noteSchema = v.object({ config: v.string(), text: v.string(), worker: v.optional(v.number()) });
@@ -33,16 +40,16 @@ export class BalancerFile {
   isAccepted = false;
   private readonly options: BalancerFileOptions;
   private readonly context: Context;
-  private readonly wrote: (content: string) => void;
+  private readonly authorship: Authorship;
   /** Whether the file was written but the program has not loaded it yet. */
   private isPending = false;
   /** The content before the pending one. */
   private former: FormerContent | undefined;
 
-  constructor(options: BalancerFileOptions, context: Context, wrote: (content: string) => void) {
+  constructor(options: BalancerFileOptions, context: Context, authorship: Authorship) {
     this.options = options;
     this.context = context;
-    this.wrote = wrote;
+    this.authorship = authorship;
   }
 
   /** The content before one that the program has not loaded yet. */
@@ -84,7 +91,7 @@ export class BalancerFile {
       this.isPending = true;
       if (text !== undefined) this.former = { text, isCertain: true, worker };
     }
-    this.wrote(content);
+    this.authorship.wrote(content);
     return undefined;
   }
 
@@ -119,7 +126,7 @@ export class BalancerFile {
     const isTaken = running !== undefined && running !== text && (await this.tryContent(running));
     if (!isTaken) await writeFileChecked({ ...this.place, content: text });
     const content = isTaken ? running : text;
-    this.wrote(content);
+    this.authorship.wrote(content);
     await this.settle();
     return content;
   }
@@ -136,7 +143,11 @@ export class BalancerFile {
   }
 
   private async settle(): Promise<void> {
-    if (this.isPending) await saveNote(this.context, noteName, undefined);
+    if (this.isPending) {
+      // Without either, the next process would take the file for that of another program.
+      await this.authorship.save();
+      await saveNote(this.context, noteName, undefined);
+    }
     this.isPending = false;
     this.former = undefined;
   }

@@ -87,8 +87,11 @@ export class Balancer {
     const { quietMs, waitMaxMs } = context.options;
     this.askUpdate = context.scheduler.debounce(() => this.update(), { quietMs, waitMaxMs });
     this.known = known;
-    this.file = new BalancerFile(options, context, (content) => {
-      if (this.written === undefined) known.wrote(options.config, content);
+    this.file = new BalancerFile(options, context, {
+      wrote: (content) => {
+        if (this.written === undefined) known.wrote(options.config, content);
+      },
+      save: () => known.save(),
     });
     this.loaded = new LoadedPools(context, options.config, options.poolsOptions, context.options);
     this.silent = new SilentMembers(context, known, (member) => {

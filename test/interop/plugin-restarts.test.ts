@@ -258,13 +258,15 @@ for (const [name, plugin] of [
       await expect(ask(kept.port)).rejects.toThrow("ECONNREFUSED");
     });
 
-    test("the file of a removed load balancer plugin is no fallback, also if it has run before the join", async () => {
-      const { folder, first } = await afterFirstRun();
+    test("a load balancer plugin that serves with the file of a removed one goes on after a restart", async () => {
+      const { folder, first, kept } = await afterFirstRun();
       await benches.pop()!.stop("removed");
       writeFileSync(join(folder, "template"), "nonsense;");
       const options = { ...first, template: join(folder, "template") };
       await restart(plugin, folder, options, searching);
-      await expect(restart(plugin, folder, options, [web], "restart")).rejects.toThrow("nonsense");
+      writeFileSync(options.template, "{{unknown}}");
+      await restart(plugin, folder, options, searching, "restart");
+      expect(await ask(kept.port)).toBe("web-1");
     });
 
     test("a load balancer plugin that is enabled with its former options falls back on its file", async () => {

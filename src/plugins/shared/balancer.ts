@@ -74,7 +74,7 @@ export class Balancer {
   /** The servers of the existing file, while the saved members cannot replace them. */
   private written: WrittenServers | undefined;
   private isFileKept = false;
-  /** The file is still that of a removed instance with other options. A child would open its ports again. */
+  /** At the start, the file was that of a removed instance with other options. A child would open its ports again. */
   private isFileRetired = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
@@ -111,7 +111,7 @@ export class Balancer {
     await this.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
-    if (!this.isFileRetired) await saveRetired(this.context, undefined);
+    await saveRetired(this.context, undefined);
     this.context.signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
@@ -152,7 +152,7 @@ export class Balancer {
       await forgetRefusal(this.context);
       const text = await this.file.read().catch(() => undefined);
       const options = JSON.stringify(this.context.options);
-      if (text !== undefined && !this.isFileRetired) await saveRetired(this.context, { text, options });
+      if (text !== undefined) await saveRetired(this.context, { text, options });
     }
     await this.known.stop(ending);
   }
@@ -250,8 +250,6 @@ export class Balancer {
     await this.file.load({ text: content, withFormerPools: await this.renderFormerPools(model, content) });
     this.servers = model.servers;
     await this.loaded.confirm();
-    if (this.isFileRetired) await saveRetired(this.context, undefined);
-    this.isFileRetired = false;
     if (former) void this.silent.settle();
   }
 

@@ -1,6 +1,6 @@
 /**
  * A load balancer's file and options when its instance was disabled or removed, until an instance of that name has
- * taken it over. The file itself stays, because it has the servers for an `enable` before the join.
+ * started. The file itself stays, because it has the servers for an `enable` before the join.
  */
 
 import * as v from "valibot";

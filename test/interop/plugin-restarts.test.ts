@@ -269,6 +269,18 @@ for (const [name, plugin] of [
       expect(await ask(kept.port)).toBe("web-1");
     });
 
+    test("the file of a removed load balancer plugin is no fallback after a start that was aborted", async () => {
+      const { folder, first } = await afterFirstRun();
+      await benches.pop()!.stop("removed");
+      writeFileSync(join(folder, "template"), "nonsense;");
+      const options = { ...first, template: join(folder, "template") };
+      const signal = AbortSignal.abort(new Error("stopped meanwhile"));
+      const { start, ...declared } = plugin as Plugin;
+      const aborted: Plugin = { ...declared, start: (context) => start({ ...context, signal }) };
+      await expect(restart(aborted, folder, options, searching)).rejects.toThrow("stopped meanwhile");
+      await expect(restart(plugin, folder, options, [web], "restart")).rejects.toThrow("nonsense");
+    });
+
     test("a load balancer plugin that is enabled with its former options falls back on its file", async () => {
       const { bench, folder, first, kept } = await afterFirstRun();
       const options = { ...first, template: join(folder, "template") };

@@ -144,7 +144,7 @@ export class BalancerFile {
 
   private async settle(): Promise<void> {
     if (this.isPending) {
-      // Without either, the next process would take the file for that of another program.
+      // In this order: a process that finds neither digest nor note takes the file for that of another program.
       await this.authorship.save();
       await saveNote(this.context, noteName, undefined);
     }

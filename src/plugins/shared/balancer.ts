@@ -111,8 +111,9 @@ export class Balancer {
     await this.resume();
     await this.silent.settle();
     await this.inTurn(() => this.updateNow(true));
-    await saveRetired(this.context, undefined);
-    this.context.signal.throwIfAborted();
+    const { signal } = this.context;
+    if (!signal.aborted) await saveRetired(this.context, undefined);
+    signal.throwIfAborted();
     const follow = (): void => {
       void this.inTurn(() => this.changeAtOnce());
       this.askUpdate();

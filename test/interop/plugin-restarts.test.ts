@@ -248,6 +248,26 @@ for (const [name, plugin] of [
       expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining('has no "unknown"')]);
     });
 
+    test.each([
+      ["its file", true],
+      ["its saved members", false],
+    ])(
+      "a load balancer plugin that waited with %s no longer says so if it fails after the join",
+      async (_, isBroken) => {
+        const { bench: before, folder, first } = await afterFirstRun();
+        const options = { ...first, template: join(folder, "template") };
+        writeFileSync(options.template, isBroken ? "{{unknown}}" : String(await before.action("template")));
+        const bench = await restart(plugin, folder, options, searching, "restart");
+        expect(bench.status).toContain("has not joined");
+        writeFileSync(options.template, "{{other}}");
+        bench.setMember(web);
+        bench.setMember({ name: "self", isJoining: false });
+        await bench.advance(1_000);
+        await waitFor(() => expect(bench.problem).toContain('has no "other"'), { what: "the problem" });
+        expect(bench.status).toBe(isBroken ? "" : "2 servers in 2 pools");
+      },
+    );
+
     test("a new load balancer plugin does not open the ports of a removed one with its name", async () => {
       const { folder, first, kept } = await afterFirstRun({ config: "" });
       await benches.pop()!.stop("removed");

@@ -67,6 +67,8 @@ export class Balancer {
   /** The servers that the program was last given, as `pool/name`. */
   private servers: ReadonlySet<string> = new Set();
   private status = "";
+  /** `status` without its note. */
+  private counts = "";
   private readonly file: BalancerFile;
   private readonly loaded: LoadedPools;
   private readonly known: KnownMembers;
@@ -200,9 +202,12 @@ export class Balancer {
       const note = this.written
         ? `with the servers from before the start: ${this.known.reasonToWait}`
         : this.silent.note || this.known.note;
-      this.status = `${plural(now.servers.size, "server")} in ${plural(now.pools.length, "pool")}${note && `, ${note}`}`;
+      this.counts = `${plural(now.servers.size, "server")} in ${plural(now.pools.length, "pool")}`;
+      this.status = `${this.counts}${note && `, ${note}`}`;
       this.context.setProblem(now.problems.join("; ") || undefined);
     } catch (error) {
+      // The note can be about a wait that has ended.
+      if (!this.known.isWaiting) this.status = this.counts;
       // A service that is not running yet reads the file when it starts.
       const needsFile = isFirst && (program.process.isChild || !this.file.isAccepted);
       if (needsFile && !(await this.goesOnWithoutFile(error))) throw error;

@@ -1,13 +1,14 @@
 /** The plugin nginx with a real nginx, on a bench. */
 
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { chmod, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import { afterEach, describe, expect, test } from "vitest";
-import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
+import { type BenchMember, createPluginBench, type Plugin, type PluginBench } from "../../src/plugins/index.ts";
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
+import type { StartCause } from "../../src/plugins/plugin.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -27,18 +28,22 @@ describe.skipIf(program === undefined)("the nginx plugin", () => {
   async function startBench(
     fileOptions: Readonly<Record<string, unknown>>,
     members: readonly BenchMember[] = [],
+    start: Plugin["start"] = (nginx as Plugin).start,
   ): Promise<{ readonly bench: PluginBench; readonly port: number }> {
     const templates = await createPluginBench(template, { members, time: "real" }).start();
     cleanups.push(() => templates.stop());
     const port = await sandbox.port();
     const api = (method: string) => (given: unknown) => templates.call(method, given);
-    const bench = createPluginBench(nginx, {
-      fileOptions: { bind: [`127.0.0.1:${port}`], tag: "role=web", quiet: "20ms", ...fileOptions },
-      instance: "web",
-      time: "real",
-      members,
-      uses: { template: { render: api("render"), write: api("write") } },
-    });
+    const bench = createPluginBench(
+      { ...(nginx as Plugin), start },
+      {
+        fileOptions: { bind: [`127.0.0.1:${port}`], tag: "role=web", quiet: "20ms", ...fileOptions },
+        instance: "web",
+        time: "real",
+        members,
+        uses: { template: { render: api("render"), write: api("write") } },
+      },
+    );
     cleanups.push(() => bench.stop());
     await bench.start();
     return { bench, port };
@@ -178,4 +183,45 @@ describe.skipIf(program === undefined)("the nginx plugin", () => {
     await bench.stop();
     expect(await readFile(config, "utf8")).toContain("nobody");
   });
+
+  /** A service with a site that the plugin does not write. Like systemctl, its reload command prints no reason. */
+  async function startSharedService() {
+    const { main, config } = await startService();
+    const [data, port] = [await sandbox.folder(), await sandbox.port()];
+    const site = join(dirname(config), "site.conf");
+    const reload = `nginx -c ${main} -s reload 2>/dev/null`;
+    const options = { run: "service", config, reload, bind: [`127.0.0.1:${port}`] };
+    let last: PluginBench | undefined;
+    return {
+      site,
+      couldStart: () => spawnSync(program!, ["-t", "-c", main]).status === 0,
+      async start(cause: StartCause, further: object, member: BenchMember) {
+        await last?.stop();
+        const { bench } = await startBench({ ...options, ...further }, [member], (context) =>
+          (nginx as Plugin).start({ ...context, pools: { ...context.pools!, cause }, dataDirectory: async () => data }),
+        );
+        last = bench;
+        return bench;
+      },
+    };
+  }
+
+  test.each(["addition", "change", "restart"] as const)(
+    "a file that clashes with a handwritten upstream stays with a warning, so that the operator can remove that (%s)",
+    async (cause) => {
+      const [, one] = await startWeb("web1");
+      const service = await startSharedService();
+      if (cause !== "addition") await service.start("addition", {}, one);
+      const site = `server { listen 127.0.0.1:${await sandbox.port()}; location / { proxy_pass http://shop; } }`;
+      await writeFile(service.site, `upstream shop { server 127.0.0.1:1; } ${site}`);
+      const bench = await service.start(cause, { name: "shop" }, one);
+      expect([service.couldStart(), bench.problem]).toEqual([
+        false,
+        expect.stringContaining("may not be able to start"),
+      ]);
+      await bench.stop();
+      await writeFile(service.site, site);
+      expect(service.couldStart()).toBe(true);
+    },
+  );
 });

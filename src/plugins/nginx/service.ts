@@ -31,7 +31,11 @@ export class NginxService implements NginxProcess {
     const before = await workersOf(masters);
     const logs = await Promise.all(masters.map(followErrorLog));
     const problem = await runOn(this.options.config, this.options.reload, this.processes);
-    if (problem !== undefined) throw new Error(`nginx does not reload: ${problem}`);
+    // The file stays. A clash with other files can be a step of a change, and the old content may no longer fit them.
+    if (problem !== undefined)
+      throw new Error(
+        `nginx does not reload: ${problem}. It may not be able to start with the new file: run "nginx -t"`,
+      );
     this.note =
       before === undefined
         ? "reload not confirmed: the processes of nginx cannot be seen, or none is known to include the file"

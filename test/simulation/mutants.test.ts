@@ -365,7 +365,8 @@ describe("planted bugs", () => {
   });
 });
 
-describe("planted bugs in the swarm's fixed seeds", () => {
+// These run the swarm's scenarios, and so have its time limit.
+describe("planted bugs in the swarm's fixed seeds", { timeout: 600_000 }, () => {
   test("the swarm's fixed seeds detect a restored node that drops every event", () => {
     mutate(ReceivedEvents.prototype, "resumeAfter", (real, self, [lamportTime]) => {
       real(lamportTime);

@@ -95,8 +95,8 @@ export class BalancerFile {
     return undefined;
   }
 
-  /** Makes the program use the file, which has this content. */
-  async load(content: Content): Promise<void> {
+  /** Makes the program use the file, which has this content. Calls `applied` as soon as it does. */
+  async load(content: Content, applied?: () => void): Promise<void> {
     try {
       await this.options.program.apply(content, this.isPending, this.former);
     } catch (error) {
@@ -106,6 +106,7 @@ export class BalancerFile {
         content.withFormerPools === undefined || (restored !== undefined && restored !== (error.running ?? restored));
       throw isStale ? new NotApplied(withStaleServers(error.message)) : error;
     }
+    applied?.();
     await this.settle();
   }
 

@@ -80,6 +80,7 @@ export class Balancer {
   private isFileRetired = false;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private failedAtMs = -healthyMs;
+  private showsFailure = false;
   private retryIsSet = false;
   private sweepIsSet = false;
 
@@ -163,6 +164,7 @@ export class Balancer {
   /** Reports the problem and plans the next attempt. */
   fail(problem: string): void {
     this.context.setProblem(problem);
+    this.showsFailure = true;
     if (this.retryIsSet) return;
     this.retryIsSet = true;
     const nowMs = performance.now();
@@ -199,12 +201,7 @@ export class Balancer {
       if (await this.keepsOldFile()) return;
       const now = this.model();
       await this.replace(now);
-      const note = this.written
-        ? `with the servers from before the start: ${this.known.reasonToWait}`
-        : this.silent.note || this.known.note;
-      this.counts = `${plural(now.servers.size, "server")} in ${plural(now.pools.length, "pool")}`;
-      this.status = `${this.counts}${note && `, ${note}`}`;
-      this.context.setProblem(now.problems.join("; ") || undefined);
+      this.showSuccess(now);
     } catch (error) {
       // The note can be about a wait that has ended.
       if (!this.known.isWaiting) this.status = this.counts;
@@ -253,7 +250,10 @@ export class Balancer {
     if (problem !== undefined) throw new Error(`${program.title} refuses the new configuration: ${problem}`);
     const { former } = this.loaded;
     this.servers = (former ? this.model(former) : model).servers;
-    await this.file.load({ text: content, withFormerPools: await this.renderFormerPools(model, content) });
+    await this.file.load({ text: content, withFormerPools: await this.renderFormerPools(model, content) }, () => {
+      // The failure is over. Saving the notes can take long.
+      if (this.showsFailure) this.showSuccess(model);
+    });
     this.servers = model.servers;
     await this.loaded.confirm();
     if (former) void this.silent.settle();
@@ -357,6 +357,17 @@ export class Balancer {
       mayBeBack: async (server) =>
         (await connect(members.get(server)!.address, members.get(server)!.port)) !== "refused",
     };
+  }
+
+  private showSuccess({ servers, pools, problems }: PoolsModel): void {
+    const note = this.written
+      ? `with the servers from before the start: ${this.known.reasonToWait}`
+      : this.silent.note || this.known.note;
+    this.counts = `${plural(servers.size, "server")} in ${plural(pools.length, "pool")}`;
+    this.status = `${this.counts}${note && `, ${note}`}`;
+    this.showsFailure = false;
+    this.context.setProblem(problems.join("; ") || undefined);
+    this.showStatus();
   }
 
   private showStatus(): void {

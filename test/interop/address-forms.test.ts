@@ -27,7 +27,9 @@ test.skipIf(skip)(
     const successor = await start("ours", "b", 2, 1);
     await waitForView([seed, a, successor], alive);
     // Only its first request has the short form.
-    expect(a.log.match(/Conflicting address for \w+/g)).toEqual(["Conflicting address for b"]);
+    expect(a.log.match(/Conflicting address for \w+/g), `${a.log}\n${successor.log}`).toEqual([
+      "Conflicting address for b",
+    ]);
     expect(b.log).not.toContain("Conflicting address");
   },
 );

@@ -2,7 +2,6 @@ import type { Endpoint } from "../../base/address.ts";
 import { assert, unreachable } from "../../base/errors.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import {
-  type AddressForm,
   type Alive,
   addressFormOf,
   type Dead,
@@ -124,9 +123,11 @@ export class Membership {
   }
 
   /** This node replaces one whose address the members have in this form. */
-  takeAddressForm(form: AddressForm): void {
+  takeAddressForm(former: NodeStateRecord): void {
     const { options, table } = this.deps;
-    table.setDescriptor(table.find(options.nodeName), { ...this.self, ...addressFormOf(form) });
+    table.setDescriptor(table.find(options.nodeName), { ...this.self, ...addressFormOf(former) });
+    // This node has refuted already, in the other form. So the merge will not make it refute.
+    if (this.self.incarnation > former.incarnation && !this.left) this.outbid(0);
   }
 
   /** Changes the address of this node here. `OwnName` announces it. */

@@ -49,6 +49,8 @@ export class StateMerger {
   private timer: Timer | undefined;
   /** Before the first waiting state, this node knew no other member. */
   private isIntroduction = false;
+  /** Gossip for a former process at this address can bring members before the first push/pull. */
+  private hasExchanged = false;
 
   constructor(deps: MergerDeps) {
     this.deps = deps;
@@ -88,8 +90,9 @@ export class StateMerger {
       isLone: state.nodes.length === 1,
       isAnswer: state.isAnswer === true,
     };
-    if (own?.isAddressLong && membership.size === 1 && own.address === membership.self.address)
-      membership.takeAddressForm(own);
+    const isNew = membership.size === 1 || !this.hasExchanged;
+    this.hasExchanged = true;
+    if (own?.isAddressLong && isNew && own.address === membership.self.address) membership.takeAddressForm(own);
     this.deps.names.receiveListing(own && this.asMember(own), source);
     this.deps.delegates.userData?.notePeers?.(state.nodes);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";

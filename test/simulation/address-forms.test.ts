@@ -1,0 +1,54 @@
+/** A node replaces a HashiCorp Serf agent whose address has 16 bytes. Members ignore its news in the other form. */
+
+import { expect, test } from "vitest";
+import type { PacketMessage } from "../../src/wire/messages.ts";
+import { Cluster } from "./cluster.ts";
+import { aliveMessage, aliveRecord, Puppet } from "./puppet.ts";
+
+const [own, other] = ["10.0.0.1", "10.0.0.9"];
+const early: [string, PacketMessage[]][] = [
+  ["nothing", []],
+  ["a suspicion", [{ kind: "suspect", incarnation: 1, node: "n1", from: "peer" }]],
+  ["news of a member", [aliveMessage("peer", other)]],
+];
+
+for (const dissemination of ["eager", "timer"] as const)
+  test.each(early)(
+    `a successor's newest announcement has the long address if it hears %s before it joins (${dissemination})`,
+    (_, gossip) => {
+      const cluster = new Cluster({ memberlist: { dissemination } });
+      const { memberlist } = cluster.add();
+      const peer = new Puppet(cluster.network, other);
+      peer.answersPings = true;
+      peer.send(own, ...gossip, {
+        kind: "ping",
+        sequence: 1,
+        node: "n1",
+        sourceAddress: "",
+        sourcePort: 0,
+        sourceNode: "",
+      });
+      cluster.run(20);
+      const before = memberlist.localMember.incarnation;
+
+      const former = aliveRecord("n1", own, { isAddressLong: true, state: "suspect" });
+      peer.exchange(own, { nodes: [aliveRecord("peer", other), former] });
+      cluster.run(2_000);
+      const newer = peer.heardOf("alive").filter(({ node, incarnation }) => node === "n1" && incarnation > before);
+      expect(newer.length).toBeGreaterThan(0);
+      expect(newer.filter(({ isAddressLong }) => !isAddressLong)).toEqual([]);
+      expect(memberlist.localMember.isAddressLong).toBe(true);
+    },
+  );
+
+test("a member that has joined with the short address keeps it", () => {
+  const cluster = new Cluster();
+  const { memberlist } = cluster.add();
+  const peer = new Puppet(cluster.network, other);
+  for (const nodes of [[], [aliveRecord("n1", own, { isAddressLong: true })]]) {
+    peer.exchange(own, { nodes: [aliveRecord("peer", other), ...nodes] });
+    cluster.run(20);
+  }
+  expect(memberlist.member("peer")).toBeDefined();
+  expect(memberlist.localMember.isAddressLong).toBeUndefined();
+});

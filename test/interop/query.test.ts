@@ -17,6 +17,8 @@ function linesOf({ stdout }: CommandResult): string[] {
 for (const { title, founder, newcomer } of directions) {
   describe.skipIf(skip).concurrent(`queries: ${title}`, () => {
     const sandbox = useSandbox();
+    // With the profile `local`, the gossip of HashiCorp Serf loses about one query in 150.
+    const profile = founder === "debian" ? "lan" : "local";
     let asking: Agent;
     let others: readonly Agent[];
 
@@ -25,12 +27,14 @@ for (const { title, founder, newcomer } of directions) {
       asking = await sandbox.startAgent({
         kind: founder,
         name: "asking",
+        profile,
         args: ["-tag=role=lb", handler("echo lb"), "-event-handler=query:silent=true"],
       });
       const start = (name: string, script: string) =>
         sandbox.startAgent({
           kind: newcomer,
           name,
+          profile,
           join: [asking],
           args: [
             "-tag=role=web",

@@ -5,6 +5,7 @@ import { waitForView } from "../support/agent.ts";
 import { whyNoNetworks } from "../support/netns.ts";
 import { requirePeer } from "../support/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { waitFor } from "../support/wait-for.ts";
 
 const skip = requirePeer("serf") === undefined || (await whyNoNetworks()) !== undefined;
 const sandbox = useSandbox();
@@ -31,5 +32,31 @@ test.skipIf(skip)(
       "Conflicting address for b",
     ]);
     expect(b.log).not.toContain("Conflicting address");
+  },
+);
+
+test.skipIf(skip).each(["leave", "kill"] as const)(
+  "HashiCorp Serf agents without -bind follow the tags of a successor that starts after a %s, and of the next",
+  async (ending) => {
+    const hosts = await (await sandbox.network()).addHosts(3);
+    const start = (kind: "ours" | "debian", name: string, at: number) => {
+      const args = at === 0 ? [] : [`-join=${hosts[0]!.address}`];
+      return sandbox.startAgent({ ...unbound, kind, name, host: hosts[at]!, args, profile: "lan" });
+    };
+    const members = [await start("debian", "seed", 0), await start("debian", "a", 1)];
+    let b = await start("debian", "b", 2);
+    await waitForView([...members, b], { seed: "alive", a: "alive", b: "alive" });
+    for (const [turn, kind] of (["ours", "ours", "debian"] as const).entries()) {
+      await b[ending]();
+      b = await start(kind, "b", 2);
+      await b.command(["tags", `-set=by=${turn}`]);
+      for (const member of members) {
+        const seen = async () => (await member.members()).find(({ name }) => name === "b");
+        await waitFor(async () => expect(await seen()).toMatchObject({ status: "alive", tags: { by: `${turn}` } }), {
+          what: `the tag of successor ${turn}`,
+          witnesses: [member, b],
+        });
+      }
+    }
   },
 );

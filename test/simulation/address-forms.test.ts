@@ -52,3 +52,14 @@ test("a member that has joined with the short address keeps it", () => {
   expect(memberlist.member("peer")).toBeDefined();
   expect(memberlist.localMember.isAddressLong).toBeUndefined();
 });
+
+test("the successor of a member that has left keeps the short address, which its peer has adopted", () => {
+  const cluster = new Cluster();
+  cluster.add();
+  const peer = new Puppet(cluster.network, other);
+  const former = aliveRecord("n1", own, { isAddressLong: true, state: "left" });
+  peer.exchange(own, { nodes: [aliveRecord("peer", other), former] });
+  cluster.run(1_000);
+  const newest = peer.heardOf("alive").findLast(({ node }) => node === "n1");
+  expect([newest?.incarnation, newest?.isAddressLong]).toEqual([2, undefined]);
+});

@@ -124,6 +124,8 @@ export class Membership {
 
   /** This node replaces one whose address the members have in this form. */
   takeAddressForm(former: NodeStateRecord): void {
+    // After a leave, HashiCorp's memberlist adopts the first address that it hears, and this node has sent its own.
+    if (former.state === "left") return;
     const { options, table } = this.deps;
     table.setDescriptor(table.find(options.nodeName), { ...this.self, ...addressFormOf(former) });
     // This node has refuted already, in the other form. So the merge will not make it refute.

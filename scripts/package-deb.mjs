@@ -108,8 +108,12 @@ function describe() {
   }
 }
 
+/** Debian's policy (12.5) wants a reference in place of the Apache license's terms. The notices around them stay. */
 function copyright() {
-  const licenses = readFileSync(join(root, "dist/THIRD-PARTY-LICENSES.txt"), "utf8");
+  const licenses = readFileSync(join(root, "dist/THIRD-PARTY-LICENSES.txt"), "utf8").replace(
+    /Apache License\s+Version 2\.0, January 2004.*?END OF TERMS AND CONDITIONS/gs,
+    "The terms of this license are in /usr/share/common-licenses/Apache-2.0.",
+  );
   return `serf-ts is under this license:\n\n${readFileSync(join(root, "LICENSE"), "utf8").trim()}\n\n${licenses}`;
 }
 

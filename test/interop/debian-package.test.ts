@@ -100,6 +100,14 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     expect(run("cat /usr/share/doc/serf-ts/copyright")).toMatch(/^msgpackr .*\(MIT\)$/m);
   });
 
+  test("the Debian package refers to Debian's copy of the Apache license, and keeps the authors' notices", () => {
+    const copyright = run("cat /usr/share/doc/serf-ts/copyright");
+    expect(copyright).not.toContain("TERMS AND CONDITIONS FOR USE");
+    expect(copyright).toMatch(/^echarts .*\n\n.* \/usr\/share\/common-licenses\/Apache-2\.0/m);
+    expect(copyright).toContain("Apache ECharts Subcomponents");
+    expect(copyright).toContain("Copyright 2015 Simon Nyberg");
+  });
+
   test("reinstalling the Debian package keeps the administrator's changes", () => {
     run(`echo '{"log_level": "warn"}' >/etc/serf/10-package.json`);
     run("systemctl disable serf-ts.service");

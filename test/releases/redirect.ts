@@ -19,6 +19,19 @@ const supportFiles = ["test/support/command-here.ts", "test/support/peers.ts", "
 /** A test compares the output of `serf plugin haproxy template` with this file. */
 const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
 
+/** Races that the tests of early releases have with their own build too. No change here may drop an assertion. */
+const races: readonly (readonly [file: string, racy: string, mended: string])[] = [
+  // The clean-up fails if a handler that outlives its agent still writes into the folder.
+  ["test/support/sandbox.ts", "force: true }", "force: true, maxRetries: 10 }"],
+  // Two tests read the log as soon as the members are listed, which is before the line of the rejoin is written.
+  ["test/interop/differential/stages/files.ts", "Snapshot|Tags/, count: 2", "Snapshot|Tags/, count: 3"],
+  [
+    "test/interop/snapshot.test.ts",
+    'expect(second.log).toContain("serf: Re-joined',
+    'await expect.poll(() => second.log, { timeout: 30_000 }).toContain("serf: Re-joined',
+  ],
+];
+
 /** A copy of the main entry point. A test that loads only this has not used today's build. */
 export const unwitnessedLibrary = "dist/unwitnessed.js";
 
@@ -41,9 +54,10 @@ export function redirect(folder: string): Redirection {
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
   for (const file of [...supportFiles, haproxyTemplate, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
 
-  // The clean-up of 0.1.0 fails if a handler that outlives its agent still writes into the folder.
-  const sandbox = join(folder, "test/support/sandbox.ts");
-  writeFileSync(sandbox, readFileSync(sandbox, "utf8").replace("force: true }", "force: true, maxRetries: 10 }"));
+  for (const [file, racy, mended] of races) {
+    const path = join(folder, file);
+    if (existsSync(path)) writeFileSync(path, readFileSync(path, "utf8").replace(racy, mended));
+  }
 
   const log = join(folder, "witnessed");
   writeFileSync(log, "");

@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config";
-import { LongestFirst } from "./test/support/longest-first.ts";
-import { SummaryReporter } from "./test/support/summary-reporter.ts";
+import { LongestFirst } from "./test/support/runner/longest-first.ts";
+import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 
 /** A busy machine can make a real socket or process miss a deadline. The summary names each test that ran twice. */
 const retriesInRealTime = 1;
@@ -20,7 +20,7 @@ export default defineConfig({
         test: {
           name: "unit",
           ...sharedModules,
-          setupFiles: ["test/support/fixed-seed.ts", "test/support/no-io.ts"],
+          setupFiles: ["test/support/runner/fixed-seed.ts", "test/support/runner/no-io.ts"],
           include: ["src/**/*.test.ts", "test/tidy/**/*.test.ts"],
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
@@ -30,7 +30,7 @@ export default defineConfig({
         // Random input from fixed seeds. Each file has its own process, because fuzzing measures time and coverage.
         test: {
           name: "properties",
-          setupFiles: ["test/support/fixed-seed.ts", "test/support/no-io.ts"],
+          setupFiles: ["test/support/runner/fixed-seed.ts", "test/support/runner/no-io.ts"],
           include: ["test/properties/**/*.test.ts"],
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
@@ -40,7 +40,7 @@ export default defineConfig({
         // Single parts with real sockets on loopback, files and shells.
         test: {
           name: "contracts",
-          setupFiles: "test/support/fixed-seed.ts",
+          setupFiles: "test/support/runner/fixed-seed.ts",
           include: ["test/contracts/**/*.test.ts"],
           testTimeout: 60_000,
           retry: retriesInRealTime,
@@ -52,7 +52,7 @@ export default defineConfig({
         test: {
           name: "simulation",
           ...sharedModules,
-          setupFiles: "test/support/fixed-seed.ts",
+          setupFiles: "test/support/runner/fixed-seed.ts",
           include: ["test/simulation/*.test.ts"],
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
@@ -76,7 +76,7 @@ export default defineConfig({
           include: ["test/interop/**/*.test.ts"],
           testTimeout: 120_000,
           hookTimeout: 120_000,
-          globalSetup: "test/support/global-setup.ts",
+          globalSetup: "test/support/runner/global-setup.ts",
           retry: retriesInRealTime,
           // They wait four fifths of the time: two cores serve five.
           maxWorkers: 5,

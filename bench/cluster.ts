@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { parseArgs } from "node:util";
-import { requirePeer } from "../test/support/peers.ts";
+import { requirePeer } from "../test/support/peers/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 import { sleep } from "../test/support/wait-for.ts";
 import { measureCost } from "./cluster/cost.ts";
@@ -15,8 +15,8 @@ import { LiveCluster, type Mix, mixes } from "./cluster/live-cluster.ts";
 import { isOwnNetwork, runInOwnNetwork, trafficAtRest, withLoss } from "./cluster/network.ts";
 import { type ClusterFigures, clusterRows, describeRun } from "./cluster/report.ts";
 import { measureBurst, measureEvents } from "./cluster/spread.ts";
-import { callRate } from "./members-rpc.ts";
-import { formatTable } from "./table.ts";
+import { callRate } from "./main/members-rpc.ts";
+import { formatTable } from "./support/table.ts";
 
 const help = `npm run bench -- cluster [SIZE ...] [flags]      sizes of the clusters; 5 20 when left out
 

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { type ContainerEngine, openEngine } from "../examples/shared/containers.ts";
-import { median } from "../test/support/median.ts";
+import { median } from "../test/support/measuring/median.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { describeRun } from "./cluster/report.ts";
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { cpus } from "node:os";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { atMost, formatTable, type Row } from "./table.ts";
+import { atMost, formatTable, type Row } from "./support/table.ts";
 
 interface Told {
   readonly event: string;

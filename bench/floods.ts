@@ -5,7 +5,7 @@ import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { type FloodResult, floods, formatFloods, runFlood } from "../test/faults/floods/floods.ts";
 import { buildFlood } from "../test/faults/floods/loader.ts";
-import { requirePeer } from "../test/support/peers.ts";
+import { requirePeer } from "../test/support/peers/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
 
 const { values } = parseArgs({

@@ -6,16 +6,16 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { type Agent, waitForView } from "../test/support/agent.ts";
-import { median } from "../test/support/median.ts";
-import { type HostNetwork, whyNoNetworks } from "../test/support/netns.ts";
-import { requirePeer } from "../test/support/peers.ts";
+import { type Agent, waitForView } from "../test/support/agents/agent.ts";
+import type { Kind } from "../test/support/agents/serf-command.ts";
+import { median } from "../test/support/measuring/median.ts";
+import { type HostNetwork, whyNoNetworks } from "../test/support/network/netns.ts";
+import { requirePeer } from "../test/support/peers/peers.ts";
 import { Sandbox } from "../test/support/sandbox.ts";
-import type { Kind } from "../test/support/serf-command.ts";
 import { sleep, waitFor } from "../test/support/wait-for.ts";
 import { describeRun } from "./cluster/report.ts";
 import { replaceSection } from "./experiments/section.ts";
-import { formatTable, type Row } from "./table.ts";
+import { formatTable, type Row } from "./support/table.ts";
 
 const names = ["one", "two", "three", "four", "five"];
 const events = 11;

@@ -2,13 +2,13 @@
 
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { requirePeer } from "../test/support/peers.ts";
+import { requirePeer } from "../test/support/peers/peers.ts";
 import { inSandbox, Sandbox } from "../test/support/sandbox.ts";
-import { benchMembersRpc } from "./members-rpc.ts";
-import { benchPackets } from "./packets.ts";
-import { benchStartup } from "./startup.ts";
-import { formatTable, type Row } from "./table.ts";
-import { benchWire } from "./wire.ts";
+import { benchMembersRpc } from "./main/members-rpc.ts";
+import { benchPackets } from "./main/packets.ts";
+import { benchStartup } from "./main/startup.ts";
+import { benchWire } from "./main/wire.ts";
+import { formatTable, type Row } from "./support/table.ts";
 
 const parts: Readonly<Record<string, () => Promise<Row[]>>> = {
   wire: () => Promise.resolve(benchWire()),

@@ -3,15 +3,15 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../src/simulator/statistics.ts";
-import { whyNoNetworks } from "../test/support/netns.ts";
-import { requirePeer } from "../test/support/peers.ts";
+import { whyNoNetworks } from "../test/support/network/netns.ts";
+import { requirePeer } from "../test/support/peers/peers.ts";
 import { inSandbox } from "../test/support/sandbox.ts";
 import { describeRun } from "./cluster/report.ts";
 import { measureBurst, measureEvents } from "./cluster/spread.ts";
 import { replaceSection } from "./experiments/section.ts";
 import { HostedCluster } from "./network/real.ts";
 import { SimulatedCluster } from "./network/simulated.ts";
-import { atLeast, atMost, formatTable, type Row } from "./table.ts";
+import { atLeast, atMost, formatTable, type Row } from "./support/table.ts";
 
 const help = `npm run bench -- network [--only PART]... [--write]
 

@@ -10,7 +10,7 @@ import type { MemberTable } from "../src/memberlist/members/member-table.ts";
 import type { SerfMembership } from "../src/serf/members/serf-membership.ts";
 import { Serf } from "../src/serf/serf.ts";
 import { SimulatedNetwork } from "../src/simulator/index.ts";
-import { markdownTable } from "./table.ts";
+import { markdownTable } from "./support/table.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -110,7 +110,7 @@ function signalAll(pids, signal) {
   }
 }
 
-/** Network namespaces of tests have the id of their process in their name: see test/support/netns.ts. */
+/** Network namespaces of tests have the id of their process in their name: see test/support/network/netns.ts. */
 function removeNamespaces() {
   for (const name of list("/run/netns")) {
     const [, pid] = /^serf-ts-(\d+)-/.exec(name) ?? [];

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs the programs that tests run against, as root on Debian or a derivative. It removes no package, and neither
-# starts nor enables their servers. Arguments go to `apt-get install`. test/support/peers.ts has the same list.
+# starts nor enables their servers. Arguments go to `apt-get install`. test/support/peers/peers.ts has the same list.
 set -e
 PATH=$PATH:/usr/sbin:/sbin
 

@@ -3,8 +3,8 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { distributionOf } from "../../src/simulator/statistics.ts";
-import { median } from "../../test/support/median.ts";
-import { withUnit } from "../table.ts";
+import { median } from "../../test/support/measuring/median.ts";
+import { withUnit } from "../support/table.ts";
 
 /** The built package, as users run it. */
 export const library: typeof import("../../src/index.ts") = await import(

@@ -1,7 +1,7 @@
 /** What an agent costs that does nothing but be a member. */
 
 import { sleep } from "../../test/support/wait-for.ts";
-import { cpuMs, proportionalMB, residentMB } from "../process-figures.ts";
+import { cpuMs, proportionalMB, residentMB } from "../support/process-figures.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { readTraffic } from "./network.ts";
 

@@ -1,7 +1,7 @@
 /** How long a killed process goes unnoticed. */
 
 import { waitFor } from "../../test/support/wait-for.ts";
-import { RpcSocket } from "../rpc-socket.ts";
+import { RpcSocket } from "../support/rpc-socket.ts";
 import { type LiveCluster, memberMark, nameDigits } from "./live-cluster.ts";
 
 const noticeDeadlineMs = 60_000;

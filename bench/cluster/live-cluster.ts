@@ -1,10 +1,10 @@
 /** A cluster of real agents, each a process of its own, with numbers for names. */
 
-import type { Agent } from "../../test/support/agent.ts";
+import type { Agent } from "../../test/support/agents/agent.ts";
+import type { Kind } from "../../test/support/agents/serf-command.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
-import type { Kind } from "../../test/support/serf-command.ts";
 import { waitFor } from "../../test/support/wait-for.ts";
-import { RpcSocket } from "../rpc-socket.ts";
+import { RpcSocket } from "../support/rpc-socket.ts";
 
 /** Who the agents are: all ours, all Debian's, by turns, or Debian's but for the first. */
 export type Mix = Kind | "mixed" | "guest";

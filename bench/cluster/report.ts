@@ -2,7 +2,7 @@
 
 import { cpus } from "node:os";
 import { distributionOf } from "../../src/simulator/statistics.ts";
-import { atLeast, atMost, type Row } from "../table.ts";
+import { atLeast, atMost, type Row } from "../support/table.ts";
 import type { CostFigures } from "./cost.ts";
 import { type Mix, mixes } from "./live-cluster.ts";
 import type { BurstFigures, EventFigures } from "./spread.ts";

@@ -1,7 +1,7 @@
 /** How events reach a cluster: one at a time, and thousands at once. Seen at the RPC stream of every agent, by one process. */
 
 import { sleep } from "../../test/support/wait-for.ts";
-import type { RpcSocket } from "../rpc-socket.ts";
+import type { RpcSocket } from "../support/rpc-socket.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { readTraffic } from "./network.ts";
 

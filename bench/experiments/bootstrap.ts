@@ -6,7 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
 import { Cluster } from "../../test/simulation/cluster.ts";
-import { markdownTable } from "../table.ts";
+import { markdownTable } from "../support/table.ts";
 
 type Dissemination = MemberlistOptions["dissemination"];
 

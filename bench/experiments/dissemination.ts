@@ -4,8 +4,8 @@
 // 99th percentile. It takes about ten minutes on two cores. 10,000 nodes need 8 GB and half an hour more.
 
 import { parseArgs } from "node:util";
-import { runTasks } from "../../test/support/worker-pool.ts";
-import { markdownTable } from "../table.ts";
+import { runTasks } from "../../test/support/measuring/worker-pool.ts";
+import { markdownTable } from "../support/table.ts";
 import type { ClusterResult, ClusterTask, Policy, RunResult } from "./dissemination-run.ts";
 
 const { values } = parseArgs({

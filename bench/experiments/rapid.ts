@@ -6,8 +6,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { distributionOf } from "../../src/simulator/statistics.ts";
-import { runTasks } from "../../test/support/worker-pool.ts";
-import { markdownTable } from "../table.ts";
+import { runTasks } from "../../test/support/measuring/worker-pool.ts";
+import { markdownTable } from "../support/table.ts";
 import { type Fault, faults, type RapidResult, type RapidTask, type Variant, variants } from "./rapid-run.ts";
 
 const { values } = parseArgs({

@@ -1,7 +1,7 @@
 // `npm run experiment -- timing`: the gain and the price of the timing settings in docs/guides/SIMULATE.md, for five members.
 
 import type { MemberlistOptions } from "../../src/memberlist/options.ts";
-import { SerfCluster, statusOf, told } from "../../test/support/serf-cluster.ts";
+import { SerfCluster, statusOf, told } from "../../test/support/fakes/serf-cluster.ts";
 
 const settings: Record<string, Partial<MemberlistOptions>> = {
   default: {},

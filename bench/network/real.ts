@@ -1,16 +1,16 @@
 /** Agents on hosts of their own: a network namespace for each. Both kinds are reached in the same way, by a relay in the namespace. */
 
 import { join } from "node:path";
-import { type Agent, waitForView } from "../../test/support/agent.ts";
-import type { HostNetwork, NetworkHost } from "../../test/support/netns.ts";
-import { RunningProcess } from "../../test/support/processes.ts";
+import { type Agent, waitForView } from "../../test/support/agents/agent.ts";
+import type { Kind } from "../../test/support/agents/serf-command.ts";
+import type { HostNetwork, NetworkHost } from "../../test/support/network/netns.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
-import type { Kind } from "../../test/support/serf-command.ts";
+import { RunningProcess } from "../../test/support/system/processes.ts";
 import { sleep, waitFor } from "../../test/support/wait-for.ts";
 import { datagramsSent } from "../cluster/network.ts";
 import type { ConnectedCluster } from "../cluster/spread.ts";
-import { cpuMs, residentMB } from "../process-figures.ts";
-import { RpcSocket } from "../rpc-socket.ts";
+import { cpuMs, residentMB } from "../support/process-figures.ts";
+import { RpcSocket } from "../support/rpc-socket.ts";
 
 /** Connects a socket file, which all namespaces see, to the RPC port. */
 const relay = `

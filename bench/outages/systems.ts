@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { Server } from "../../test/faults/pools/server.ts";
 import { newKey, Site, startHaproxy } from "../../test/faults/pools/site.ts";
 import { root } from "../../test/releases/builds.ts";
-import { requirePeer } from "../../test/support/peers.ts";
+import { requirePeer } from "../../test/support/peers/peers.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
 
 export interface Agent {

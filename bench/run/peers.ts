@@ -2,8 +2,8 @@
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { RunningProcess } from "../../test/support/processes.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
+import { RunningProcess } from "../../test/support/system/processes.ts";
 import { waitFor } from "../../test/support/wait-for.ts";
 
 export interface Contender {

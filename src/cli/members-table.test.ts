@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { serfVersions } from "../../test/support/members.ts";
+import { serfVersions } from "../../test/support/fakes/members.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { membersTable } from "./members-table.ts";
 

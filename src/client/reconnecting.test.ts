@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { userEvent } from "../../test/support/agent-stand-in.ts";
-import { ManualTimers, RestartableAgent } from "../../test/support/restartable-agent.ts";
+import { ManualTimers, RestartableAgent } from "../../test/support/agents/restartable-agent.ts";
+import { userEvent } from "../../test/support/fakes/agent-stand-in.ts";
 import type { QueryEvent } from "../serf/events/events.ts";
 import type { SerfClient } from "./client.ts";
 import { connectBy } from "./connect.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { machineOf } from "../../test/support/machines.ts";
+import { machineOf } from "../../test/support/fakes/machines.ts";
 import type { Endpoint } from "../base/address.ts";
 import { SimulatedNetwork } from "../simulator/index.ts";
 import { AddressWatch } from "./address-watch.ts";

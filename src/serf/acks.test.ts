@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { memberlistMember } from "../../test/support/members.ts";
+import { memberlistMember } from "../../test/support/fakes/members.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { SimulatedNetwork } from "../simulator/index.ts";
 import { Acks } from "./acks.ts";

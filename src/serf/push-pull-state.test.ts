@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { memberlistMember } from "../../test/support/members.ts";
+import { memberlistMember } from "../../test/support/fakes/members.ts";
 import { utf8Encode } from "../base/bytes.ts";
 import { isRejected } from "../base/rejected.ts";
 import { finish, WorkSlice } from "../base/work-slice.ts";

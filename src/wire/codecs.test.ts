@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { serfVersions } from "../../test/support/members.ts";
+import { serfVersions } from "../../test/support/fakes/members.ts";
 import { concatBytes, hexEncode, utf8Encode } from "../base/bytes.ts";
 import { isRejected } from "../base/rejected.ts";
 import { decodeMessage, encodeMessage } from "./codecs.ts";

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { connectSerf } from "../../src/client/connect.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { ask } from "../support/dashboard.ts";
+import { ask } from "../support/fakes/dashboard.ts";
 
 const soon = { timeout: 20_000 };
 

@@ -10,7 +10,7 @@ import { StatsdSink } from "../../src/agent/telemetry/statsd-sink.ts";
 import { StatsiteSink } from "../../src/agent/telemetry/statsite-sink.ts";
 import { startTelemetry } from "../../src/agent/telemetry/telemetry.ts";
 import { createLogger, silentLogger } from "../../src/host/loggers.ts";
-import { loopback } from "../support/loopback.ts";
+import { loopback } from "../support/network/loopback.ts";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { Agent } from "../../src/agent/agent.ts";
 import { type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { createSerf } from "../../src/index.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const sandbox = useSandbox();

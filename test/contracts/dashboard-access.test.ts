@@ -4,8 +4,8 @@ import { createHmac } from "node:crypto";
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import { startDashboard } from "../../src/dashboard/index.ts";
-import { userEvent } from "../support/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
+import { userEvent } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";
 
 describe("dashboard without a token", () => {
   test("a dashboard without a token answers only for loopback host names", async () => {

@@ -6,9 +6,9 @@ import { expect, test } from "vitest";
 import { SerfError } from "../../src/base/errors.ts";
 import type { Cluster } from "../../src/dashboard/cluster.ts";
 import type { AgentMetric } from "../../src/rpc/views.ts";
-import { AgentStandIn, member, userEvent } from "../support/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
-import { requirePeer } from "../support/peers.ts";
+import { AgentStandIn, member, userEvent } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 
 const promtool = requirePeer("promtool");
 

@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { expect, test } from "vitest";
 import { isRepeatable } from "../../src/dashboard/request-check.ts";
 import { routes } from "../../src/dashboard/routes/index.ts";
-import { askJson, serveDashboard } from "../support/dashboard.ts";
+import { askJson, serveDashboard } from "../support/fakes/dashboard.ts";
 
 test.each(routes.map((route) => [`${route.method} ${route.path}`, route] as const))(
   "the API examples of %s match its schemas",

@@ -7,8 +7,8 @@ import { createAgent } from "../../src/agent/index.ts";
 import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
-import { AgentStandIn, member } from "../support/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
+import { AgentStandIn, member } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const sandbox = useSandbox();

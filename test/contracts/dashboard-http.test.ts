@@ -10,8 +10,8 @@ import { connectSerf } from "../../src/client/index.ts";
 import { ConnectionPool } from "../../src/dashboard/connection-pool.ts";
 import { limitStall } from "../../src/dashboard/http/throttle.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
-import { AgentStandIn, member, userEvent } from "../support/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
+import { AgentStandIn, member, userEvent } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const post = (body = "", headers = {}) => ({ method: "POST", body, headers });

@@ -1,8 +1,8 @@
 /** Members and events of the HTTP API, over a stand-in for the agent. */
 
 import { describe, expect, test } from "vitest";
-import { AgentStandIn, member, userEvent } from "../support/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
+import { AgentStandIn, member, userEvent } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const names = (body: { members: { name: string }[] }) => body.members.map(({ name }) => name);

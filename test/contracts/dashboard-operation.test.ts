@@ -1,8 +1,8 @@
 /** What operators do by the HTTP API, over a stand-in for the agent. */
 
 import { expect, test } from "vitest";
-import { AgentStandIn } from "../support/agent-stand-in.ts";
-import { ask, askJson, EventStream, serveDashboard } from "../support/dashboard.ts";
+import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson, EventStream, serveDashboard } from "../support/fakes/dashboard.ts";
 
 const send = (method: string, body: unknown = {}) => ({ method, body: JSON.stringify(body) });
 const key = "mhIIpCTdsqZ+N6eOTLKDYyq0Gqv4SqlH2YIhBj+ZxMM=";

@@ -5,8 +5,8 @@ import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
 import { plugin } from "../../src/plugins/dashboard/index.ts";
 import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
-import { AgentStandIn } from "../support/agent-stand-in.ts";
-import { ask, askJson } from "../support/dashboard.ts";
+import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
+import { ask, askJson } from "../support/fakes/dashboard.ts";
 
 /** Starts the plugin, and an agent with that key. */
 async function start(fileOptions: Record<string, unknown>, authKey = ""): Promise<PluginBench> {

@@ -1,7 +1,7 @@
 /** User events and queries sent by the HTTP API, over a stand-in for the agent. */
 
 import { expect, test } from "vitest";
-import { ask, askJson, serveDashboard } from "../support/dashboard.ts";
+import { ask, askJson, serveDashboard } from "../support/fakes/dashboard.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const post = (body: string | Uint8Array = "", headers = {}) => ({ method: "POST", body, headers });

@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { decode, encode, type RecordType, type StringAnswer } from "dns-packet";
 import { plugin } from "../../src/plugins/dns/index.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
-import { loopback } from "../support/loopback.ts";
+import { loopback } from "../support/network/loopback.ts";
 import { Sandbox } from "../support/sandbox.ts";
 
 export const sandbox = new Sandbox();

@@ -8,7 +8,7 @@ import { afterAll, describe, expect, test } from "vitest";
 import { plugin } from "../../src/plugins/dns/index.ts";
 import { type Rcode, rcodes } from "../../src/plugins/dns/request.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
-import { loopback } from "../support/loopback.ts";
+import { loopback } from "../support/network/loopback.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { askUdp, closeAll, closes, framed, open, questionOf, read, sandbox, startDns, udpSocket } from "./dns-bench.ts";
 

@@ -7,7 +7,7 @@ import { networkInterfaces } from "node:os";
 import { afterAll, describe, expect, test } from "vitest";
 import { plugin } from "../../src/plugins/dns/index.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
-import { loopback } from "../support/loopback.ts";
+import { loopback } from "../support/network/loopback.ts";
 import { waitFor } from "../support/wait-for.ts";
 import {
   askUdp,

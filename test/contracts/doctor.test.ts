@@ -10,8 +10,8 @@ import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
 import { formatEndpoint } from "../../src/base/address.ts";
 import { runCommandLine } from "../../src/cli/command-line.ts";
 import { createSerf } from "../../src/index.ts";
-import { commandHere } from "../support/command-here.ts";
-import { expectFinding, runDoctor } from "../support/doctor.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { expectFinding, runDoctor } from "../support/agents/doctor.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { loadConfig } from "../../src/agent/config/config.ts";
 import { startScript } from "../../src/agent/scripts/script-process.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
-import { serfMember } from "../support/members.ts";
+import { serfMember } from "../support/fakes/members.ts";
 
 const page = readFileSync(new URL("../../docs/guides/HANDLERS.md", import.meta.url), "utf8");
 const self = serfMember("web-1", { tags: { role: "web" } });

@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { requestHttp } from "../../src/host/http-request.ts";
-import { listenAtRefusedPort } from "../support/refused-port.ts";
+import { listenAtRefusedPort } from "../support/network/refused-port.ts";
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {

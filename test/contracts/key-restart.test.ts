@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 
 const oldKey = Buffer.alloc(32, 1).toString("base64");
 const newKey = Buffer.alloc(32, 2).toString("base64");

@@ -5,7 +5,7 @@ import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import type { Terminal } from "../../src/cli/command.ts";
 import { runCommandLine } from "../../src/cli/command-line.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
-import { AgentStandIn } from "../support/agent-stand-in.ts";
+import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
 
 const asked = ["==> Asking all members for installed keys...", "==> Keys gathered, listing cluster keys...", ""];
 

@@ -7,7 +7,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { Endpoint } from "../../src/base/address.ts";
 import type { Stream, TransportReceiver } from "../../src/base/host.ts";
 import { createNodeHost, type NodeHost, type NodeHostOptions } from "../../src/host/node-host.ts";
-import { leasePort } from "../support/ports.ts";
+import { leasePort } from "../support/network/ports.ts";
 import { until as untilWithin } from "./worlds.ts";
 
 const loopback = "127.0.0.1";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { plugin } from "../../src/plugins/process/index.ts";
 import { createPluginBench, type PluginBench } from "../../src/plugins/runtime/bench.ts";
-import { listenAtRefusedPort } from "../support/refused-port.ts";
+import { listenAtRefusedPort } from "../support/network/refused-port.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const cleanups: (() => unknown)[] = [];

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { RunNotice, RunProgress } from "../../src/client/index.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { sleep } from "../support/wait-for.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 

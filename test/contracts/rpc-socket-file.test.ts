@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createRpcServer, type RpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import { silentMetrics } from "../../src/host/loggers.ts";
-import { AgentStandIn } from "../support/agent-stand-in.ts";
+import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
 
 let folder = "";
 const servers: RpcServer[] = [];

@@ -6,7 +6,7 @@ import { createRpcServer, type RpcLimits, type RpcServer } from "../../src/agent
 import { connectSerf, type SerfClient } from "../../src/client/index.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
-import { AgentStandIn, member, userEvent } from "../support/agent-stand-in.ts";
+import { AgentStandIn, member, userEvent } from "../support/fakes/agent-stand-in.ts";
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { connectSerf, type RunReport } from "../../src/client/index.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 /** Ends when the test creates the file "go", or is over. */

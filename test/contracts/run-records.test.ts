@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { ask } from "../support/dashboard.ts";
+import { ask } from "../support/fakes/dashboard.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
 const soon = { timeout: 20_000 };

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { findMissing } from "../../src/cli/wait-conditions.ts";
 import type { RunProgress } from "../../src/client/index.ts";
-import { leasePort } from "../support/ports.ts";
+import { leasePort } from "../support/network/ports.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 

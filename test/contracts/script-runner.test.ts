@@ -10,7 +10,7 @@ import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
 import type { LogLevel } from "../../src/base/host.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 import { RecordingMetrics } from "../../src/simulator/recorder.ts";
-import { serfMember } from "../support/members.ts";
+import { serfMember } from "../support/fakes/members.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const self = serfMember("self", { tags: { role: "web", "a-b.c": "x y" } });

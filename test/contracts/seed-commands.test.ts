@@ -9,7 +9,7 @@ import { type Agent, type AgentOptions, createAgent } from "../../src/agent/inde
 import { createNodeHost } from "../../src/host/node-host.ts";
 import { createSerf } from "../../src/index.ts";
 import { lookUpJoinAddress } from "../../src/memberlist/sync/join-lookup.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 

@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { loadConfig } from "../../src/agent/config/config.ts";
 import { type Agent, type AgentConfig, createAgent } from "../../src/agent/index.ts";
 import { connectSerf } from "../../src/client/index.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 async function start(options: Parameters<typeof createAgent>[0]) {

@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { openSyslog, type Syslog, type SyslogOptions } from "../../src/agent/log/syslog.ts";
-import { requirePeer } from "../support/peers.ts";
-import { RunningProcess } from "../support/processes.ts";
+import { requirePeer } from "../support/peers/peers.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 
 const socat = requirePeer("socat");
 const soon = { timeout: 10_000, interval: 10 };

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/create-agent.ts";
 import type { AgentOptions } from "../../src/agent/options/agent-options.ts";
 import { formatEndpoint } from "../../src/base/address.ts";
-import { commandHere } from "../support/command-here.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const sandbox = useSandbox();

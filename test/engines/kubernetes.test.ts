@@ -2,7 +2,7 @@
 
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { RunningProcess } from "../support/processes.ts";
+import type { RunningProcess } from "../support/system/processes.ts";
 import { launch, oldKey, sh, until } from "./programs.ts";
 
 const folder = `${tmpdir()}/kubernetes`;

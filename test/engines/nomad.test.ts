@@ -2,7 +2,7 @@
 
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { RunningProcess } from "../support/processes.ts";
+import type { RunningProcess } from "../support/system/processes.ts";
 import { image, jsonFile, launch, newKey, oldKey, rotation, sh, startDocker, until } from "./programs.ts";
 
 const job = "deploy/nomad/serf.nomad.hcl";

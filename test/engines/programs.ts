@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { RunningProcess } from "../support/processes.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { type Witness, waitFor } from "../support/wait-for.ts";
 
 /** The name that the files of deploy/ use. */

@@ -2,7 +2,7 @@
 
 import { tmpdir } from "node:os";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { SpareSystem } from "../support/spare-system.ts";
+import { SpareSystem } from "../support/system/spare-system.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { newKey, oldKey, rotation, sh } from "./programs.ts";
 

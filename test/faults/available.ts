@@ -1,7 +1,7 @@
-import { whyNoMounts } from "../support/mounts.ts";
-import { whyNoNetworks } from "../support/netns.ts";
-import { whyNoRelay } from "../support/packet-relay.ts";
-import { requirePeer } from "../support/peers.ts";
+import { whyNoNetworks } from "../support/network/netns.ts";
+import { whyNoRelay } from "../support/network/packet-relay.ts";
+import { requirePeer } from "../support/peers/peers.ts";
+import { whyNoMounts } from "../support/system/mounts.ts";
 
 /** Undefined if the faults can be had here, otherwise why not. */
 export async function whyNoFaults(): Promise<string | undefined> {

@@ -2,7 +2,7 @@
 
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { PacketRule, RelayCounts } from "../support/packet-relay.ts";
+import type { PacketRule, RelayCounts } from "../support/network/packet-relay.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 import type { FaultCluster, Preparations } from "./cluster.ts";
 import type { Machine } from "./machine.ts";

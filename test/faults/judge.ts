@@ -1,6 +1,6 @@
 /** The verdict on a trial, after all agents have agreed. */
 
-import type { Kind } from "../support/serf-command.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 

@@ -1,7 +1,7 @@
 /** What became of every event and of every member, read from the agents' logs as they print them. */
 
 import { type Distribution, distributionOf } from "../../src/simulator/statistics.ts";
-import type { Kind } from "../support/serf-command.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
 
 /** Someone's word that a member failed, until the same one takes it back. */
 export interface Failure {

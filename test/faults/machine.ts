@@ -3,11 +3,11 @@
 import { join } from "node:path";
 import type { SerfClient } from "../../src/client/client.ts";
 import { connectSerf } from "../../src/client/connect.ts";
-import { withMounts } from "../support/mounts.ts";
-import type { NetworkHost } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
-import { type Exit, RunningProcess } from "../support/processes.ts";
-import { type Kind, startCommand } from "../support/serf-command.ts";
+import { type Kind, startCommand } from "../support/agents/serf-command.ts";
+import type { NetworkHost } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
+import { withMounts } from "../support/system/mounts.ts";
+import { type Exit, RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { Ledger } from "./ledger.ts";
 

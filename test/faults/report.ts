@@ -1,6 +1,6 @@
 /** Results of trials as a table for the page, and as a line or two while they come in. */
 
-import { markdownTable } from "../../bench/table.ts";
+import { markdownTable } from "../../bench/support/table.ts";
 import type { Distribution } from "../../src/simulator/statistics.ts";
 import type { EventCount } from "./ledger.ts";
 import type { MeasuredResult } from "./results-file.ts";

@@ -2,8 +2,8 @@
 
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
 import type { Distribution } from "../../src/simulator/statistics.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
 import type { Sandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { sleep } from "../support/wait-for.ts";
 import { FaultCluster } from "./cluster.ts";
 import { EventFlow } from "./event-flow.ts";

@@ -5,7 +5,7 @@ import type { Serf } from "../../src/serf/serf.ts";
 import { addChecksum } from "../../src/wire/checksum.ts";
 import { compress } from "../../src/wire/compression.ts";
 import { Puppet } from "../simulation/puppet.ts";
-import { SerfCluster, type SimulatedNode, statusOf } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode, statusOf } from "../support/fakes/serf-cluster.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 /** A node remembers what it was told; after so many inputs another one takes its place. */

@@ -10,8 +10,8 @@ import type { Channel, ChannelHandler } from "../../src/memberlist/channels/chan
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
-import { serfMember } from "../support/members.ts";
-import { runServer } from "../support/run-server.ts";
+import { serfMember } from "../support/fakes/members.ts";
+import { runServer } from "../support/fakes/run-server.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const ignore = () => {};

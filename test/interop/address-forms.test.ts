@@ -1,9 +1,9 @@
 /** HashiCorp Serf announces an address that it has chosen itself in 16 bytes, and takes the same one in 4 for another. */
 
 import { expect, test } from "vitest";
-import { waitForView } from "../support/agent.ts";
-import { whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { waitForView } from "../support/agents/agent.ts";
+import { whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -4,11 +4,11 @@ import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { isStandalone, type Kind, serfCommand, startCommand } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import { isStandalone, type Kind, serfCommand, startCommand } from "../support/serf-command.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 import { askAgent, fastest } from "./ask-agent.ts";
 

@@ -5,13 +5,13 @@ import { writeFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { commandHere } from "../support/command-here.ts";
-import { Handler } from "../support/handler.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
-import type { RunningProcess } from "../support/processes.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { Handler } from "../support/agents/handler.ts";
+import { type Kind, serfCommand } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { type Kind, serfCommand } from "../support/serf-command.ts";
+import type { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 async function running(agent: RunningProcess): Promise<RunningProcess> {

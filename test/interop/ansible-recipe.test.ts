@@ -3,8 +3,8 @@
 import { rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { describe, expect, it } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { askAgent, fastest } from "./ask-agent.ts";
 import { hasIpv6, Machine, recipeOf, startInstance } from "./integrations-page.ts";

@@ -1,10 +1,10 @@
 /** Commands against an agent, run in the process of the test. */
 
 import type { PluginInstanceView } from "../../src/client/index.ts";
-import type { Agent } from "../support/agent.ts";
-import { commandHere } from "../support/command-here.ts";
-import { requirePeer } from "../support/peers.ts";
-import type { CommandResult, Kind } from "../support/serf-command.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import type { CommandResult, Kind } from "../support/agents/serf-command.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 
 /** The kind of agent that starts in the least time, for those that others only join or ask. */
 export const fastest: Kind = requirePeer("serf") === undefined ? "ours" : "debian";

@@ -7,7 +7,7 @@ import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { createPluginBench, type Plugin } from "../../src/plugins/index.ts";
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import { requirePeer } from "../support/peers.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

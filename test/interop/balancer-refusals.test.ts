@@ -4,11 +4,11 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFil
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
-import { describeBalancer } from "../support/newest-balancers.ts";
-import { RunningProcess } from "../support/processes.ts";
+import { ask, WebServer } from "../support/network/web.ts";
+import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ask, WebServer } from "../support/web.ts";
 import { askAgent, pluginsOf } from "./ask-agent.ts";
 
 const sandbox = useSandbox();

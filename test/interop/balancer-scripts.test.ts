@@ -7,8 +7,8 @@ import { chmod, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
-import type { Agent, AgentPlace } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent, AgentPlace } from "../support/agents/agent.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 

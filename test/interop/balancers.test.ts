@@ -13,10 +13,10 @@ import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import { quoteForHaproxy, quoteForNginx } from "../../src/plugins/shared/quote.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
-import { describeBalancer } from "../support/newest-balancers.ts";
+import { ask, WebServer } from "../support/network/web.ts";
+import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
-import { ask, WebServer } from "../support/web.ts";
 
 const seed = 23;
 const sandbox = useSandbox();

@@ -4,8 +4,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/connect.ts";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

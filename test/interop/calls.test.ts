@@ -9,9 +9,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import { createSerf } from "../../src/index.ts";
-import { commandHere } from "../support/command-here.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

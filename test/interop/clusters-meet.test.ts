@@ -3,12 +3,12 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 
 const key = "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=";

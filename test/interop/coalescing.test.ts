@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/connect.ts";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { Handler } from "../support/handler.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import { Handler } from "../support/agents/handler.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 

@@ -4,11 +4,11 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { beforeAll, expect, test } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { commandHere } from "../support/command-here.ts";
-import { loopback } from "../support/loopback.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { serfCommand } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { serfCommand } from "../support/serf-command.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 import { askAgent } from "./ask-agent.ts";
 

@@ -5,11 +5,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { serveDashboard } from "../support/dashboard.ts";
-import { requirePeer } from "../support/peers.ts";
-import { RunningProcess } from "../support/processes.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { serveDashboard } from "../support/fakes/dashboard.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const sandbox = useSandbox();

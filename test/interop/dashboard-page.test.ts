@@ -5,9 +5,9 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { pageFiles } from "../../src/dashboard/page/index.ts";
 import type { Member } from "../../src/dashboard/page/member.ts";
-import { serveDashboard } from "../support/dashboard.ts";
-import { DashboardStandIn, madeUpMember } from "../support/dashboard-stand-in.ts";
-import { requirePeer } from "../support/peers.ts";
+import { serveDashboard } from "../support/fakes/dashboard.ts";
+import { DashboardStandIn, madeUpMember } from "../support/fakes/dashboard-stand-in.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const executablePath = requirePeer("chromium");

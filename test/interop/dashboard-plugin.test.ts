@@ -2,10 +2,10 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { ask, askJson, EventStream } from "../support/dashboard.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { serfCommand } from "../support/agents/serf-command.ts";
+import { ask, askJson, EventStream } from "../support/fakes/dashboard.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { serfCommand } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const sandbox = useSandbox();

@@ -5,10 +5,10 @@ import { createServer } from "node:http";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { askJson } from "../support/dashboard.ts";
-import { requirePeer } from "../support/peers.ts";
-import { RunningProcess } from "../support/processes.ts";
+import { askJson } from "../support/fakes/dashboard.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 
 const sandbox = useSandbox();
 const promtool = requirePeer("promtool");

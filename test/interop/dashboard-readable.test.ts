@@ -8,8 +8,8 @@ import { chromium, type Page } from "playwright-core";
 import { beforeAll, describe, expect, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { ask, askJson } from "../support/dashboard.ts";
-import { requirePeer } from "../support/peers.ts";
+import { ask, askJson } from "../support/fakes/dashboard.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -5,10 +5,10 @@ import { readFileSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { ask, askJson, EventStream } from "../support/dashboard.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Kind, serfCommand } from "../support/agents/serf-command.ts";
+import { ask, askJson, EventStream } from "../support/fakes/dashboard.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { type Kind, serfCommand } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const sandbox = useSandbox();

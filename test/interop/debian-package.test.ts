@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { useSandbox } from "../support/sandbox.ts";
-import { SpareSystem, whyNoSpareSystem } from "../support/spare-system.ts";
+import { SpareSystem, whyNoSpareSystem } from "../support/system/spare-system.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -19,7 +19,7 @@ import { type Option, variableOf } from "../../src/base/options.ts";
 import { commandLoaders } from "../../src/cli/commands/index.ts";
 import { telemetryFamily } from "../../src/dashboard/agent-telemetry.ts";
 import { parseJoinAddress } from "../../src/memberlist/sync/join-address.ts";
-import { requirePeer } from "../support/peers.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

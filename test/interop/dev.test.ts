@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { commandHere } from "../support/command-here.ts";
-import type { RunningProcess } from "../support/processes.ts";
-import { serfCommand, startCommand } from "../support/serf-command.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { serfCommand, startCommand } from "../support/agents/serf-command.ts";
+import type { RunningProcess } from "../support/system/processes.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 
 const anyPorts = ["-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"];

@@ -1,11 +1,11 @@
 /** Agents on one network that are given the same `-discover` find each other, ours and Debian's, with nothing else configured. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, type AgentOptions, waitForView } from "../support/agent.ts";
-import { type HostNetwork, whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, type AgentOptions, waitForView } from "../support/agents/agent.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { type HostNetwork, whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 
 const skip = (await whyNoNetworks()) !== undefined;
 const skipMixed = skip || requirePeer("serf") === undefined;

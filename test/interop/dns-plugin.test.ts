@@ -8,11 +8,11 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { plugin } from "../../src/plugins/dns/index.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { loopback } from "../support/loopback.ts";
-import { whyNoMounts, withMounts } from "../support/mounts.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { whyNoMounts, withMounts } from "../support/system/mounts.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { askAgent, fastest } from "./ask-agent.ts";
 

@@ -5,11 +5,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { type Agent, type AgentOptions, waitForView } from "../support/agent.ts";
-import { commandHere } from "../support/command-here.ts";
-import { expectFinding, runDoctor } from "../support/doctor.ts";
-import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, type AgentOptions, waitForView } from "../support/agents/agent.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { expectFinding, runDoctor } from "../support/agents/doctor.ts";
+import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 const [key, otherKey] = [1, 2].map((byte) => Buffer.alloc(16, byte).toString("base64")) as [string, string];

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { type DocumentedProgram, documentedPrograms } from "../support/documentation.ts";
+import { type DocumentedProgram, documentedPrograms } from "../support/pages/documentation.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { bundlePrograms } from "./bundle-programs.ts";
 

@@ -2,8 +2,8 @@
 
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
-import { RunningProcess } from "../support/processes.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { bundlePrograms } from "./bundle-programs.ts";
 

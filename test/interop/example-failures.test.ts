@@ -4,8 +4,8 @@ import { existsSync, readdirSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { RunningProcess } from "../support/processes.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const examples = fileURLToPath(new URL("../../examples", import.meta.url));

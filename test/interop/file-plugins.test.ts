@@ -8,11 +8,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/index.ts";
-import type { Agent } from "../support/agent.ts";
-import { loopback } from "../support/loopback.ts";
-import { whyNoMounts, withMounts } from "../support/mounts.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { whyNoMounts, withMounts } from "../support/system/mounts.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { askAgent, fastest, pluginsOf } from "./ask-agent.ts";
 

@@ -3,7 +3,7 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { runFlood } from "../faults/floods/floods.ts";
 import { buildFlood } from "../faults/floods/loader.ts";
-import { requirePeer } from "../support/peers.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { fastest } from "./ask-agent.ts";
 

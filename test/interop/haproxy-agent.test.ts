@@ -3,12 +3,12 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import type { CommandResult } from "../support/agents/serf-command.ts";
+import { ask, Load, WebServer } from "../support/network/web.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import type { CommandResult } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ask, Load, WebServer } from "../support/web.ts";
 import { askAgent, fastest, pluginsOf } from "./ask-agent.ts";
 
 describe.skipIf(requirePeer("haproxy") === undefined)("the haproxy plugin in an agent", () => {

@@ -9,10 +9,10 @@ import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { askSocket, readProcesses, readServersState } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import { requirePeer } from "../support/peers.ts";
+import { ask, Load, WebServer } from "../support/network/web.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ask, Load, WebServer } from "../support/web.ts";
 
 const program = requirePeer("haproxy");
 

@@ -6,10 +6,10 @@ import { networkInterfaces } from "node:os";
 import { basename, delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { onTestFinished } from "vitest";
-import type { Agent, AgentOptions } from "../support/agent.ts";
-import { RunningProcess } from "../support/processes.ts";
+import type { Agent, AgentOptions } from "../support/agents/agent.ts";
+import type { CommandResult } from "../support/agents/serf-command.ts";
 import { Sandbox } from "../support/sandbox.ts";
-import type { CommandResult } from "../support/serf-command.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 
 const page = readFileSync(new URL("../../docs/guides/INTEGRATIONS.md", import.meta.url), "utf8");
 const serf = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));

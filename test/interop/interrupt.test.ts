@@ -1,9 +1,9 @@
 /** Ctrl-C on a command that waits: it ends at once, cleanly, with the reference's exit code, and the agent goes on. */
 
 import { describe, expect, test } from "vitest";
-import type { Agent } from "../support/agent.ts";
-import { pairings } from "../support/directions.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { pairings } from "../support/agents/directions.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

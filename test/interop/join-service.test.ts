@@ -3,8 +3,8 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { type NetworkHost, whyNoNetworks } from "../support/netns.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { type NetworkHost, whyNoNetworks } from "../support/network/netns.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -3,8 +3,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -2,10 +2,10 @@
 
 import { afterAll, describe, expect, test } from "vitest";
 import { createSerf, memberlistProfiles, type SerfNode } from "../../src/index.ts";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { keys } from "../support/directions.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { keys } from "../support/agents/directions.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

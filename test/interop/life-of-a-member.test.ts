@@ -1,10 +1,10 @@
 /** The life of one member, told by the agent that was there before it: it joins, changes its tags, leaves, comes back, dies, is forced out. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { type Direction, directions, keys } from "../support/directions.ts";
-import { Handler, type HandlerCall } from "../support/handler.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { type Direction, directions, keys } from "../support/agents/directions.ts";
+import { Handler, type HandlerCall } from "../support/agents/handler.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

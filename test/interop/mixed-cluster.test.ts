@@ -1,11 +1,11 @@
 /** Ten agents, half of them Debian's and half of them ours, that have to agree on everything. The LAN profile, as in real use. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { keys } from "../support/directions.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { keys } from "../support/agents/directions.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const parts: readonly { readonly name: string; readonly kind: Kind }[] = [1, 2, 3, 4, 5].flatMap((number) => [

@@ -4,12 +4,12 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/connect.ts";
-import { waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { loopback } from "../support/loopback.ts";
-import { whyNoMounts, withMounts } from "../support/mounts.ts";
-import { requirePeer } from "../support/peers.ts";
+import { waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
+import { whyNoMounts, withMounts } from "../support/system/mounts.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const skip = requirePeer("serf") === undefined || whyNoMounts() !== undefined;

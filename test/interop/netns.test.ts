@@ -3,11 +3,11 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { HostNetwork, isRunning, type NetworkHost, whyNoNetworks } from "../support/netns.ts";
-import { whyNoRelay } from "../support/packet-relay.ts";
-import { requirePeer } from "../support/peers.ts";
-import { RunningProcess } from "../support/processes.ts";
+import { HostNetwork, isRunning, type NetworkHost, whyNoNetworks } from "../support/network/netns.ts";
+import { whyNoRelay } from "../support/network/packet-relay.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const skip = (await whyNoNetworks()) !== undefined;

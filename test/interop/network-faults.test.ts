@@ -1,11 +1,11 @@
 /** Ten hosts, half of them with Debian's agent, on a network that loses packets or comes apart. The LAN profile, as it is without options. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { type HostNetwork, type NetworkHost, whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 
 const minuteMs = 60_000;

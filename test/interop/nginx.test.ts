@@ -10,10 +10,10 @@ import { type BenchMember, createPluginBench, type Plugin, type PluginBench } fr
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import type { StartCause } from "../../src/plugins/plugin.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import { requirePeer } from "../support/peers.ts";
+import { ask, Load, WebServer } from "../support/network/web.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ask, Load, WebServer } from "../support/web.ts";
 
 const program = requirePeer("nginx");
 

@@ -5,9 +5,9 @@ import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, readF
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
-import { whyNoNetworks } from "../support/netns.ts";
-import { RunningProcess } from "../support/processes.ts";
+import { whyNoNetworks } from "../support/network/netns.ts";
 import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const [root, owner, stranger] = [0, 60_001, 60_002];

@@ -11,10 +11,10 @@ import { plugin as monitoring } from "../../src/plugins/monitoring/index.ts";
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import type { StartCause } from "../../src/plugins/plugin.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import { requirePeer } from "../support/peers.ts";
+import { ask, WebServer } from "../support/network/web.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { ask, WebServer } from "../support/web.ts";
 
 type Options = Record<string, unknown>;
 

@@ -7,10 +7,10 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/index.ts";
-import type { Agent } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import type { Agent } from "../support/agents/agent.ts";
+import { isStandalone } from "../support/agents/serf-command.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import { isStandalone } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { askAgent, pluginsOf } from "./ask-agent.ts";
 

@@ -3,11 +3,11 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { MachineRoom, whyNoMachineRoom } from "../support/machine-room.ts";
-import { requirePeer } from "../support/peers.ts";
-import { type GuideStep, guideSteps } from "../support/production-guide.ts";
+import { type GuideStep, guideSteps } from "../support/pages/production-guide.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import type { SpareSystem } from "../support/spare-system.ts";
+import { MachineRoom, whyNoMachineRoom } from "../support/system/machine-room.ts";
+import type { SpareSystem } from "../support/system/spare-system.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const missing = (["haproxy", "promtool", "nft", "curl", "python3", "sudo", "ssh-keygen"] as const).find(

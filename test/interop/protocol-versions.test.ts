@@ -3,10 +3,10 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type Agent, type AgentOptions, waitForView } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, type AgentOptions, waitForView } from "../support/agents/agent.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 interface Pair {

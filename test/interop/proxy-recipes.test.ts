@@ -3,11 +3,11 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import type { Agent, AgentOptions } from "../support/agent.ts";
-import { findTraefik, requirePeer } from "../support/peers.ts";
-import type { RunningProcess } from "../support/processes.ts";
+import type { Agent, AgentOptions } from "../support/agents/agent.ts";
+import { ask, WebServer } from "../support/network/web.ts";
+import { findTraefik, requirePeer } from "../support/peers/peers.ts";
+import type { RunningProcess } from "../support/system/processes.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
-import { ask, WebServer } from "../support/web.ts";
 import { askAgent, fastest, pluginsOf } from "./ask-agent.ts";
 import { hasIpv6, Machine, recipeOf, startInstance } from "./integrations-page.ts";
 

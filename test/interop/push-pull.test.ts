@@ -1,11 +1,11 @@
 /** A network that loses every packet and lets streams through: push/pull alone still brings everybody to the same view. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
-import type { Relay } from "../support/relay.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import { loopback } from "../support/network/loopback.ts";
+import type { Relay } from "../support/network/relay.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -1,11 +1,11 @@
 /** Queries between Debian's agents and ours: asked by either, answered by either's handler scripts, relayed by either. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import type { CommandResult } from "../support/agents/serf-command.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import type { CommandResult } from "../support/serf-command.ts";
 
 const skip = requirePeer("serf") === undefined;
 

@@ -3,10 +3,10 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { Handler } from "../support/handler.ts";
-import { requirePeer } from "../support/peers.ts";
+import { waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import { Handler } from "../support/agents/handler.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 

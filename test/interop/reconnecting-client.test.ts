@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/connect.ts";
-import { requirePeer } from "../support/peers.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 
 for (const kind of ["debian", "ours"] as const) {

@@ -1,10 +1,10 @@
 /** Agents that keep trying to join each other become one cluster, whoever is started first. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { directions } from "../support/directions.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import { directions } from "../support/agents/directions.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep } from "../support/wait-for.ts";
 

@@ -2,12 +2,12 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { type Agent, type AgentOptions, waitForView } from "../support/agent.ts";
-import { commandHere } from "../support/command-here.ts";
-import { whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, type AgentOptions, waitForView } from "../support/agents/agent.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { startCommand } from "../support/agents/serf-command.ts";
+import { whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { startCommand } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const hasNoNetworks = (await whyNoNetworks()) !== undefined;

@@ -9,9 +9,9 @@ import { readFileSync } from "node:fs";
 import { chmod, readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { test } from "vitest";
-import { requirePeer } from "../support/peers.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { canOpenShellSession, ShellSession } from "../support/shell-session.ts";
+import { canOpenShellSession, ShellSession } from "../support/system/shell-session.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 interface Step {

@@ -4,11 +4,11 @@ import { statSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { commandHere } from "../support/command-here.ts";
-import { loopback } from "../support/loopback.ts";
-import type { RunningProcess } from "../support/processes.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { startCommand } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { startCommand } from "../support/serf-command.ts";
+import type { RunningProcess } from "../support/system/processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const key = "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=";

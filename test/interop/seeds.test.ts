@@ -1,12 +1,12 @@
 /** Agents go on looking for the members behind -retry-join, and for those behind a -join that led only to themselves. */
 
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { loopback } from "../support/loopback.ts";
-import { whyNoNetworks } from "../support/netns.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { whyNoNetworks } from "../support/network/netns.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 
 const minuteMs = 60_000;
 

@@ -3,8 +3,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { type CommandResult, startCommand } from "../support/agents/serf-command.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { type CommandResult, startCommand } from "../support/serf-command.ts";
 
 const small = ["simulate", "-nodes=20", "-profile=local", "-loss=5%", "-kill=2", "-event", "-quiet=2s"];
 const sandbox = useSandbox();

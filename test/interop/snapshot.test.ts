@@ -3,10 +3,10 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 
 const skip = requirePeer("serf") === undefined;

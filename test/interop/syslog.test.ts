@@ -4,10 +4,10 @@ import { spawnSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, describe, test } from "vitest";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Kind, serfCommand, startCommand } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { type Kind, serfCommand, startCommand } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const namespace = ["unshare", "--mount", "--pid", "--fork", "--kill-child"];

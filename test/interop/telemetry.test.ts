@@ -6,11 +6,11 @@ import { writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { type Agent, waitForView } from "../support/agent.ts";
-import { loopback } from "../support/loopback.ts";
-import { requirePeer } from "../support/peers.ts";
+import { type Agent, waitForView } from "../support/agents/agent.ts";
+import type { Kind } from "../support/agents/serf-command.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import type { Kind } from "../support/serf-command.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const script = "true";

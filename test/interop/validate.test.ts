@@ -3,8 +3,8 @@
 import { chownSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
+import { serfCommand } from "../support/agents/serf-command.ts";
 import { useSandbox } from "../support/sandbox.ts";
-import { serfCommand } from "../support/serf-command.ts";
 
 const sandbox = useSandbox();
 const key = "AAAAAAAAAAAAAAAAAAAAAA==";

@@ -31,7 +31,7 @@ import {
 import { encodeStateExchange } from "../../src/wire/state-exchange.ts";
 import { StreamDecoder } from "../../src/wire/stream-decoder.ts";
 import { encodeStreamUserMessage, sealStreamMessage } from "../../src/wire/stream-envelope.ts";
-import { serfVersions } from "../support/members.ts";
+import { serfVersions } from "../support/fakes/members.ts";
 
 interface Vector {
   readonly name: string;

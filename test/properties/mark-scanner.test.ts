@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { MarkScanner } from "../../bench/rpc-socket.ts";
+import { MarkScanner } from "../../bench/support/rpc-socket.ts";
 
 test("the mark scanner finds every mark in a stream, however it is split into chunks", () => {
   const piece = fc.oneof(

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { cacheFolder } from "../support/peers.ts";
+import { cacheFolder } from "../support/peers/peers.ts";
 
 export interface Release {
   readonly version: string;

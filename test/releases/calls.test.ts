@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type * as Library from "../../src/index.ts";
-import { loopback } from "../support/loopback.ts";
+import { loopback } from "../support/network/loopback.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
 import { root as today } from "./builds.ts";
 

@@ -3,10 +3,10 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { commandHere } from "../support/command-here.ts";
-import { loopback } from "../support/loopback.ts";
-import { RunningProcess } from "../support/processes.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { loopback } from "../support/network/loopback.ts";
 import type { Sandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
 import { type Witness, waitFor } from "../support/wait-for.ts";
 
 export class Machine implements Witness {

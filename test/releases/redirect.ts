@@ -14,7 +14,11 @@ const publicFiles = {
 };
 
 /** Today's support runs today's commands in the test's process, finds today's peers, and spares the user's ports. */
-const supportFiles = ["test/support/command-here.ts", "test/support/peers.ts", "test/support/shell-session.ts"];
+const supportFiles = {
+  "test/support/command-here.ts": "test/support/agents/command-here.ts",
+  "test/support/peers.ts": "test/support/peers/peers.ts",
+  "test/support/shell-session.ts": "test/support/system/shell-session.ts",
+};
 
 /** A test compares the output of `serf plugin haproxy template` with this file. */
 const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
@@ -52,7 +56,9 @@ export function redirect(folder: string): Redirection {
   const entries = entriesOf(folder);
   for (const entry of entries) forward(sourceOf(entry), join(folder, entry));
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
-  for (const file of [...supportFiles, haproxyTemplate, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
+  for (const [former, file] of Object.entries(supportFiles))
+    for (const path of [former, file]) forward(path, join(root, file));
+  for (const file of [haproxyTemplate, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
 
   for (const [file, racy, mended] of races) {
     const path = join(folder, file);

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { canOpenShellSession } from "../support/shell-session.ts";
+import { canOpenShellSession } from "../support/system/shell-session.ts";
 import { unwitnessedLibrary } from "./redirect.ts";
 import { ResultsReporter } from "./results-reporter.ts";
 

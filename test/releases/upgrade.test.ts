@@ -5,11 +5,11 @@
 
 import { Resolver } from "node:dns/promises";
 import { afterAll, describe, expect, test } from "vitest";
-import type { MemberView } from "../support/agent.ts";
-import { loopback } from "../support/loopback.ts";
+import type { MemberView } from "../support/agents/agent.ts";
+import { loopback } from "../support/network/loopback.ts";
+import { WebServer } from "../support/network/web.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { WebServer } from "../support/web.ts";
 import { releases, root as today } from "./builds.ts";
 import { EventFlow } from "./event-flow.ts";
 import { Machine } from "./machine.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 const payload = new Uint8Array(50);
 const eager = { memberlist: { dissemination: "eager" } } as const satisfies Partial<SerfOptions>;

@@ -8,7 +8,7 @@ import { describe, expect, test } from "vitest";
 import { type Coordinate, distanceSeconds, magnitude } from "../../src/coordinate/coordinate.ts";
 import { Vivaldi } from "../../src/coordinate/vivaldi.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
-import { median } from "../support/median.ts";
+import { median } from "../support/measuring/median.ts";
 import { circle, grid, type LatencyMatrix, line, randomNetwork, split } from "./latency-matrices.ts";
 
 const seeds = Array.from({ length: 20 }, (_, i) => i + 1);

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { measure } from "../../bench/experiments/dissemination-run.ts";
 import { utf8Encode } from "../../src/base/bytes.ts";
-import { countOf, SerfCluster, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 const noPayload = new Uint8Array(0);
 

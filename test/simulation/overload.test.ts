@@ -5,7 +5,7 @@ import { TcpFallback } from "../../src/memberlist/paths/tcp-fallback.ts";
 import { AckWaiters } from "../../src/memberlist/probe/ack-waiters.ts";
 import { Strain } from "../../src/memberlist/probe/strain.ts";
 import { runScenario, type Scenario, SimulatedNetwork, type Step } from "../../src/simulator/index.ts";
-import { SerfCluster, type SimulatedNode, told } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
 
 const arrival: Step[] = [{ kind: "addNodes" }, { kind: "wait", ms: 1_500 }];
 

@@ -9,8 +9,8 @@ import { emptyBytes } from "../../src/base/bytes.ts";
 import { emptyResult, rollOut } from "../../src/client/runs/rollout.ts";
 import type { RunOptions, RunResult } from "../../src/client/runs/types.ts";
 import { type RunStatus, runRequest } from "../../src/rpc/runs.ts";
-import { runServer } from "../support/run-server.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { runServer } from "../support/fakes/run-server.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 const options = { memberlist: { keys: [new Uint8Array(16)] } };
 

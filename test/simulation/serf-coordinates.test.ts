@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { distanceSeconds } from "../../src/coordinate/coordinate.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 /** As `of` sees it. Undefined while it does not know both coordinates. */
 function roundTripMs(of: SimulatedNode, one: string, other: string): number | undefined {

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 const snapshotPath = "/snapshot";
 const nobody = "10.0.9.9";

@@ -5,7 +5,7 @@ import type { KeyReport } from "../../src/base/key-report.ts";
 import type { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
 import type { SeedPlan } from "../../src/serf/join/retry-loop.ts";
-import { countOf, omitAges, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, omitAges, SerfCluster, type SimulatedNode, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 const empty = new Uint8Array();
 const nothing = () => undefined;

@@ -3,7 +3,7 @@ import { base64Encode } from "../../src/base/bytes.ts";
 import type { KeyOperation, KeyReport } from "../../src/base/key-report.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
 import { encodeKeyResponse } from "../../src/serf/queries/key-messages.ts";
-import { countOf, SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 const oldKey = new Uint8Array(32).fill(1);
 const newKey = new Uint8Array(16).fill(2);

@@ -4,7 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 import { SerfError } from "../../src/base/errors.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 const noPayload = new Uint8Array(0);
 const large = { userEventBytesMax: 9216, queryBytesMax: 65_535, queryResponseBytesMax: 65_535 };

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { Coordinate } from "../../src/coordinate/coordinate.ts";
 import { f64, field, list, struct } from "../../src/wire/schema.ts";
-import { serfVersions } from "../support/members.ts";
-import { countOf, SerfCluster, statusOf, told } from "../support/serf-cluster.ts";
+import { serfVersions } from "../support/fakes/members.ts";
+import { countOf, SerfCluster, statusOf, told } from "../support/fakes/serf-cluster.ts";
 import { aliveMessage, Puppet } from "./puppet.ts";
 
 describe("cluster membership", () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { hexEncode } from "../../src/base/bytes.ts";
 import { encodeConflictResponse } from "../../src/serf/members/name-vote.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 /** Three joined nodes, and a fourth that comes under the name of the third. */
 function withTwin(options: Partial<SerfOptions> = {}, seed = 1) {

@@ -5,7 +5,7 @@ import type { QueryEvent } from "../../src/serf/events/events.ts";
 import { encodeSerfMessage } from "../../src/serf/messages.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
 import type { QueryParams } from "../../src/serf/queries/open-queries.ts";
-import { SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 const noPayload = new Uint8Array(0);
 

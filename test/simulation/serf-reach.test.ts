@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { isAvailable, listServices } from "../../src/base/services.ts";
-import { countOf, SerfCluster, type SimulatedNode, told } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
 
 const tags = { "svc.web": "80" };
 const elsewhere = { advertise: { address: "172.17.0.2", port: 7946 } };

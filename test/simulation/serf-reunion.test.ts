@@ -1,7 +1,7 @@
 /** Halves of a cluster that declared each other to have left meet again. */
 
 import { describe, expect, test } from "vitest";
-import { countOf, SerfCluster, type SimulatedNode } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";
 
 /** Longer than memberlist gossips to the dead. */
 const apartMs = 60_000;

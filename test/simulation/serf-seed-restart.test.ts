@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { countOf, omitAges, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, omitAges, SerfCluster, type SimulatedNode, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 function keep({ serf }: SimulatedNode, addresses: readonly string[]): void {
   serf.joining.keep({ addresses, replay: false, intervalMs: 30_000 });

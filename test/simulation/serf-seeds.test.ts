@@ -5,7 +5,7 @@ import type { Transport } from "../../src/base/host.ts";
 import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
 import { Serf } from "../../src/serf/serf.ts";
-import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { utf8Decode } from "../../src/base/bytes.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
-import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 const snapshotPath = "/snapshot";
 const noPayload = new Uint8Array(0);

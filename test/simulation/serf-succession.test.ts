@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { encodeMessage } from "../../src/wire/codecs.ts";
-import { countOf, SerfCluster, type SimulatedNode, told } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
 
 const newAddress = "10.0.0.99";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { hexDecode, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
-import { SerfCluster, type SimulatedNode, told } from "../support/serf-cluster.ts";
+import { SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
 
 const noPayload = new Uint8Array(0);
 

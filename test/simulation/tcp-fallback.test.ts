@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/serf-cluster.ts";
+import { countOf, SerfCluster, type SimulatedNode, statusOf, told } from "../support/fakes/serf-cluster.ts";
 
 const blocked = { loss: 1 };
 const streamsOf = ({ serf }: SimulatedNode) => serf.memberlist.tcpFallback.members().length;

@@ -4,12 +4,12 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll } from "vitest";
-import { Agent, type AgentOptions, type AgentPlace } from "./agent.ts";
-import { HostNetwork } from "./netns.ts";
-import { leasePort, type PortLease } from "./ports.ts";
-import type { RunningProcess } from "./processes.ts";
-import { Relay } from "./relay.ts";
-import { type Kind, startCommand } from "./serf-command.ts";
+import { Agent, type AgentOptions, type AgentPlace } from "./agents/agent.ts";
+import { type Kind, startCommand } from "./agents/serf-command.ts";
+import { HostNetwork } from "./network/netns.ts";
+import { leasePort, type PortLease } from "./network/ports.ts";
+import { Relay } from "./network/relay.ts";
+import type { RunningProcess } from "./system/processes.ts";
 
 /** How often an agent is started anew on other ports when somebody was faster at binding its own. */
 const startsMax = 3;

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { peerPackages } from "../support/peers.ts";
+import { peerPackages } from "../support/peers/peers.ts";
 
 describe("external programs that tests need", () => {
   it("scripts/install-peers.sh installs the same packages that the tests name for a missing program", () => {

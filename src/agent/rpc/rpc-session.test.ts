@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { type Duplex, duplexPair } from "node:stream";
 import { describe, expect, test } from "vitest";
-import { AgentStandIn, member, userEvent } from "../../../test/support/agent-stand-in.ts";
+import { AgentStandIn, member, userEvent } from "../../../test/support/fakes/agent-stand-in.ts";
 import { isRejected } from "../../base/rejected.ts";
 import { decodeFrame, encodeFrame, FrameReader, type FrameValue } from "../../rpc/framing.ts";
 import { RecordingMetrics } from "../../simulator/recorder.ts";

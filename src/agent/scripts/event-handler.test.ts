@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { serfMember } from "../../../test/support/members.ts";
+import { serfMember } from "../../../test/support/fakes/members.ts";
 import { parseEventHandler } from "./event-handler.ts";
 
 function parsed(text: string) {

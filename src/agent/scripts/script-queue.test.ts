@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { serfMember } from "../../../test/support/members.ts";
+import { serfMember } from "../../../test/support/fakes/members.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { EventScript } from "./event-handler.ts";
 import { ScriptQueue, type Task } from "./script-queue.ts";

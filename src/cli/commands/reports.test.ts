@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { serfVersions } from "../../../test/support/members.ts";
+import { serfVersions } from "../../../test/support/fakes/members.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { formatReport } from "../output.ts";
 import { resultReport } from "../plugin/reports.ts";

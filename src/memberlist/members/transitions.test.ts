@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { serfVersions } from "../../../test/support/members.ts";
+import { serfVersions } from "../../../test/support/fakes/members.ts";
 import type { Alive, Dead, NodeState, NodeStateRecord, Suspect } from "../../wire/messages.ts";
 import {
   type AliveCircumstances,

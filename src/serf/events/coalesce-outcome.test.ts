@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { serfMember } from "../../../test/support/members.ts";
+import { serfMember } from "../../../test/support/fakes/members.ts";
 import { outcomeOf } from "./coalesce-outcome.ts";
 
 const told = {

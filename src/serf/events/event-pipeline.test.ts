@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { serfMember } from "../../../test/support/members.ts";
+import { serfMember } from "../../../test/support/fakes/members.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
 import type { SerfMember } from "../members/member.ts";
 import { EventPipeline } from "./event-pipeline.ts";

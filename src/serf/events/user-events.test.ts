@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { SerfCluster } from "../../../test/support/serf-cluster.ts";
+import { SerfCluster } from "../../../test/support/fakes/serf-cluster.ts";
 import { utf8Encode } from "../../base/bytes.ts";
 
 /** A node that is alone, with the events that it was told. */

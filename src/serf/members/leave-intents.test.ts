@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memberlistMember } from "../../../test/support/members.ts";
+import { memberlistMember } from "../../../test/support/fakes/members.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
 import { Broadcasts } from "../broadcasts.ts";
 import { LeaveIntents } from "./leave-intents.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { memberlistMember } from "../../../test/support/members.ts";
+import { memberlistMember } from "../../../test/support/fakes/members.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
 import type { SerfEvent } from "../events/events.ts";
 import type { SerfMember } from "./member.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { hexEncode } from "../../../src/base/bytes.ts";
-import { cacheFolder, requirePeer } from "../../support/peers.ts";
+import { cacheFolder, requirePeer } from "../../support/peers/peers.ts";
 
 /** Floods come from so many addresses of loopback. */
 const firstSource = "127.0.7.1";

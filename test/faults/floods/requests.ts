@@ -3,8 +3,8 @@
 import { connectSerf } from "../../../src/client/index.ts";
 import { createSerf } from "../../../src/index.ts";
 import type { Serf } from "../../../src/serf/serf.ts";
-import type { Agent } from "../../support/agent.ts";
-import { leasePort } from "../../support/ports.ts";
+import type { Agent } from "../../support/agents/agent.ts";
+import { leasePort } from "../../support/network/ports.ts";
 import { sleep } from "../../support/wait-for.ts";
 
 export interface Offered {

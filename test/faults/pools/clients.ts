@@ -1,7 +1,7 @@
 /** The requests of clients on the balancer's machine, and their results. */
 
 import { join } from "node:path";
-import type { RunningProcess } from "../../support/processes.ts";
+import type { RunningProcess } from "../../support/system/processes.ts";
 import type { Server } from "./server.ts";
 
 export type Route = "haproxy" | "nginx" | "dns";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
-import type { RunningProcess } from "../../support/processes.ts";
+import type { RunningProcess } from "../../support/system/processes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { Backend } from "./site.ts";
 import { allAgree, backInPools, draw, type Operation, patience, plan, type Stage } from "./stage.ts";

@@ -2,10 +2,10 @@
 
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { withMounts } from "../../support/mounts.ts";
-import type { HostNetwork, NetworkHost } from "../../support/netns.ts";
-import { RunningProcess } from "../../support/processes.ts";
+import type { HostNetwork, NetworkHost } from "../../support/network/netns.ts";
 import type { Sandbox } from "../../support/sandbox.ts";
+import { withMounts } from "../../support/system/mounts.ts";
+import { RunningProcess } from "../../support/system/processes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const diskMib = 16;

@@ -5,8 +5,8 @@
 
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RunningProcess } from "../../support/processes.ts";
-import { guideFile } from "../../support/production-guide.ts";
+import { guideFile } from "../../support/pages/production-guide.ts";
+import type { RunningProcess } from "../../support/system/processes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { Server } from "./server.ts";
 

@@ -5,8 +5,8 @@
 
 import { beforeAll, describe, expect, test } from "vitest";
 import { commandLoaders } from "../../../src/cli/commands/index.ts";
-import { requirePeer } from "../../support/peers.ts";
-import { serfCommand } from "../../support/serf-command.ts";
+import { serfCommand } from "../../support/agents/serf-command.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
 import { documentedDifferences } from "./deviations.ts";
 import { stages } from "./stages/index.ts";
 import type { Step } from "./step.ts";

@@ -1,7 +1,7 @@
 /** `npm test -- differential`: plays the scenario and prints the table. `--json` prints it with all outcomes, `--stage NAME` plays one stage. */
 
 import { parseArgs } from "node:util";
-import { requirePeer } from "../../support/peers.ts";
+import { requirePeer } from "../../support/peers/peers.ts";
 import { stages } from "./stages/index.ts";
 import { combinations, compareAll, isWrong, type Row, verdictOf } from "./table.ts";
 

@@ -2,13 +2,13 @@
 
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Agent, waitForView } from "../../support/agent.ts";
-import { commandHere } from "../../support/command-here.ts";
-import { Handler, type HandlerCall } from "../../support/handler.ts";
-import { loopback } from "../../support/loopback.ts";
-import type { RunningProcess } from "../../support/processes.ts";
+import { type Agent, waitForView } from "../../support/agents/agent.ts";
+import { commandHere } from "../../support/agents/command-here.ts";
+import { Handler, type HandlerCall } from "../../support/agents/handler.ts";
+import { type Kind, serfCommand } from "../../support/agents/serf-command.ts";
+import { loopback } from "../../support/network/loopback.ts";
 import type { Sandbox } from "../../support/sandbox.ts";
-import { type Kind, serfCommand } from "../../support/serf-command.ts";
+import type { RunningProcess } from "../../support/system/processes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { Sameness } from "./sameness.ts";
 import type { AgentName, CommandStep, Stage, Step } from "./step.ts";

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import { cacheFolder, requirePeer } from "../../support/peers.ts";
+import type { Kind } from "../../support/agents/serf-command.ts";
+import { cacheFolder, requirePeer } from "../../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../../support/sandbox.ts";
-import type { Kind } from "../../support/serf-command.ts";
 import { documentedDifferences } from "../differential/deviations.ts";
 import { Sameness } from "../differential/sameness.ts";
 

@@ -1,6 +1,6 @@
 /** Many seeds, on as many threads as asked for. */
 
-import { runPool } from "../../support/worker-pool.ts";
+import { runPool } from "../../support/measuring/worker-pool.ts";
 import type { CampaignRecord } from "./record.ts";
 import type { SeedResult, SeedTask } from "./seed-run.ts";
 

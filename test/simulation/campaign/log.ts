@@ -1,4 +1,4 @@
-import { markdownTable } from "../../../bench/table.ts";
+import { markdownTable } from "../../../bench/support/table.ts";
 import { listMarks } from "./marks.ts";
 import { type CampaignRecord, type CampaignRun, increase, sumOf } from "./record.ts";
 

@@ -1,0 +1,26 @@
+/** Reads the commands and files of docs/guides/PRODUCTION.md. A comment before each block names its machines. */
+
+import { readFileSync } from "node:fs";
+
+export interface GuideStep {
+  /** The heading above it. */
+  readonly section: string;
+  readonly machines: readonly string[];
+  readonly script: string;
+}
+
+const page = readFileSync(new URL("../../../docs/guides/PRODUCTION.md", import.meta.url), "utf8");
+
+export const guideSteps: readonly GuideStep[] = page.split(/^## /m).flatMap((text) =>
+  [...text.matchAll(/(?:^<!-- on (.*) -->\n)?^```sh\n([\s\S]*?)^```$/gm)].map(([, machines, script = ""]) => {
+    if (machines === undefined) throw new Error(`no comment names the machines of\n${script}`);
+    return { section: text.slice(0, text.indexOf("\n")), machines: machines.split(" "), script };
+  }),
+);
+
+/** The JSON that the guide writes to a file of /etc/serf. */
+export function guideFile(name: string): Record<string, unknown> {
+  const [, text] = new RegExp(`/etc/serf/${name} <<'END'\\n([\\s\\S]*?)^END$`, "m").exec(page) ?? [];
+  if (text === undefined) throw new Error(`the guide does not write ${name}`);
+  return JSON.parse(text);
+}

@@ -18,6 +18,12 @@ export const releases: readonly Release[] = JSON.parse(
   readFileSync(join(import.meta.dirname, "releases.json"), "utf8"),
 );
 
+/** Whether `version` is the release `oldest` or a later one. */
+export function isAtLeast(version: string | undefined, oldest: string): boolean {
+  const indexOf = (wanted?: string) => releases.findIndex((release) => release.version === wanted);
+  return indexOf(version) >= indexOf(oldest);
+}
+
 /** Returns false in a clone without history. Throws if the history is complete, and yet lacks the release. */
 export function isInHistory(release: Release): boolean {
   if (commitOf(release) !== undefined) return true;

@@ -23,6 +23,9 @@ const supportFiles = {
 /** A test compares the output of `serf plugin haproxy template` with this file. */
 const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
 
+/** The dashboard's routes and page are public. `dist` does not export them, so tests get today's sources. */
+const dashboardFiles = ["src/dashboard/index.ts", "src/dashboard/page/index.ts"];
+
 /** Races that the tests of early releases have with their own build too. No change here may drop an assertion. */
 const races: readonly (readonly [file: string, racy: string, mended: string])[] = [
   // The clean-up fails if a handler that outlives its agent still writes into the folder.
@@ -58,7 +61,7 @@ export function redirect(folder: string): Redirection {
   for (const [file, entry] of Object.entries(publicFiles)) forward(file, join(folder, entry));
   for (const [former, file] of Object.entries(supportFiles))
     for (const path of [former, file]) forward(path, join(root, file));
-  for (const file of [haproxyTemplate, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
+  for (const file of [haproxyTemplate, ...dashboardFiles, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
 
   for (const [file, racy, mended] of races) {
     const path = join(folder, file);
@@ -69,7 +72,8 @@ export function redirect(folder: string): Redirection {
   writeFileSync(log, "");
   const note = `process.getBuiltinModule("node:fs").appendFileSync(${JSON.stringify(log)}, (process.env.RELEASE_TEST_FILE ?? process.ppid) + "\\n")`;
   // Some tests run the command as another user, or without room for files.
-  for (const file of ["dist/serf.cjs", ...entries]) appendFileSync(join(folder, file), `\ntry { ${note}; } catch {}\n`);
+  for (const file of ["dist/serf.cjs", ...entries, ...dashboardFiles])
+    if (existsSync(join(folder, file))) appendFileSync(join(folder, file), `\ntry { ${note}; } catch {}\n`);
   const testFileOf = (noted: string) => {
     const named = join(folder, `test-of-${noted}`);
     return existsSync(named) ? readFileSync(named, "utf8") : noted;

@@ -2,12 +2,13 @@
 
 import { beforeAll, describe, expect, test } from "vitest";
 import { useSandbox } from "../support/sandbox.ts";
-import { root as today } from "./builds.ts";
+import { isAtLeast, root as today } from "./builds.ts";
 import { Machine } from "./machine.ts";
 
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
+const hasRollouts = isAtLeast(version, "0.4.0");
 
-describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`serf run with release ${version}`, async () => {
+describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`, async () => {
   const sandbox = useSandbox();
   const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
   const runsOf = (machine: Machine) => machine.linesOf("ran").length;
@@ -35,7 +36,18 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`serf run with release ${v
     expect([runsOf(former), runsOf(current)]).toEqual([4, 4]);
   });
 
-  test.each(["-drain=1s", "-wait-restart", "-sign=key"])(
+  test.runIf(hasRollouts)("a run with a drain works and is listed with either version as the local agent", async () => {
+    for (const [command, local] of [
+      [today, former],
+      [release, current],
+    ] as const) {
+      const output = await local.attempt(command, "run", "-batch=1", "-wait-healthy", "-drain=100ms", "job", "v3");
+      expect(output).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+      expect(await local.attempt(command, "run", "-list")).toContain(/Run (\w+)/.exec(output)![1]);
+    }
+  });
+
+  test.skipIf(hasRollouts).each(["-drain=1s", "-wait-restart", "-sign=key"])(
     "serf run refuses %s if the target or the local agent is a release that would ignore it",
     async (flag) => {
       const before = [runsOf(former), runsOf(current)];
@@ -50,8 +62,11 @@ describe.skipIf(["0.1.0", "0.2.0"].includes(version))(`serf run with release ${v
     },
   );
 
-  test("serf run -list reports that an old release cannot list runs, as a member and as the local agent", async () => {
-    expect(await current.attempt(today, "run", "-list")).toContain("No list from former (not supported");
-    expect(await former.attempt(today, "run", "-list")).toMatch(/^exit 1\n.*the local agent is serf-ts 0.3.0/);
-  });
+  test.skipIf(hasRollouts)(
+    "serf run -list reports that an old release cannot list runs, as a member and as the local agent",
+    async () => {
+      expect(await current.attempt(today, "run", "-list")).toContain("No list from former (not supported");
+      expect(await former.attempt(today, "run", "-list")).toMatch(/^exit 1\n.*the local agent is serf-ts 0.3.0/);
+    },
+  );
 });

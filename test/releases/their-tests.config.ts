@@ -3,8 +3,11 @@
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
 import { canOpenShellSession } from "../support/system/shell-session.ts";
+import { isAtLeast } from "./builds.ts";
 import { unwitnessedLibrary } from "./redirect.ts";
 import { ResultsReporter } from "./results-reporter.ts";
+
+const version = process.env["RELEASE_VERSION"];
 
 const publicContracts = [
   "agent",
@@ -28,13 +31,22 @@ const publicContracts = [
   "vocabulary",
   "wait-command",
   "webhook",
+  ...(isAtLeast(version, "0.4.0")
+    ? [
+        "check-results",
+        "dashboard-{access,agent,health,http,members,operation,sending}",
+        "data-dir",
+        "rollout",
+        "run-{records,signing}",
+        "seed-commands",
+      ]
+    : []),
 ];
 
 /** These test the release's own clone, packages and tools. */
 const ofTheRepository = [
   "agent-bundle",
   "container-image",
-  "dashboard-page",
   "debian-package",
   "debian-service",
   "deploy-files",
@@ -42,6 +54,8 @@ const ofTheRepository = [
   "floods",
   "launcher",
   "netns",
+  "pools",
+  "production-guide",
 ];
 
 /** Titles of tests that say nothing about today's build. */
@@ -49,9 +63,9 @@ const leftOut = [
   // It compares the hash of every simulated packet.
   "prints what docs/SIMULATE.md shows",
   // This version does not make the agent write another line, so the result depends on timing. Later versions do.
-  ...(process.env["RELEASE_VERSION"] === "0.1.0" ? ["that nobody reads any more ends the agent"] : []),
+  ...(version === "0.1.0" ? ["that nobody reads any more ends the agent"] : []),
   // This version sorts lines before it compares them, so it fails with any build if a random key begins with a digit.
-  ...(process.env["RELEASE_VERSION"] === "0.2.0" ? ["'docs/ENCRYPTION.md' works word by word"] : []),
+  ...(version === "0.2.0" ? ["'docs/ENCRYPTION.md' works word by word"] : []),
 ];
 
 /** Tests and built-in plugins import SerfError from its source. `instanceof` needs the class of today's build. */
@@ -78,13 +92,14 @@ export default defineConfig({
     include: [
       "test/{e2e,interop}/**/*.test.ts",
       `test/contracts/{${publicContracts}}.test.ts`,
-      "test/simulation/calls.test.ts",
+      "test/simulation/{calls,call-load,member-streams}.test.ts",
       "src/testing/*.test.ts",
       "src/plugins/{bench,runtime/bench,check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
       "examples/recipes/*.test.ts",
     ],
     exclude: [
       `test/{e2e,interop}/{${ofTheRepository}}.test.ts`,
+      ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
       // The pages use the default ports.
       ...(canOpenShellSession() ? [] : ["test/interop/runnable-pages.test.ts"]),
     ],
@@ -96,7 +111,6 @@ export default defineConfig({
     // As in the releases' own configuration.
     testTimeout: 120_000,
     hookTimeout: 120_000,
-    retry: 1,
     maxWorkers: 3,
   },
 });

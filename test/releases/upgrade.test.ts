@@ -10,15 +10,14 @@ import { loopback } from "../support/network/loopback.ts";
 import { WebServer } from "../support/network/web.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
-import { releases, root as today } from "./builds.ts";
+import { isAtLeast, root as today } from "./builds.ts";
 import { EventFlow } from "./event-flow.ts";
 import { Machine } from "./machine.ts";
 
 const { RELEASE_VERSION: version, RELEASE_FOLDER: release = "" } = process.env;
-const indexOf = (wanted?: string) => releases.findIndex((one) => one.version === wanted);
-const hasChecks = indexOf(version) >= indexOf("0.2.0");
+const hasChecks = isAtLeast(version, "0.2.0");
 /** With services came maintenance and -data-dir. */
-const hasServices = indexOf(version) >= indexOf("0.3.0");
+const hasServices = isAtLeast(version, "0.3.0");
 
 const keys = [1, 2, 3, 4].map((byte) => Buffer.alloc(32, byte).toString("base64"));
 /** How each agent is stopped. Only SIGINT makes it leave. */

@@ -1,6 +1,7 @@
 // Prepares a clone for use: installs the dependencies of the lockfile and builds outdated files. `./serf` and `npm
 // test` call it. If everything is up to date, it does nothing. It only uses Node's own modules, because no packages may
 // be installed yet.
+// With `--tools` it only installs, for the npm scripts that need no build.
 // With `--package` it only builds. npm calls it this way after `npm ci` and before it packs a clone. It also does so
 // when a project installs this package from git or from a folder. Tools that it installs for the build are removed
 // again. For `npm pack` and `npm publish`, it also writes the API pages.
@@ -13,6 +14,7 @@ import { fileURLToPath } from "node:url";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const onlyCommand = process.argv.includes("--command");
 const onlyPackage = process.argv.includes("--package");
+const onlyTools = process.argv.includes("--tools");
 const oldestNode = [20, 19];
 
 const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
@@ -26,7 +28,7 @@ withLock(() => {
   else {
     const installed = join(root, "node_modules", ".package-lock.json");
     if (!isBorrowed() && (!hasTools() || isStale(installed, [join(root, "package-lock.json")]))) install();
-    if (isBuildStale()) build();
+    if (!onlyTools && isBuildStale()) build();
   }
 });
 

@@ -1,89 +1,60 @@
-import { defineConfig } from "vitest/config";
+import { defineConfig, type TestUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/runner/longest-first.ts";
 import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 
-/** A busy machine can make a real socket or process miss a deadline. The summary names each test that ran twice. */
-const retriesInRealTime = 1;
+/** `npm test` leaves out the projects whose names end in "-slow". These two lists draw the line. */
+const slowSimulations =
+  "test/simulation/{bursts,coordinates,dissemination,experiments,mutants,overload,scenarios}.test.ts";
+const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
+
+const fixedSeed = "test/support/runner/fixed-seed.ts";
+const noIo = "test/support/runner/no-io.ts";
 
 /** Loading the modules for each file would take longer than the tests. So a file must undo its changes of globals. */
 const sharedModules = { isolate: false, restoreMocks: true, unstubEnvs: true };
 
+/** These tests only compute. They run first, because they would take the time that real processes need. */
+const virtualTime = {
+  ...sharedModules,
+  setupFiles: [fixedSeed],
+  maxWorkers: "100%",
+  testTimeout: 60_000,
+  sequence: { groupOrder: 0 },
+};
+
+/** These tests mostly wait, so two cores serve many files. */
+const realTime = {
+  ...sharedModules,
+  setupFiles: [fixedSeed],
+  maxWorkers: 8,
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
+  sequence: { groupOrder: 1 },
+};
+
+const realProcesses = { ...realTime, globalSetup: "test/support/runner/global-setup.ts" };
+
+const projects: Record<string, TestUserConfig> = {
+  unit: { ...virtualTime, include: ["src/**/*.test.ts", "test/tidy/**/*.test.ts"], setupFiles: [fixedSeed, noIo] },
+  // Each file has its own process, because fuzzing measures time and coverage.
+  properties: {
+    ...virtualTime,
+    include: ["test/properties/**/*.test.ts"],
+    setupFiles: [fixedSeed, noIo],
+    isolate: true,
+  },
+  simulation: { ...virtualTime, include: ["test/simulation/*.test.ts"], exclude: [slowSimulations] },
+  "simulation-slow": { ...virtualTime, include: [slowSimulations], testTimeout: 600_000 },
+  "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"], testTimeout: 600_000 },
+  contracts: { ...realTime, include: ["test/contracts/**/*.test.ts"] },
+  interop: { ...realProcesses, include: [quickInterop] },
+  "interop-slow": { ...realProcesses, include: ["test/interop/**/*.test.ts"], exclude: [quickInterop] },
+};
+
 export default defineConfig({
   test: {
-    // By default, one processor stays idle.
-    maxWorkers: "100%",
     reporters: ["default", new SummaryReporter()],
     sequence: { sequencer: LongestFirst },
-    projects: [
-      {
-        // Fast and deterministic: no sockets, no processes.
-        test: {
-          name: "unit",
-          ...sharedModules,
-          setupFiles: ["test/support/runner/fixed-seed.ts", "test/support/runner/no-io.ts"],
-          include: ["src/**/*.test.ts", "test/tidy/**/*.test.ts"],
-          testTimeout: 60_000,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        // Random input from fixed seeds. Each file has its own process, because fuzzing measures time and coverage.
-        test: {
-          name: "properties",
-          setupFiles: ["test/support/runner/fixed-seed.ts", "test/support/runner/no-io.ts"],
-          include: ["test/properties/**/*.test.ts"],
-          testTimeout: 60_000,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        // Single parts with real sockets on loopback, files and shells.
-        test: {
-          name: "contracts",
-          setupFiles: "test/support/runner/fixed-seed.ts",
-          include: ["test/contracts/**/*.test.ts"],
-          testTimeout: 60_000,
-          retry: retriesInRealTime,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        // Whole clusters in virtual time: no sleeps, no sockets, much computing.
-        test: {
-          name: "simulation",
-          ...sharedModules,
-          setupFiles: "test/support/runner/fixed-seed.ts",
-          include: ["test/simulation/*.test.ts"],
-          testTimeout: 60_000,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        // Whole clusters under faults that are drawn from fixed seeds.
-        test: {
-          name: "swarm",
-          ...sharedModules,
-          include: ["test/simulation/swarm/**/*.test.ts"],
-          testTimeout: 600_000,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        // Real processes: our agent and Debian's, joined over loopback.
-        test: {
-          name: "interop",
-          ...sharedModules,
-          include: ["test/interop/**/*.test.ts"],
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          globalSetup: "test/support/runner/global-setup.ts",
-          retry: retriesInRealTime,
-          // They wait four fifths of the time: two cores serve five.
-          maxWorkers: 5,
-          // After the fast ones, which would otherwise take the time that real processes need.
-          sequence: { groupOrder: 1 },
-        },
-      },
-    ],
+    projects: Object.entries(projects).map(([name, settings]) => ({ test: { name, ...settings } })),
   },
 });

@@ -1,11 +1,17 @@
-// `npm test`: runs all tests, from any state of the clone. `npm test -- NAME` runs a project of vitest.config.ts, or one
-// of the long checks below. Other arguments go to the test runner: `npm test -- test/interop/secrets.test.ts`.
+// `npm test`: runs the quick tests, from any state of the clone. `npm test -- NAME` runs one of the parts or long checks
+// below. Other arguments go to the test runner: `npm test -- test/interop/secrets.test.ts`.
 
 import { spawnSync } from "node:child_process";
 import { fetchSerf, prepareClone, root } from "./clone.mjs";
 import { runContained } from "./contained-run.mjs";
 
-const projects = ["unit", "simulation", "contracts", "interop", "swarm"];
+/** The projects of vitest.config.ts in each part. */
+const parts = new Map([
+  ["quick", "!*-slow"],
+  ["slow", "*-slow"],
+  ["all", "*"],
+  ...["unit", "properties", "simulation", "swarm", "contracts", "interop"].map((name) => [name, `${name}*`]),
+]);
 const checks = new Map([
   ["campaign", "test/simulation/campaign/main.ts"],
   ["deb", "test/package/deb.mjs"],
@@ -18,10 +24,10 @@ const checks = new Map([
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];
 
 const parameters = process.argv.slice(2);
-const [name, ...rest] = parameters;
+const [name = "quick", ...rest] = parameters;
 
 prepareClone();
-if (!["unit", "simulation", "contracts", "swarm", "campaign", "package"].includes(name)) fetchSerf();
+if (!["unit", "properties", "simulation", "contracts", "swarm", "campaign", "package"].includes(name)) fetchSerf();
 process.exitCode = await run();
 
 function run() {
@@ -31,5 +37,5 @@ function run() {
   if (name === "faults" && rest[0] === "pools")
     return runContained("--import", "tsx", "test/faults/pools/main.ts", ...rest);
   if (checks.has(name)) return runContained("--import", "tsx", checks.get(name), ...rest);
-  return runContained(...vitest, ...(projects.includes(name) ? ["--project"] : []), ...parameters);
+  return runContained(...vitest, ...(parts.has(name) ? [`--project=${parts.get(name)}`, ...rest] : parameters));
 }

@@ -1,31 +1,31 @@
 /** A power failure undoes a new name whose directory was not synced. These tests watch the real calls. */
 
-import { mkdtempSync, realpathSync, rmSync } from "node:fs";
+import fs, { mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { makePrivateDirectory, removeFile, replaceFile, writeFileWhole } from "../../src/host/replace-file.ts";
 
 /** The synced paths, each with the names in it at that time if it is a directory. */
-const synced = vi.hoisted((): string[] => []);
+const synced: string[] = [];
 
-vi.mock("node:fs", async (original) => {
-  const fs = await original<typeof import("node:fs")>();
-  const fsyncSync = (descriptor: number) => {
+beforeEach(() => {
+  const [{ fsyncSync }, { open }] = [fs, fs.promises];
+  vi.spyOn(fs, "fsyncSync").mockImplementation((descriptor) => {
     const path = fs.readlinkSync(`/proc/self/fd/${descriptor}`);
     synced.push(fs.statSync(path).isDirectory() ? `${path}/[${fs.readdirSync(path)}]` : path);
-    fs.fsyncSync(descriptor);
+    fsyncSync(descriptor);
+  });
+  vi.spyOn(fs.promises, "open").mockImplementation(async (...given) => {
+    const handle = await open(...given);
+    return Object.assign(handle, { sync: async () => fs.fsyncSync(handle.fd) });
+  });
+  syncBuiltinESMExports();
+  return () => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
   };
-  return { ...fs, fsyncSync };
-});
-
-vi.mock("node:fs/promises", async (original) => {
-  const [fs, { fsyncSync }] = [await original<typeof import("node:fs/promises")>(), await import("node:fs")];
-  const open: typeof fs.open = async (...given) => {
-    const handle = await fs.open(...given);
-    return Object.assign(handle, { sync: async () => fsyncSync(handle.fd) });
-  };
-  return { ...fs, open };
 });
 
 let folder = "";

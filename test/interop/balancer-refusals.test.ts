@@ -2,7 +2,7 @@
 
 import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, type TestContext, test } from "vitest";
 import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { ask, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
@@ -25,6 +25,7 @@ function findProgram(pid: number): number | undefined {
  * `other_port` names a third.
  */
 async function startSite(
+  { onTestFinished }: TestContext,
   plugin: "haproxy" | "nginx",
   program: string,
   kind: "master_socket" | "both sockets" | "command" | "child",
@@ -116,8 +117,8 @@ async function startSite(
 }
 
 describeBalancer("haproxy", ({ program }) => {
-  test("with only master_socket, a busy address in base_config costs one reload, and the pool follows", async () => {
-    const site = await startSite("haproxy", program, "master_socket");
+  test.concurrent("with only master_socket, a busy address in base_config costs one reload, and the pool follows", async (context) => {
+    const site = await startSite(context, "haproxy", program, "master_socket");
     appendFileSync(site.base, `frontend other\nbind 127.0.0.1:${site.takenPort}\n`);
     await site.moveTo(site.two, "two");
     await site.restart("SIGINT");
@@ -126,8 +127,8 @@ describeBalancer("haproxy", ({ program }) => {
     expect(await site.failedReloads()).toBe(1);
   });
 
-  test("after the agent was killed during a failing reload, the file returns to one that HAProxy can load", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
+  test.concurrent("after the agent was killed during a failing reload, the file returns to one that HAProxy can load", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
     const bind = `127.0.0.1:${site.takenPort}`;
     site.addTakenBind();
     await site.until("the new file", () => site.file().includes(bind));
@@ -150,8 +151,8 @@ describeBalancer("haproxy", ({ program }) => {
     await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
   });
 
-  test("a child with a refused file returns to its former one, also if that fails at the first attempt", async () => {
-    const site = await startSite("haproxy", program, "child");
+  test.concurrent("a child with a refused file returns to its former one, also if that fails at the first attempt", async (context) => {
+    const site = await startSite(context, "haproxy", program, "child");
     site.addTakenBind();
     await site.reports("the changed file is not applied");
     let stranger: WebServer | undefined;
@@ -162,20 +163,20 @@ describeBalancer("haproxy", ({ program }) => {
     await site.moveTo(site.two, "two");
   });
 
-  test("a child that has outlived its agent is replaced, also if the first attempt to start fails", async () => {
-    const site = await startSite("haproxy", program, "child");
+  test.concurrent("a child that has outlived its agent is replaced, also if the first attempt to start fails", async (context) => {
+    const site = await startSite(context, "haproxy", program, "child");
     site.addTakenBind();
     await site.reports("the changed file is not applied");
     const orphan = site.child();
     const runs = () => existsSync(`/proc/${orphan}/cwd`);
-    onTestFinished(() => void (runs() && process.kill(orphan, "SIGTERM")));
+    context.onTestFinished(() => void (runs() && process.kill(orphan, "SIGTERM")));
     await site.restart("SIGKILL");
     await site.until("the orphan's end", () => !runs());
     await site.moveTo(site.two, "two");
   });
 
-  test("the former options choose the servers after disable and enable, and unknown ones change none", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
+  test.concurrent("the former options choose the servers after disable and enable, and unknown ones change none", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
     site.addTakenBind({ port_tag: "other_port" });
     await site.reports("the changed file is not applied");
     await site.restart("SIGINT");
@@ -190,8 +191,8 @@ describeBalancer("haproxy", ({ program }) => {
     expect(await ask(site.port)).toBe("two");
   });
 
-  test("the saved options do not choose the servers after another program has written the file", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
+  test.concurrent("the saved options do not choose the servers after another program has written the file", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
     site.addTakenBind({ port_tag: "other_port" });
     await site.reports("the changed file is not applied");
     await site.restart("SIGKILL", async () => {
@@ -203,16 +204,16 @@ describeBalancer("haproxy", ({ program }) => {
     await site.until("an answer of two", async () => (await ask(site.port)) === "two");
   });
 
-  test("a child whose edited file was refused serves its pool after an upgrade", async () => {
-    const site = await startSite("haproxy", program, "child");
+  test.concurrent("a child whose edited file was refused serves its pool after an upgrade", async (context) => {
+    const site = await startSite(context, "haproxy", program, "child");
     site.addTakenBind();
     await site.reports("the changed file is not applied");
     await site.restart("SIGINT", site.forgetNotes);
     await site.moveTo(site.two, "two");
   });
 
-  test("a child starts with its file if the template has a mistake when the agent starts", async () => {
-    const site = await startSite("haproxy", program, "child");
+  test.concurrent("a child starts with its file if the template has a mistake when the agent starts", async (context) => {
+    const site = await startSite(context, "haproxy", program, "child");
     const template = join(await sandbox.folder(), "template");
     writeFileSync(template, (await site.template()).stdout);
     expect(await site.configure(`template=${template}`, "start_wait=0s")).toMatchObject({ code: 0 });
@@ -226,8 +227,8 @@ describeBalancer("haproxy", ({ program }) => {
     await site.reports(template);
   });
 
-  test("a child stays down while the agent repeats an enable that has failed", async () => {
-    const site = await startSite("haproxy", program, "child");
+  test.concurrent("a child stays down while the agent repeats an enable that has failed", async (context) => {
+    const site = await startSite(context, "haproxy", program, "child");
     const template = join(await sandbox.folder(), "template");
     writeFileSync(template, (await site.template()).stdout);
     expect(await site.configure(`template=${template}`, "start_wait=0s")).toMatchObject({ code: 0 });
@@ -238,8 +239,8 @@ describeBalancer("haproxy", ({ program }) => {
     await expect(ask(site.port)).rejects.toThrow("ECONNREFUSED");
   });
 
-  test("unknown former options do not stop a pool whose servers are the same with the new ones", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
+  test.concurrent("unknown former options do not stop a pool whose servers are the same with the new ones", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
     site.addTakenBind();
     await site.reports("the changed file is not applied");
     await site.restart("SIGKILL", site.forgetNotes);
@@ -247,22 +248,8 @@ describeBalancer("haproxy", ({ program }) => {
     await site.moveTo(site.two, "two");
   });
 
-  test("serf plugin configure fails for a busy address, also right after the agent's start", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
-    // The check of a file then takes so long that the plugin is still starting.
-    const slow = join(await sandbox.folder(), "haproxy");
-    writeFileSync(slow, `#!/bin/sh\nsleep 2\nexec ${program} "$@"\n`, { mode: 0o755 });
-    expect(await site.configure(`program=${slow}`)).toMatchObject({ code: 0 });
-    await site.setTag(`port=${site.two.port}`);
-    // The agent dies as the change ends. Its notes must already show that it wrote this file.
-    const hasEnded = () => site.file().includes(`:${site.two.port} `) && site.notes("unconfirmed.json").length === 0;
-    for (const endMs = Date.now() + 30_000; !hasEnded(); ) expect(Date.now()).toBeLessThan(endMs);
-    await site.restart("SIGKILL");
-    expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
-  });
-
-  test("a refused change of bind and port_tag never sends the old port's clients to the new servers", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
+  test.concurrent("a refused change of bind and port_tag never sends the old port's clients to the new servers", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
     const change = [`bind=127.0.0.1:${site.takenPort}`, "port_tag=other_port"];
     const answers = new Set<string>();
     let isDone = false;
@@ -274,8 +261,8 @@ describeBalancer("haproxy", ({ program }) => {
     expect([...answers]).toEqual(["one"]);
   });
 
-  test("while the reload command fails, the former options choose the servers until an operator reloads", async () => {
-    const site = await startSite("haproxy", program, "command");
+  test.concurrent("while the reload command fails, the former options choose the servers until an operator reloads", async (context) => {
+    const site = await startSite(context, "haproxy", program, "command");
     await site.taken.close();
     await site.configure(`bind=127.0.0.1:${site.takenPort}`, "port_tag=other_port", "reload=false");
     await site.moveTo(site.two, "two");
@@ -286,18 +273,33 @@ describeBalancer("haproxy", ({ program }) => {
     await site.until("the new choice", async () => (await ask(site.takenPort)) === "two");
   });
 
-  test("an address that this machine lacks is refused, and then accepted with the setting transparent", async () => {
-    const site = await startSite("haproxy", program, "both sockets");
+  test.concurrent("an address that this machine lacks is refused, and then accepted with the setting transparent", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
     const floating = `bind=192.0.2.1:${site.takenPort + 1}`;
     expect(await site.configure(floating)).toMatchObject({ code: 1 });
     expect(await site.configure(`${floating} transparent`)).toMatchObject({ code: 0 });
+  });
+
+  // This one runs alone, because it blocks the process while it waits.
+  test("serf plugin configure fails for a busy address, also right after the agent's start", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
+    // The check of a file then takes so long that the plugin is still starting.
+    const slow = join(await sandbox.folder(), "haproxy");
+    writeFileSync(slow, `#!/bin/sh\nsleep 2\nexec ${program} "$@"\n`, { mode: 0o755 });
+    expect(await site.configure(`program=${slow}`)).toMatchObject({ code: 0 });
+    await site.setTag(`port=${site.two.port}`);
+    // The agent dies as the change ends. Its notes must already show that it wrote this file.
+    const hasEnded = () => site.file().includes(`:${site.two.port} `) && site.notes("unconfirmed.json").length === 0;
+    for (const endMs = Date.now() + 30_000; !hasEnded(); ) expect(Date.now()).toBeLessThan(endMs);
+    await site.restart("SIGKILL");
+    expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });
   });
 });
 
 for (const plugin of ["haproxy", "nginx"] as const)
   describeBalancer(plugin, ({ program }) => {
-    test("a child whose edited file was refused serves its pool after the agent's next start", async () => {
-      const site = await startSite(plugin, program, "child");
+    test.concurrent("a child whose edited file was refused serves its pool after the agent's next start", async (context) => {
+      const site = await startSite(context, plugin, program, "child");
       site.addTakenBind();
       await site.reports("the changed file is not applied");
       await site.restart("SIGINT");
@@ -309,24 +311,27 @@ for (const plugin of ["haproxy", "nginx"] as const)
       await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
     });
 
-    test.each([
+    test.concurrent.for([
       ["port_tag", { port_tag: "other_port" }, "other"],
       ["name", { name: "renamed" }, "two"],
-    ])("a child that refuses a new bind and %s keeps its former choice of servers", async (_, further, answer) => {
-      const site = await startSite(plugin, program, "child");
-      site.addTakenBind(further);
-      await site.reports("the changed file is not applied");
-      await site.restart("SIGINT");
-      await site.reports(`${site.takenPort}`);
-      await site.moveTo(site.two, "two");
-      await site.moveTo(site.one, "one");
-      await site.moveTo(site.two, "two");
-      await site.taken.close();
-      await site.until("the freed address", async () => (await ask(site.takenPort)) === answer);
-    });
+    ] as const)(
+      "a child that refuses a new bind and %s keeps its former choice of servers",
+      async ([, further, answer], context) => {
+        const site = await startSite(context, plugin, program, "child");
+        site.addTakenBind(further);
+        await site.reports("the changed file is not applied");
+        await site.restart("SIGINT");
+        await site.reports(`${site.takenPort}`);
+        await site.moveTo(site.two, "two");
+        await site.moveTo(site.one, "one");
+        await site.moveTo(site.two, "two");
+        await site.taken.close();
+        await site.until("the freed address", async () => (await ask(site.takenPort)) === answer);
+      },
+    );
 
-    test("a child that ends while its template has a mistake starts again with its file", async () => {
-      const site = await startSite(plugin, program, "child");
+    test.concurrent("a child that ends while its template has a mistake starts again with its file", async (context) => {
+      const site = await startSite(context, plugin, program, "child");
       const template = join(await sandbox.folder(), "template");
       writeFileSync(template, (await site.template()).stdout);
       expect(await site.configure(`template=${template}`)).toMatchObject({ code: 0 });
@@ -337,8 +342,8 @@ for (const plugin of ["haproxy", "nginx"] as const)
       await site.until("a new child", async () => (await ask(site.port)) === "one");
     });
 
-    test("a child that ends while its new options are refused starts again with its former file", async () => {
-      const site = await startSite(plugin, program, "child");
+    test.concurrent("a child that ends while its new options are refused starts again with its former file", async (context) => {
+      const site = await startSite(context, plugin, program, "child");
       site.addTakenBind();
       await site.reports("the changed file is not applied");
       await site.restart("SIGINT");

@@ -1,25 +1,40 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** Files that take one to four minutes. If one of them starts late, all others wait for it at the end. */
+/** The longest files of each part, in order. If one of them starts late, all others wait for it at the end. */
 const longest = [
-  "swarm",
-  "production-guide",
-  "differential",
-  "plugins",
-  "container-image",
-  "network-faults",
-  "launcher",
-  "runnable-pages",
-  "rolling-upgrade",
-  "clusters-meet",
-  "keys-while-down",
+  "simulation/scenarios",
+  "simulation/mutants",
+  "swarm/swarm",
+  "properties/fuzz",
+  "interop/balancer-refusals",
+  "interop/production-guide",
+  "interop/pools",
+  "interop/container-image",
+  "interop/network-faults",
+  "interop/clusters-meet",
+  "interop/keys-while-down",
+  "interop/seeds",
+  "differential/differential",
+  "interop/dev",
+  "interop/faults",
+  "interop/dashboard-prometheus",
+  "interop/mounts",
+  "interop/push-pull",
+  "contracts/doctor",
+  "contracts/run-records",
+  "contracts/rollout",
+  "interop/life-of-a-member",
+  "interop/run",
+  "interop/mixed-cluster",
 ];
 
 /** Starts the longest test files first. Vitest only knows which these are after a first run on the same machine. */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification) => longest.some((name) => moduleId.endsWith(`/${name}.test.ts`));
-    const sorted = await super.sort(files);
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+    const rankOf = ({ moduleId }: TestSpecification) => {
+      const index = longest.findIndex((name) => moduleId.endsWith(`/${name}.test.ts`));
+      return index < 0 ? longest.length : index;
+    };
+    return (await super.sort(files)).toSorted((one, other) => rankOf(one) - rankOf(other));
   }
 }

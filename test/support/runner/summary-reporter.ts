@@ -1,7 +1,7 @@
-import type { Reporter, TestCase, TestModule, TestRunEndReason } from "vitest/node";
+import type { Reporter, TestModule, TestRunEndReason } from "vitest/node";
 import { missingPeers } from "../peers/peers.ts";
 
-/** Prints the last lines of a run: skipped tests and what they need, tests that needed a retry, and the counts. */
+/** Prints the last lines of a run: skipped tests and what they need, and the counts. */
 export class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], errors: readonly unknown[], reason: TestRunEndReason): void {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
@@ -13,7 +13,6 @@ export class SummaryReporter implements Reporter {
     const lines = [
       ...modules.flatMap((module) => describeSkipped(module)),
       ...(skipped.length > 0 ? describeNeeds() : []),
-      ...tests.filter((test) => test.diagnostic()?.flaky).map(describeRetry),
       reason === "interrupted" ? `interrupted after ${counts}` : counts,
     ];
     console.log(modules.length === 0 ? "no test has run" : lines.join("\n"));
@@ -36,9 +35,4 @@ function describeNeeds(): string[] {
       ? []
       : [`Missing programs: ${missing}. To install them on Debian: sudo scripts/install-peers.sh`]),
   ];
-}
-
-function describeRetry(test: TestCase): string {
-  const [why = "no reason given"] = (test.result().errors?.[0]?.message ?? "").split("\n").filter(Boolean);
-  return `passed only when tried again: ${test.module.relativeModuleId} > ${test.fullName}: ${why}`;
 }

@@ -9,7 +9,7 @@ import { isStandalone, type Kind, serfCommand, startCommand } from "../support/a
 import { loopback } from "../support/network/loopback.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { type Sandbox, useSandbox } from "../support/sandbox.ts";
-import { sleep, waitFor } from "../support/wait-for.ts";
+import { waitFor } from "../support/wait-for.ts";
 import { askAgent, fastest } from "./ask-agent.ts";
 
 /** Before a command: what it prints finds no room. */
@@ -89,29 +89,13 @@ describe("banner and log", () => {
   });
 });
 
-/**
- * An agent that was sent a signal as soon as it answered, and has caught it. HashiCorp's answers before it catches signals, and nothing that it says
- * tells when it does: one whom the signal took by surprise is started again, and given more time.
- */
-async function startAndSignal(kind: Kind, signal: NodeJS.Signals, start: () => Promise<Agent>): Promise<Agent> {
-  const attemptsMax = kind === "ours" ? 1 : 5;
-  for (let attempt = 1; ; attempt++) {
-    const agent = await start();
-    await sleep((attempt - 1) * 200);
-    agent.process.signal(signal);
-    const isCaught = () => agent.log.includes("==> Caught signal:");
-    const isOver = () => isCaught() || agent.process.exit !== undefined;
-    await waitFor(isOver, { what: "the signal to tell", witnesses: [agent] });
-    if (isCaught()) return agent;
-    expect(attempt, agent.describe()).toBeLessThan(attemptsMax);
-  }
-}
-
 describe("signals", () => {
   const sandbox = useSandbox();
 
   test.each(kinds)("a second SIGINT makes an agent exit without waiting for its leave (%s)", async (kind) => {
-    const agent = await startAndSignal(kind, "SIGINT", () => sandbox.startAgent({ kind, name: "web" }));
+    const agent = await sandbox.startAgent({ kind, name: "web" });
+    agent.process.signal("SIGINT");
+    await logged(agent, "==> Caught signal:");
     await logged(agent, "requesting graceful leave");
     agent.process.signal("SIGINT");
     expect(await agent.process.exited).toBe(1);
@@ -120,17 +104,16 @@ describe("signals", () => {
   });
 
   test.each(kinds)("SIGHUP makes an agent reload its tags and its signal settings (%s)", async (kind) => {
-    const agent = await startAndSignal(kind, "SIGHUP", async () => {
-      const path = await configFile(sandbox, { log_level: "info", tags: { version: "1" } });
-      const started = await sandbox.startAgent({ kind, name: "web", args: [`-config-file=${path}`, "-log-level="] });
-      const changed = {
-        event_handlers: ["user=echo handled"],
-        tags: { version: "2" },
-        skip_leave_on_interrupt: true,
-      };
-      await writeFile(path, JSON.stringify(changed));
-      return started;
-    });
+    const path = await configFile(sandbox, { log_level: "info", tags: { version: "1" } });
+    const agent = await sandbox.startAgent({ kind, name: "web", args: [`-config-file=${path}`, "-log-level="] });
+    const changed = {
+      event_handlers: ["user=echo handled"],
+      tags: { version: "2" },
+      skip_leave_on_interrupt: true,
+    };
+    await writeFile(path, JSON.stringify(changed));
+    agent.process.signal("SIGHUP");
+    await logged(agent, "==> Caught signal:");
     await logged(agent, "==> Reloading configuration...");
     await waitFor(async () => (await agent.members())[0]?.tags["version"] === "2", { what: "the new tag" });
     agent.process.signal("SIGINT");

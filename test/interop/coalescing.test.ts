@@ -53,9 +53,6 @@ for (const { title, founder: founderKind, newcomer: newcomerKind } of directions
       ]);
     });
 
-    // A push/pull that happens to come between an event and its gossip hands it on uncoalesced, out of order. That is the reference's
-    // way, and rare enough to try again, under another name.
-
     // HashiCorp Serf waits for a quiet second before the first as well.
     const isPrompt = newcomerKind === "ours";
     const seen = isPrompt ? ["first", "third"] : ["third"];

@@ -40,8 +40,7 @@ describe("a plugin that misbehaves", () => {
       witnesses: [agent],
     });
     const children = await childrenOf(agent);
-    // On a busy machine, so many threads at once may not start at the first attempt.
-    const before = agent.log.length;
+    expect(agent.log).not.toContain("Restarting in");
     expect([...children.values()].every(isAlive)).toBe(true);
 
     const client = await connectSerf({ address: agent.rpcAddress });
@@ -49,7 +48,7 @@ describe("a plugin that misbehaves", () => {
     // The log keeps the reason, which the list only shows until the next start.
     const failures = () =>
       Object.fromEntries(
-        [...agent.log.slice(before).matchAll(/plugin\.(\w+): failed: (.*)\. Restarting in/g)].map(([, ...it]) => it),
+        [...agent.log.matchAll(/plugin\.(\w+): failed: (.*)\. Restarting in/g)].map(([, ...it]) => it),
       );
     await waitFor(() => expect(failures()).toEqual(reasons), {
       what: "all of them to fail",

@@ -15,7 +15,6 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
 
   test("a site with HAProxy, nginx and DNS loses no request during restarts, maintenance and deploys", {
     timeout: 400_000,
-    retry: 0,
   }, async () => {
     const builds = { current: root, former: isInHistory(last) ? buildRelease(last) : `${root}/.` };
     const result = await runPoolTrial(sandbox, { seed: 1194, operations: 8, builds, downloadSeconds: 15 });

@@ -33,7 +33,7 @@ const newerPackage = `dpkg-deb -R /package.deb /srv/newer && sed -i 's/^Version:
 const client = `systemd-run --unit=client -p StandardOutput=file:/root/requests sh -c \\
   'while :; do curl -sf -m 10 http://10.0.0.1/ || echo failed; sleep 0.2; done'`;
 
-describe.skipIf(obstacle !== undefined)("the production guide", { retry: 0, timeout: 400_000 }, () => {
+describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_000 }, () => {
   const sandbox = useSandbox();
   const machines = new Map<string, SpareSystem>();
   /** What the reader copies from the output of one command into another. */

@@ -26,19 +26,6 @@ const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
 /** The dashboard's routes and page are public. `dist` does not export them, so tests get today's sources. */
 const dashboardFiles = ["src/dashboard/index.ts", "src/dashboard/page/index.ts"];
 
-/** Races that the tests of early releases have with their own build too. No change here may drop an assertion. */
-const races: readonly (readonly [file: string, racy: string, mended: string])[] = [
-  // The clean-up fails if a handler that outlives its agent still writes into the folder.
-  ["test/support/sandbox.ts", "force: true }", "force: true, maxRetries: 10 }"],
-  // Two tests read the log as soon as the members are listed, which is before the line of the rejoin is written.
-  ["test/interop/differential/stages/files.ts", "Snapshot|Tags/, count: 2", "Snapshot|Tags/, count: 3"],
-  [
-    "test/interop/snapshot.test.ts",
-    'expect(second.log).toContain("serf: Re-joined',
-    'await expect.poll(() => second.log, { timeout: 30_000 }).toContain("serf: Re-joined',
-  ],
-];
-
 /** A copy of the main entry point. A test that loads only this has not used today's build. */
 export const unwitnessedLibrary = "dist/unwitnessed.js";
 
@@ -62,11 +49,6 @@ export function redirect(folder: string): Redirection {
   for (const [former, file] of Object.entries(supportFiles))
     for (const path of [former, file]) forward(path, join(root, file));
   for (const file of [haproxyTemplate, ...dashboardFiles, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
-
-  for (const [file, racy, mended] of races) {
-    const path = join(folder, file);
-    if (existsSync(path)) writeFileSync(path, readFileSync(path, "utf8").replace(racy, mended));
-  }
 
   const log = join(folder, "witnessed");
   writeFileSync(log, "");

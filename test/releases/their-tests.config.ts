@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
+import { LongestFirst } from "../support/runner/longest-first.ts";
 import { canOpenShellSession } from "../support/system/shell-session.ts";
 import { isAtLeast } from "./builds.ts";
 import { unwitnessedLibrary } from "./redirect.ts";
@@ -106,11 +107,11 @@ export default defineConfig({
     testNamePattern: new RegExp(`^(?!.*(${leftOut.join("|")}))`),
     setupFiles: join(import.meta.dirname, "name-test-file.ts"),
     reporters: [new ResultsReporter()],
+    sequence: { sequencer: LongestFirst },
     silent: true,
     server: { deps: { external: [/\/dist\//] } },
-    // As in the releases' own configuration.
     testTimeout: 120_000,
     hookTimeout: 120_000,
-    maxWorkers: 3,
+    maxWorkers: 4,
   },
 });

@@ -7,6 +7,7 @@ import { join, relative } from "node:path";
 import { buildRelease, type Release, root, unpack } from "./builds.ts";
 import { differences } from "./differences.ts";
 import { findMissingNames } from "./exported-names.ts";
+import { mendRaces } from "./races.ts";
 import { redirect } from "./redirect.ts";
 import { judge, type TestResult } from "./verdict.ts";
 
@@ -14,6 +15,7 @@ import { judge, type TestResult } from "./verdict.ts";
 export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
   const folder = unpack(release);
   try {
+    mendRaces(folder);
     const redirection = redirect(folder);
     const missing = findMissingNames(buildRelease(release), folder);
     const results = runTests(folder, release, words);

@@ -11,9 +11,6 @@ import { leasePort, type PortLease } from "./network/ports.ts";
 import { Relay } from "./network/relay.ts";
 import type { RunningProcess } from "./system/processes.ts";
 
-/** How often an agent is started anew on other ports when somebody was faster at binding its own. */
-const startsMax = 3;
-
 export class Sandbox {
   private readonly cleanups: (() => Promise<unknown>)[] = [];
 
@@ -33,13 +30,9 @@ export class Sandbox {
 
   /** Starts an agent and waits until it runs, its `-join` included. Rejects with its output if it ends before. */
   async startAgent(options: AgentOptions): Promise<Agent> {
-    for (let start = 1; ; start++) {
-      const agent = await this.launchAgent(options);
-      if (await agent.isRunning()) return agent;
-      const mayMove = options.place === undefined && start < startsMax;
-      if (!mayMove || !/in use/i.test(agent.process.output))
-        throw new Error(`an agent did not start\n${agent.describe()}`);
-    }
+    const agent = await this.launchAgent(options);
+    if (await agent.isRunning()) return agent;
+    throw new Error(`an agent did not start\n${agent.describe()}`);
   }
 
   /** Starts an agent and does not wait: for those that are expected to fail, or to wait long for a cluster. */

@@ -185,6 +185,13 @@ describe("source code conventions", () => {
     expect([...wrong, ...todo.map(({ path }) => path)]).toEqual([]);
   });
 
+  test("no test and no configuration of tests asks for a second try", () => {
+    const configuration = { path: "vitest.config.ts", code: readFileSync(join(root, "vitest.config.ts"), "utf8") };
+    const tests = [...sources, ...listSources("test"), ...listSources("examples")].filter(({ isTest }) => isTest);
+    const retrying = [configuration, ...tests].filter(({ code }) => /[{,]\s*retry:/.test(code));
+    expect(retrying.map(({ path }) => path)).toEqual([]);
+  });
+
   test("examples import nothing from the rest of the clone, so that a copy works with the package", () => {
     const outside = listSources("examples").flatMap((source) =>
       importsOf(source).filter((imported) => /^(\.\.\/)+(src|test|scripts|bench)\//.test(imported)),

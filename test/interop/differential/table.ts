@@ -32,11 +32,7 @@ export interface Row {
   readonly comparisons: readonly Comparison[];
 }
 
-/**
- * Plays the stages and compares. `progress` hears of each stage that is done. With all stages at once, HashiCorp's agents
- * may lose each other, or a leave message, for want of processor time. So a stage with a difference is played once more,
- * alone: a real difference is there again.
- */
+/** Plays the stages side by side and compares. `progress` gets a line for each stage that is done. */
 export async function compareAll(
   chosen: readonly Stage[] = stages,
   progress: (line: string) => void = () => {},
@@ -50,9 +46,7 @@ export async function compareAll(
     progress(`${stage.title}: ${rows.length} steps in ${seconds} s, ${wrong.length} wrong${first}`);
     return rows;
   };
-  const all = await Promise.all(chosen.map(timed));
-  for (const [index, stage] of chosen.entries()) if (all[index]?.some(isWrong)) all[index] = await timed(stage);
-  return all.flat();
+  return (await Promise.all(chosen.map(timed))).flat();
 }
 
 async function compare(stage: Stage): Promise<Row[]> {

@@ -3,6 +3,7 @@
 import { loopback } from "../network/loopback.ts";
 import type { NetworkHost } from "../network/netns.ts";
 import { requirePeer } from "../peers/peers.ts";
+import { untilIdle } from "../system/idle.ts";
 import type { Exit, RunningProcess } from "../system/processes.ts";
 import { type Witness, waitFor } from "../wait-for.ts";
 import { commandHere } from "./command-here.ts";
@@ -94,6 +95,7 @@ export class Agent implements Witness {
       intervalMs: 20,
       witnesses: [this],
     });
+    if (this.kind === "debian") await untilIdle(this.process.pid);
     return this.process.exit === undefined;
   }
 

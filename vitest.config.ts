@@ -2,10 +2,14 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/runner/longest-first.ts";
 import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 
-/** `npm test` leaves out the projects whose names end in "-slow". These two lists draw the line. */
+/** `npm test` leaves out the projects with "-slow" in their names. These two lists draw the line. */
 const slowSimulations =
   "test/simulation/{bursts,coordinates,dissemination,experiments,mutants,overload,scenarios}.test.ts";
 const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
+
+/** CI runs these as an ordinary user, so none of their tests may need root. */
+const unprivileged =
+  "test/interop/{balancer-scripts,balancers,documentation,haproxy,haproxy-agent,runnable-pages}.test.ts";
 
 const fixedSeed = "test/support/runner/fixed-seed.ts";
 const noIo = "test/support/runner/no-io.ts";
@@ -48,7 +52,8 @@ const projects: Record<string, TestUserConfig> = {
   "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"], testTimeout: 600_000 },
   contracts: { ...realTime, include: ["test/contracts/**/*.test.ts"] },
   interop: { ...realProcesses, include: [quickInterop] },
-  "interop-slow": { ...realProcesses, include: ["test/interop/**/*.test.ts"], exclude: [quickInterop] },
+  "interop-slow": { ...realProcesses, include: ["test/interop/**/*.test.ts"], exclude: [quickInterop, unprivileged] },
+  "interop-slow-unprivileged": { ...realProcesses, include: [unprivileged] },
 };
 
 export default defineConfig({

@@ -7,8 +7,8 @@ import { runContained } from "./contained-run.mjs";
 
 /** The projects of vitest.config.ts in each part. */
 const parts = new Map([
-  ["quick", "!*-slow"],
-  ["slow", "*-slow"],
+  ["quick", "!*-slow*"],
+  ["slow", "*-slow*"],
   ["all", "*"],
   ...["unit", "properties", "simulation", "swarm", "contracts", "interop"].map((name) => [name, `${name}*`]),
 ]);

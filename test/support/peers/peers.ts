@@ -39,7 +39,7 @@ export type PeerName = keyof typeof peerPackages;
 /** What tests download or compile is kept here for the next run. */
 export const cacheFolder = fileURLToPath(new URL("../../../out/cache", import.meta.url));
 
-/** Debian's folders, the folder of `scripts/fetch-serf.sh`, and the user's path. */
+/** Debian's folders, the folder of downloaded programs, and the user's path. */
 const folders = [
   "/usr/bin",
   "/usr/sbin",
@@ -61,9 +61,9 @@ export function requirePeer(name: PeerName): string | undefined {
   return path;
 }
 
-/** Debian has no Traefik, so its tests are skipped without it, also in CI. `traefik.sh` downloads it. */
+/** Debian has no Traefik, so its tests are skipped without it, also in CI. `conda-program.sh` downloads it. */
 export function findTraefik(): string | undefined {
-  return [join(cacheFolder, "traefik"), ...folders].map((folder) => join(folder, "traefik")).find(isProgram);
+  return folders.map((folder) => join(folder, "traefik")).find(isProgram);
 }
 
 export function missingPeers(): PeerName[] {

@@ -9,6 +9,7 @@ import { root } from "./builds.ts";
 const publicFiles = {
   "src/agent/create-agent.ts": "dist/agent/index.js",
   "src/client/client.ts": "dist/client/index.js",
+  "src/client/connect.ts": "dist/client/index.js",
   "src/plugins/bench.ts": "dist/plugins/index.js",
   "src/plugins/runtime/bench.ts": "dist/plugins/index.js",
 };
@@ -53,8 +54,9 @@ export function redirect(folder: string): Redirection {
   const log = join(folder, "witnessed");
   writeFileSync(log, "");
   const note = `process.getBuiltinModule("node:fs").appendFileSync(${JSON.stringify(log)}, (process.env.RELEASE_TEST_FILE ?? process.ppid) + "\\n")`;
-  // Some tests run the command as another user, or without room for files.
-  for (const file of ["dist/serf.cjs", ...entries, ...dashboardFiles])
+  // Some tests run the command as another user, or without room for files. The sources come first, because the
+  // launcher would build them if they were newer than `dist`.
+  for (const file of [...dashboardFiles, "dist/serf.cjs", ...entries])
     if (existsSync(join(folder, file))) appendFileSync(join(folder, file), `\ntry { ${note}; } catch {}\n`);
   const testFileOf = (noted: string) => {
     const named = join(folder, `test-of-${noted}`);

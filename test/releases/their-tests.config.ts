@@ -51,6 +51,7 @@ const ofTheRepository = [
   "debian-package",
   "debian-service",
   "deploy-files",
+  "example-failures",
   "faults",
   "floods",
   "launcher",
@@ -112,6 +113,7 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\//] } },
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    expect: { poll: { timeout: 30_000 } },
     maxWorkers: 4,
   },
 });

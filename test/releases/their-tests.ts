@@ -1,7 +1,7 @@
 /** Runs the tests of a release against today's build. */
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { buildRelease, type Release, root, unpack } from "./builds.ts";
@@ -13,7 +13,7 @@ import { judge, type TestResult } from "./verdict.ts";
 
 /** Prints the counts, and returns the problems. `words` are file names and options for the test runner. */
 export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
-  const folder = unpack(release);
+  const folder = realpathSync(unpack(release));
   try {
     mendRaces(folder);
     const redirection = redirect(folder);

@@ -1,5 +1,6 @@
 import {
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -148,7 +149,7 @@ describe.each(Object.entries(worlds))("storage contract: %s", (_name, createWorl
 });
 
 describe("file storage", () => {
-  test("file storage reports why an append or a replacement failed", async () => {
+  test("file storage reports why an append or a replacement failed, and writes again once it can", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-storage-"));
     const inner = mkdtempSync(join(folder, "inner-"));
     const path = join(inner, "snapshot");
@@ -165,6 +166,11 @@ describe("file storage", () => {
       `open ${path}: no such file or directory`,
       `open ${path}.compact: no such file or directory`,
     ]);
+    mkdirSync(inner);
+    expect(await new Promise((done) => opened.file.append(utf8Encode("b"), done))).toBeUndefined();
+    expect(readFileSync(path, "utf8")).toBe("b");
+    expect(await new Promise((done) => opened.file.replace(utf8Encode("c"), done))).toBeUndefined();
+    expect(readFileSync(path, "utf8")).toBe("c");
     rmSync(folder, { recursive: true });
   });
 
@@ -196,12 +202,18 @@ describe("file storage", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("a failed replacement in file storage leaves no temporary file", async () => {
+  test("a failed replacement in file storage keeps the old content, and leaves no temporary file", async () => {
     const folder = mkdtempSync(join(tmpdir(), "serf-ts-storage-"));
     const storage = new FileStorage();
     const path = join(folder, "snapshot");
     const opened = storage.open(path);
     if ("error" in opened) throw new Error(opened.error);
+    writeFileSync(path, "old");
+    // A folder in place of the temporary file stops root too.
+    mkdirSync(`${path}.compact`);
+    expect(await new Promise((done) => opened.file.replace(utf8Encode("new"), done))).toContain("snapshot.compact");
+    expect(readFileSync(path, "utf8")).toBe("old");
+    rmSync(`${path}.compact`, { recursive: true });
     rmSync(path);
     // A folder that is not empty cannot be replaced by a file.
     const keeper = mkdtempSync(join(folder, "keeper-"));

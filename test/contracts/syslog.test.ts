@@ -83,19 +83,26 @@ describe.skipIf(socat === undefined)("syslog daemon", () => {
     await expect.poll(daemon.lines, soon).toEqual([`<29>serf[${process.pid}]: serf: joined: a\\n<0>all is lost`]);
   });
 
-  test("logging to syslog resumes after the daemon restarts", async () => {
+  test("logging to syslog resumes after the daemon restarts, and the lost lines are reported", async () => {
     const path = join(folder, "log");
-    await startDaemon(path);
+    const first = await startDaemon(path);
     const { syslog, complaints } = open();
+    syslog.write("INFO", "before");
+    await expect.poll(first.lines, soon).toEqual([`<133>serf[${process.pid}]: before`]);
     await closers.splice(1, 1)[0]?.();
     rmSync(path, { force: true });
+    const lose = () => {
+      syslog.write("INFO", "lost");
+      return complaints;
+    };
+    await expect.poll(lose, soon).toContain("logger does not accept log lines, so they are dropped");
     const daemon = await startDaemon(path);
     const again = () => {
       syslog.write("INFO", "again");
       return daemon.lines().at(-1);
     };
     await expect.poll(again, { ...soon, interval: 100 }).toBe(`<133>serf[${process.pid}]: again`);
-    expect(complaints.length).toBeLessThanOrEqual(3);
+    expect(complaints).toContainEqual(expect.stringMatching(/^[1-9]\d* lines were dropped$/));
   });
 });
 

@@ -135,18 +135,20 @@ describe("template checks", () => {
     },
   );
 
-  test("a failed template check keeps the old file, reports the cause, and is retried", async () => {
+  test("a failed template check keeps the old file, reloads nothing, reports the cause, and is retried", async () => {
     const path = folder();
     const [destination, fine] = [join(path, "list"), join(path, "fine")];
     writeFileSync(destination, "old\n");
     const check = `test -e '${fine}' || { echo 'line 1: bad word' >&2; exit 3; }`;
-    const bench = await started({ templates: [{ text: list, destination, check, reload: "true" }], start_wait: "0s" });
+    const reload = `echo reloaded >>'${path}/reloads'`;
+    const bench = await started({ templates: [{ text: list, destination, check, reload }], start_wait: "0s" });
     expect(bench.problem).toBe(`${destination}: the check refuses the new content: line 1: bad word (exit code 3)`);
     expect([read(destination), readdirSync(path)]).toEqual(["old\n", ["list"]]);
     await bench.advance(1_000);
     writeFileSync(fine, "");
     await bench.advance(10_200);
     expect([bench.problem, read(destination)]).toEqual([undefined, "self=10.0.0.1\nweb-1=10.0.0.1\n"]);
+    expect(read(join(path, "reloads"))).toBe("reloaded\n");
   });
 
   test("a template that fails to render keeps its old file, and other templates are still written", async () => {

@@ -22,6 +22,7 @@ import { bundlePrograms } from "./bundle-programs.ts";
 const counterPlugin = fileURLToPath(new URL("../fixtures/plugins/counter", import.meta.url));
 const outOfFiles = fileURLToPath(new URL("../fixtures/programs/out-of-files.ts", import.meta.url));
 const onLinux = process.platform === "linux";
+const soon = { timeout: 30_000 };
 const bothAlive = { seed: "alive", limited: "alive" };
 
 function onLoopback(exec: readonly string[]) {
@@ -45,14 +46,26 @@ async function staysMember(seed: Agent, ms: number): Promise<void> {
 describe.skipIf(!onLinux).concurrent("an agent that may open 64 files", () => {
   const sandbox = useSandbox();
 
-  test("an agent limited to 64 open files refuses excess RPC clients with a reason, and stays a member", async () => {
+  test("an agent limited to 64 open files refuses excess streams and RPC clients, and accepts both again later", async ({
+    expect,
+  }) => {
     const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
     const host = onLoopback(["sh", "-c", 'ulimit -n 64 && exec "$@"', "sh"]);
     const seed = await sandbox.startAgent({ kind: "ours", name: "seed" });
-    const limited = await sandbox.startAgent({ kind: "ours", name: "limited", join: [seed], host, place });
+    const limited = await sandbox.startAgent({
+      kind: "ours",
+      name: "limited",
+      join: [seed],
+      host,
+      place,
+      args: ["-log-level=debug"],
+    });
     const clients: SerfClient[] = [];
     const refusals: unknown[] = [];
     const streams = Array.from({ length: 100 }, () => hold(place.bindPort));
+    // Its share is 8 streams. Idle streams end by themselves later, so its log must show that it took no others.
+    await expect.poll(() => streams.filter(({ closed }) => !closed).length, soon).toBeLessThanOrEqual(8);
+    expect(limited.log.split("Stream connection from=").length).toBeLessThan(20);
     for (let attempt = 0; attempt < 60; attempt++) {
       const client = await connectSerf({ address: limited.rpcAddress, timeoutMs: 5_000 }).catch((error) => {
         refusals.push(error.message);
@@ -67,6 +80,8 @@ describe.skipIf(!onLinux).concurrent("an agent that may open 64 files", () => {
     await expect(clients[0]?.members()).resolves.toHaveLength(2);
     for (const client of clients) client.close();
     for (const stream of streams) stream.destroy();
+    await expect.poll(async () => (await askAgent(limited, "members")).code, soon).toBe(0);
+    await expect.poll(async () => (await askAgent(seed, "join", limited.address)).code, soon).toBe(0);
     await waitForView([seed, limited], bothAlive);
   });
 });

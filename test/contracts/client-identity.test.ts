@@ -1,10 +1,16 @@
 /** The user of an RPC client, with real sockets of this process. Other users are in test/interop/plugin-access.test.ts. */
 
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { whyNotOwner } from "../../src/agent/rpc/client-identity.ts";
+import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
+import type { AgentPlugins, PluginCaller } from "../../src/agent/rpc/served-agent.ts";
+import { connectSerf } from "../../src/client/connect.ts";
+import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
 import { findRow } from "../../src/host/socket-user.ts";
+import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
 
 /** The server's end reads nothing, as while a request is being answered. */
 async function connection() {
@@ -69,4 +75,33 @@ test("an RPC client's user comes only from the socket table row with both addres
   expect(find(row(client, "7F01017F:0002", "01", 0, 7), row("7F02027F:A000", server, "01", 0, 8))).toBe("not-listed");
   expect(find(row(client, server, "05", 0, 0), row(client, server, "02", 0, 9))).toBe("not-listed");
   expect(find()).toBe("unsupported");
+});
+
+test.each([
+  ["", "it is on another machine, or in another container"],
+  ["secret", undefined],
+])("an RPC client on another machine is the owner only by the agent's key (rpc_auth '%s')", async (authKey, reason) => {
+  const disguise = (message: unknown) =>
+    Object.defineProperty((message as { socket: Socket }).socket, "remoteAddress", { value: "192.0.2.1" });
+  subscribe("net.server.socket", disguise);
+  onTestFinished(() => void unsubscribe("net.server.socket", disguise));
+  const reasons: unknown[] = [];
+  const perform = async (_action: string, _input: unknown, caller: PluginCaller) =>
+    reasons.push(await caller.whyNotOwner());
+  const agent = Object.assign(new AgentStandIn(), { plugins: { perform } as unknown as AgentPlugins });
+  const server = await createRpcServer({
+    listen: "127.0.0.1:0",
+    authKey,
+    agent,
+    logger: silentLogger,
+    metrics: silentMetrics,
+  });
+  onTestFinished(() => server.close());
+  await expect(connectSerf({ address: server.address, authKey: "wrong" })).rejects.toThrow(
+    "Invalid authentication token",
+  );
+  const client = await connectSerf({ address: server.address, authKey });
+  onTestFinished(() => client.close());
+  await client.plugin("list", {});
+  expect(reasons).toEqual([reason]);
 });

@@ -115,6 +115,21 @@ describe("an RPC session before authentication", () => {
     expect(client.lines).toEqual(["[ERR] agent.ipc: Failed to evaluate request: Handshake required"]);
   });
 
+  test("an unknown RPC command before authentication gets the same error as a known one", async () => {
+    const client = await connected({ authKey: "key" });
+    expect(await client.call({ Command: "unknown", Seq: 1 })).toEqual({ Error: "Authentication required", Seq: 1 });
+  });
+
+  test("without a key, an RPC client is trusted after a valid handshake, and may send an empty key", async () => {
+    const client = new RawClient();
+    await client.call({ Command: "handshake", Seq: 0 }, { Version: 9 });
+    expect(client.trusted).toBe(0);
+    await client.shakeHands();
+    await client.call({ Command: "stop", Seq: 1 }, { Stop: 9 });
+    expect(client.trusted).toBe(1);
+    expect(await client.call({ Command: "auth", Seq: 2 }, { AuthKey: "" })).toEqual({ Error: "", Seq: 2 });
+  });
+
   test("the RPC handshake accepts only version 1, and only once per connection", async () => {
     const client = new RawClient();
     expect(await client.call({ Command: "handshake", Seq: 1 }, { Version: 2 })).toMatchObject({

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { whyTaken } from "./admission.ts";
+import { serfMember } from "../../../test/support/fakes/members.ts";
+import { job } from "../../../test/support/fakes/run-server.ts";
+import type { EventScript } from "../scripts/event-handler.ts";
+import { chooseHandler, whyTaken } from "./admission.ts";
 import { Holds } from "./holds.ts";
 import { newRecord } from "./run-records.ts";
 
@@ -28,9 +31,59 @@ test("a flood of unsigned holds does not evict a blocking hold on a handler", ()
 
 test.each([
   ["before its hold lets it run", 900, 1, undefined],
+  ["at the start of its hold lets it run", 1_000, 1, undefined],
   ["since its hold began has overtaken it", 1_500, 1, "overtaken by run a"],
   ["beside it is allowed by the concurrency", 1_500, 2, undefined],
   ["from before the clock was set back lets it run", 9_000, 1, undefined],
 ])("a run with a hold on a handler checks for rivals: another run %s", (_, scriptMs, concurrency, expected) => {
   expect(whyTaken({ ...claim, concurrency }, [{ ...newRecord(rival, 0), scriptMs }], [])).toBe(expected);
+});
+
+test("a target keeps 256 holds, and forgets the least recently renewed one first", () => {
+  const holds = new Holds(() => 0);
+  for (const id of [...Array(256).keys(), 0, 256]) holds.keep({ ...hold, id: String(id) });
+  expect([..."012"].map((id) => holds.isLive(id))).toEqual([true, false, true]);
+});
+
+test.each([
+  ["a running rival with a hold counts once", "job", "a", undefined],
+  ["a running rival and a waiting one fill it", "job", "c", "busy with run a"],
+  ["a run of another handler does not count", "other", "c", undefined],
+])("with a handler's concurrency of 2, %s", (_, name, id, expected) => {
+  const run = { ...newRecord(rival, 0), name, phase: "running" } as const;
+  expect(whyTaken({ ...claim, concurrency: 2 }, [run], [{ ...hold, id }])).toBe(expected);
+});
+
+test("a run is overtaken neither by its own script nor by that of another handler", () => {
+  const runs = [{ id: "b" }, { name: "other" }].map((change) => ({
+    ...newRecord(rival, 0),
+    scriptMs: 1_500,
+    ...change,
+  }));
+  expect(whyTaken(claim, runs, [])).toBeUndefined();
+});
+
+const elsewhere = { ...job, members: { matches: () => false } };
+
+test.each<[string, EventScript[], EventScript | string]>([
+  ["gets the handler whose tags match", [elsewhere, job], job],
+  [
+    "cannot use a handler of user events",
+    [{ ...job, filter: { event: "user", name: "job" } }],
+    "no handler run:job. Add -event-handler=run:job=SCRIPT",
+  ],
+  [
+    "cannot use a handler with a similar name",
+    [{ ...job, filter: { event: "run", name: "jobs" } }],
+    'no handler run:job. Did you mean "jobs"?',
+  ],
+  ["cannot use a handler for other tags", [elsewhere], "the tags of the handler run:job do not match this node"],
+  ["is refused if two handlers apply", [job, job], "several handlers run:job apply. Keep one"],
+  [
+    "is refused if its handler has no script",
+    [{ ...job, script: "" }],
+    "the handler run:job has no script. Write -event-handler=run:job=SCRIPT",
+  ],
+])("a run %s", (_, scripts, expected) => {
+  expect(chooseHandler(scripts, "job", serfMember("web-1"))).toEqual(expected);
 });

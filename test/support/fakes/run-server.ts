@@ -1,18 +1,150 @@
 /** The target's end of runs with the handler "job", without a data directory, checks or real scripts. */
 
+import { setImmediate } from "node:timers/promises";
+import type { ScriptEnding } from "../../../src/agent/runs/adopted-script.ts";
 import { RunRecords } from "../../../src/agent/runs/run-records.ts";
 import { RunServer } from "../../../src/agent/runs/run-server.ts";
-import { RunTarget, type RunTargetDeps } from "../../../src/agent/runs/run-target.ts";
+import { type Order, RunTarget, type RunTargetDeps } from "../../../src/agent/runs/run-target.ts";
+import type { EventScript } from "../../../src/agent/scripts/event-handler.ts";
+import { emptyBytes, utf8Encode } from "../../../src/base/bytes.ts";
+import { type RunRecord, runRequest } from "../../../src/rpc/runs.ts";
+import { SimulatedNetwork } from "../../../src/simulator/simulated-network.ts";
+import { serfMember } from "./members.ts";
+
+export const job: EventScript = { filter: { event: "run", name: "job" }, script: "job" };
+const ignore = () => {};
 
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {
-  const ignore = () => {};
   const deps: RunTargetDeps = {
     records: new RunRecords("", ignore),
     tags: { announce: async () => {}, beginDrain: ignore, endDrain: ignore, forgetVerdicts: ignore },
-    scripts: () => [{ filter: { event: "run", name: "job" }, script: "job" }],
+    scripts: () => [job],
     health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
     isInMaintenance: () => false,
     ...given,
   };
   return new RunServer(new RunTarget(deps, Promise.resolve()), () => true);
+}
+
+/** A request of ann@ops for the run "1" of "job". */
+export function order(action: Order["Action"], fields: Partial<Order> = {}): Order {
+  return { ...runRequest(action, "1", { Name: "job", Targets: 1, User: "ann" }), from: "ops", ...fields };
+}
+
+/** Returns "ok", "failed: exit status 1" or "admitted". */
+export function verdictOf(answer: RunRecord | string): string {
+  return typeof answer === "string" ? "admitted" : [answer.Status, answer.Reason].filter(Boolean).join(": ");
+}
+
+export function exit(exitCode: number): ScriptEnding {
+  return { exitCode, problem: exitCode === 0 ? undefined : `exit status ${exitCode}` };
+}
+
+export const terminated: ScriptEnding = { exitCode: undefined, problem: "signal: terminated" };
+
+/** Acts as if it had a data directory, and keeps what a restart would find there. */
+export class FakeRecords extends RunRecords {
+  isWritable = true;
+  readonly saved = new Map<string, unknown>();
+  private readonly isConstructed = true;
+
+  constructor() {
+    super("", ignore);
+  }
+
+  /** False in the constructor of `RunRecords`, which would search this machine for scripts. */
+  override get hasFolder(): boolean {
+    return this.isConstructed === true;
+  }
+
+  override save: RunRecords["save"] = async (run) => {
+    if (this.isWritable) this.saved.set(run.id, { ...run });
+    return this.isWritable;
+  };
+  override saveFirst = this.save;
+  override lastingFiles: RunRecords["lastingFiles"] = () => undefined;
+}
+
+/** The target "web-1" in virtual time. A test ends its scripts, and sets the results of its checks. */
+export class TargetBench {
+  scripts = [job];
+  checks = { passed: true, checks: 1, problem: "api is down" };
+  isInMaintenance = false;
+  /** How a script ends when it is stopped. Undefined if it has just ended by itself. */
+  stopped: ScriptEnding | undefined = terminated;
+  endScript: (ending: ScriptEnding) => void = ignore;
+  print: (text: string) => void = ignore;
+  /** The calls to the tags, and the types of the records for the caller. */
+  readonly trace: string[] = [];
+  readonly drains = new Set<string>();
+  readonly serf = { localMember: serfMember("web-1"), state: "alive" as RunTargetDeps["serf"]["state"] };
+  readonly deps: RunTargetDeps;
+  readonly target: RunTarget;
+  private readonly network = new SimulatedNetwork({ seed: 1 });
+
+  constructor(records: RunRecords = new FakeRecords(), isReady = Promise.resolve()) {
+    this.deps = {
+      records,
+      host: this.network.createHost({ address: "10.0.0.1" }),
+      serf: this.serf,
+      tags: {
+        announce: async () => void this.trace.push(this.drains.size > 0 ? "out" : "in"),
+        beginDrain: (id) => void this.drains.add(id),
+        endDrain: (id) => void this.drains.delete(id),
+        forgetVerdicts: () => void this.trace.push("forget"),
+      },
+      scripts: () => this.scripts,
+      health: {
+        checks: async () => Array(this.checks.checks).fill("api"),
+        untilPassed: async (signal, allowsMaintenance) => {
+          const isOut = (this.isInMaintenance || this.drains.size > 0) && !allowsMaintenance;
+          const result = isOut ? { ...this.checks, passed: false, problem: "in maintenance" } : this.checks;
+          if (!result.passed) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+          return result;
+        },
+      },
+      isInMaintenance: () => this.isInMaintenance,
+      startScript: (_script, _trigger, _self, options) => ({
+        ended: new Promise((resolve) => {
+          this.print = (text) => void options?.onOutput?.(utf8Encode(text));
+          this.endScript = (ending) => resolve({ ...ending, output: emptyBytes, outputBytes: 0 });
+        }),
+        stop: () => {
+          if (this.stopped !== undefined) this.endScript(this.stopped);
+          return this.stopped !== undefined;
+        },
+        resume: ignore,
+        unref: ignore,
+      }),
+    };
+    this.target = new RunTarget(this.deps, isReady);
+  }
+
+  get verdict(): string {
+    return verdictOf(this.target.result("1"));
+  }
+
+  /** Settles pending promises before and after the time passes. */
+  async advance(ms = 0): Promise<void> {
+    await setImmediate();
+    this.network.run(ms);
+    await setImmediate();
+  }
+
+  /** Reserves the handler, as a rolling or signed run does first. */
+  async hold(fields: Partial<Order> = {}): Promise<{ Nonce: string }> {
+    return { Nonce: (await this.target.dryRun(order("dry-run", { Hold: true, ...fields }))).Nonce };
+  }
+
+  /** The step after `admit`. Returns "started" or the refusal. */
+  start(fields: Partial<Order> = {}, signer = "", payload = emptyBytes): string {
+    const started = this.target.start(order("run", fields), signer, payload, ({ Type }) => this.trace.push(Type) > 0);
+    return "Type" in started ? verdictOf(started) : "started";
+  }
+
+  async end(ending: ScriptEnding): Promise<void> {
+    await this.advance();
+    this.endScript(ending);
+    await this.advance();
+  }
 }

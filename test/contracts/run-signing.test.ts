@@ -2,9 +2,12 @@
 
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { verifyOrder } from "../../src/agent/runs/signers.ts";
 import { signRun } from "../../src/client/runs/signing.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../src/rpc/runs.ts";
+import { job, TargetBench, verdictOf } from "../support/fakes/run-server.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
 const hasOpenSsh = process.platform !== "win32" && spawnSync("ssh-keygen", ["-Y", "sign"]).error === undefined;
@@ -37,7 +40,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
       expect((await serf(...flags, "job")).stdout).toContain(
         "2 refused: web-1, web-2 (the handler runs only signed orders",
       );
-    expect(await reasonWith("eve")).toMatch(/^the key is not in .*signers/);
+    expect(await reasonWith("eve")).toMatch(/^the key is not in .*signers, or is not valid now$/);
     await expect(client.run("job", "", { sign: path("none") })).rejects.toThrow("cannot sign with");
     expect(existsSync(path("ran"))).toBe(false);
     expect(await reasonWith("ann")).toBe("");
@@ -78,6 +81,26 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     await send({ ...order, Action: "renew" });
     expect((await send(order)).Reason).toMatch(/or the agent has restarted since/);
     expect(readFileSync(path("ran"), "utf8")).toBe("ann@example.com/\n");
+  });
+
+  test("a signed order blocks its handler once it is verified, and does not fit another handler", async () => {
+    const { path } = await setUp(undefined, 1);
+    const bench = new TargetBench();
+    bench.scripts = ["job", "wipe"].map((name) => ({
+      ...job,
+      filter: { event: "run", name },
+      signers: path("signers"),
+    }));
+    const ask = async (request: RunRequest) => verdictOf(await bench.target.dryRun({ ...request, from: "ops" }));
+    // An agent on the way can reserve another handler, and pass its nonce on to the signer.
+    const signWithHoldOn = async (Name: string) => {
+      const { Nonce } = await bench.hold({ ID: Name, Name, Signs: true });
+      const request = runRequest("dry-run", Name, { Name: "job", Nonce, Hold: true, Signs: true });
+      return { ...(await signRun(request, Buffer.of(), [{ Node: "web-1", Nonce }], path("ann"))), Name };
+    };
+    expect(await ask(await signWithHoldOn("wipe"))).toMatch(/^refused: the signature does not fit the order/);
+    expect(await ask(await signWithHoldOn("job"))).toBe("skipped: dry run: has the handler");
+    expect(bench.start()).toBe("refused: held by the rolling run job of ann@example.com (signed)");
   });
 
   test("a run can be signed for at most 4,096 targets", async () => {
@@ -123,7 +146,9 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     allow(publicKey("ann"));
     expect(await reasonWith("ann")).toMatch(/lacks the signer's name/);
     allow(`ann namespaces="git" ${publicKey("ann")}`);
-    expect(await reasonWith("ann")).not.toBe("");
+    expect(await reasonWith("ann")).toMatch(/^the signature does not fit the order: .*namespace/);
+    allow(Buffer.from(text.slice(1), "utf16le").subarray(0, -1).fill(0xff, 0, 1));
+    expect(await reasonWith("ann")).toMatch(/^\S+signers: /);
   });
 
   test("a handler with signers refuses runs if its signers file or ssh-keygen is missing", async () => {
@@ -136,6 +161,15 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     vi.unstubAllEnvs();
     rmSync(path("signers"));
     expect(await reasonWith("ann")).toMatch(/^cannot check the signers: .*signers/);
+  });
+
+  test("the check of a signature removes its temporary files", async () => {
+    const { path } = await setUp(undefined, 1);
+    writeFileSync(path("ssh-keygen"), '#!/bin/sh\necho "$4" >&2; exit 1\n', { mode: 0o755 });
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv("PATH", path(""));
+    const { problem: copy } = (await verifyOrder(path("signers"), "order", "signature")) as { problem: string };
+    expect([basename(copy), existsSync(dirname(copy))]).toEqual(["signers", false]);
   });
 
   test("a signed run can be cancelled only with an allowed signature", async () => {

@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import { concatBytes } from "../base/bytes.ts";
+import { hasTicket, orderText, signatureNamespace, ticketOf } from "./run-orders.ts";
+import { runRequest } from "./runs.ts";
+
+// Callers and targets of different versions must build the same bytes.
+test("the signed text of an order has its handler, payload, limits, user and tickets in a fixed form", () => {
+  const limits = { DrainMs: 1, HealthTimeoutMs: 2, RestartTimeoutMs: 3, TimeoutMs: 4 };
+  const fields = {
+    ...limits,
+    Name: "job",
+    PayloadHash: "ab",
+    Targets: 5,
+    User: "ann",
+    Tickets: ticketOf("web-1", "n"),
+  };
+  for (const action of ["run", "dry-run", "drain"] as const)
+    expect(orderText(runRequest(action, "7", fields))).toBe(
+      '{"Order":"run","ID":"7","Name":"job","PayloadHash":"ab",' +
+        '"DrainMs":1,"HealthTimeoutMs":2,"RestartTimeoutMs":3,"TimeoutMs":4,"Targets":5,"User":"ann",' +
+        '"Tickets":"0f3c95483857417cc9b884c0ebc4ad5e955c10708646b7c151e465a6bac56637"}',
+    );
+  expect(orderText(runRequest("cancel", "7", fields))).toBe('{"Order":"cancel","ID":"7"}');
+  expect(signatureNamespace).toBe("serf-run");
+});
+
+test("a ticket is valid only for its member with that member's nonce", () => {
+  const Tickets = concatBytes(ticketOf("a", "1"), ticketOf("b", "2"));
+  const holders = (Nonce: string) =>
+    [..."abc"].filter((node) => hasTicket(runRequest("run", "7", { Nonce, Tickets }), node));
+  expect([..."123"].map(holders)).toEqual([["a"], ["b"], []]);
+});

@@ -171,6 +171,11 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
     expect((await serf("-cancel=other")).code).toBe(1);
   });
 
+  test("an interrupted dry run is not ok", async () => {
+    const { client } = await start("true", [{}]);
+    expect((await client.run("job", "", { dryRun: true, stopSignal: AbortSignal.abort() })).ok).toBe(false);
+  });
+
   test("cancelling a run ends its pause between batches", async () => {
     const { client, untilFile } = await start("touch $SERF_SELF_NAME", [{}, {}]);
     const running = client.run("job", "", { batch: 1, pauseMs: 600_000 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { emptyResult, rollOut } from "./rollout.ts";
-import type { RunOptions } from "./types.ts";
+import type { RunOptions, RunResult } from "./types.ts";
 
 /** A letter is a start, "." its end, and a space a pause. Upper-case nodes fail. */
 test.each<[string, RunOptions, string]>([
@@ -31,4 +31,24 @@ test.each<[string, RunOptions, string]>([
     },
   });
   expect([trace, settled]).toEqual([expected, nodes]);
+});
+
+test.each<[string, RunOptions, RunResult["status"], number, string]>([
+  ["goes on after skipped targets", { batch: 1 }, "skipped", 0, "ab"],
+  ["stops when a deployed member has failed", { batch: 1 }, "ok", 1, "a"],
+  ["without batches goes on after failures", {}, "failed", 0, "ab"],
+])("a rollout %s", async (_, options, status, fallen, expected) => {
+  let started = "";
+  await rollOut([..."ab"], options, {
+    ask: async (node, action) => {
+      if (action === "run") started += node;
+      return emptyResult(node, action === "run" ? status : "skipped", "");
+    },
+    pause: async () => undefined,
+    whyStop: () => undefined,
+    settle: () => undefined,
+    fallenCount: () => (started === "" ? 0 : fallen),
+    last: "b",
+  });
+  expect(started).toBe(expected);
 });

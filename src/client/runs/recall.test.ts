@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import {
+  type RunFacts,
+  type RunRecord,
+  type RunRequest,
+  type RunStatus,
+  resultRecord,
+  runRequest,
+} from "../../rpc/runs.ts";
+import type { AgentLink } from "../connection.ts";
+import { cancel, recall } from "./recall.ts";
+
+/** The answer of one of a run's two targets. */
+function target(status: RunStatus, facts: Partial<RunFacts> = {}): RunRecord {
+  return resultRecord(status, "", { Targets: 2, Run: { Name: "job", Phase: "", Problem: "", ...facts } as RunFacts });
+}
+
+function membersWith(answers: readonly RunRecord[], problem = "") {
+  const open = (_: string, { Node }: RunRequest, listener: { record(record: unknown): void }) =>
+    listener.record(answers[Number(Node)]);
+  const selected = { nodes: Object.keys(answers), failed: new Set<string>(), problem, notes: [] };
+  return { link: { open } as unknown as AgentLink, selected };
+}
+
+const ok = target("ok");
+const silent = resultRecord("unreachable", "");
+const missing = "The run had 2 targets. Only 1 reported it.";
+
+test.each([
+  ["ok", "all its targets are ok", [ok, silent, ok], ""],
+  ["failed", "a target has failed", [ok, target("failed")], ""],
+  ["failed", "a target was skipped", [ok, target("skipped")], ""],
+  ["failed", "a target has failed and another is unknown", [target("timeout"), target("unknown")], ""],
+  ["failed", "its caller found a problem", [ok, target("ok", { Problem: "No pool." })], "No pool."],
+  [
+    "failed",
+    "its caller found a problem and a target is missing",
+    [target("ok", { Problem: "No pool." })],
+    `No pool. ${missing}`,
+  ],
+  ["unknown", "a target was skipped after an unknown result", [target("unknown"), target("skipped")], ""],
+  ["unknown", "a target does not answer", [ok, silent], missing],
+  ["unknown", "a target is not a member any more", [ok], missing],
+  ["unknown", "no member remembers it", [silent], "No member that answered remembers the run 1."],
+  ["running", "its caller still holds a handler", [ok, target("ok", { Held: true })], ""],
+  ["running", "a target waits for its checks", [ok, target("unknown", { Phase: "checking" })], ""],
+])("a recalled run is %s if %s", async (state, _, answers, problem) => {
+  const { link, selected } = membersWith(answers);
+  expect(await recall(link, "1", selected)).toMatchObject({ state, problem, ok: state === "ok" });
+});
+
+test("the report of a run with a missing target lists every silent member as unknown", async () => {
+  const { link, selected } = membersWith([ok, silent]);
+  expect(await recall(link, "1", selected)).toMatchObject({
+    name: "job",
+    results: [{ status: "ok" }, { status: "unknown" }],
+  });
+});
+
+test("the report of a run explains why no member was asked", async () => {
+  const { link, selected } = membersWith([], "No member matches.");
+  expect(await recall(link, "1", selected)).toMatchObject({ ok: false, problem: "No member matches." });
+});
+
+const stopped = { ...target("failed"), Cancelled: true };
+
+test.each([
+  ["succeeds", "all targets have stopped", [stopped, silent, stopped]],
+  ["fails", "a target refuses", [stopped, target("refused")]],
+  ["fails", "a script may still run", [stopped, { ...stopped, Status: "unknown" }]],
+  ["fails", "a target does not answer", [stopped, silent]],
+  ["fails", "no member knows it", [silent]],
+])("cancelling a run %s if %s", async (outcome, _, answers) => {
+  const { link, selected } = membersWith(answers);
+  expect((await cancel(link, runRequest("cancel", "1"), selected)).ok).toBe(outcome === "succeeds");
+});

@@ -67,3 +67,31 @@ describe("service tags", () => {
     expect(tag.waitMs(60 * minuteMs + 2)).toBe(0);
   });
 });
+
+/** "+" passes and "-" fails. "P" and "F" do so during maintenance, and "h" lets an hour pass. */
+test.each([
+  ["returns at once from an outage during maintenance", "+-+-+-+F+", true],
+  ["waits if maintenance ended before the outage", "+-+-+-+P-+", false],
+  ["waits again after the outage that follows maintenance", "+-+-+-+F+-+", false],
+  ["forgets its returns after an hour", "+-+-+-+h-+-+-+", true],
+])("a service tag that has returned three times %s", (_, steps, expected) => {
+  const check = { isUp: true };
+  const tag = new ServiceTag("web", [check]);
+  let nowMs = 0;
+  for (const step of steps) {
+    if (step === "h") nowMs += 60 * minuteMs;
+    check.isUp = !"-F".includes(step);
+    tag.review(nowMs, "PF".includes(step));
+  }
+  expect(tag.isUp).toBe(expected);
+});
+
+test("a flapping service tag stops waiting when the first of its three returns is an hour old", () => {
+  const check = { isUp: true };
+  const tag = new ServiceTag("web", [check]);
+  for (const minute of [0, 0, 58, 58, 59, 59]) {
+    check.isUp = !check.isUp;
+    tag.review(minute * minuteMs);
+  }
+  expect([tag.waitMs(60 * minuteMs - 1), tag.waitMs(60 * minuteMs)]).toEqual([9 * minuteMs + 1, 0]);
+});

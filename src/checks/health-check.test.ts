@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { resolveOptions } from "../base/options.ts";
+import { HealthCheck } from "./health-check.ts";
+import { checkFields } from "./options.ts";
+import type { Finding } from "./probes.ts";
+
+/** "+" passes or is up, "!" is a warning, and "-" fails or is down. */
+const levels: Readonly<Record<string, Finding["level"]>> = { "+": "passed", "!": "warning", "-": "failed" };
+const signs = { up: "+", warning: "!", down: "-" };
+
+function checkOf(results: string, options = {}): HealthCheck {
+  let count = 0;
+  const probe = async () => ({ level: levels[results[count++]!]!, text: `result ${count}`, output: `output ${count}` });
+  return new HealthCheck("web", resolveOptions(checkFields, options), probe);
+}
+
+test.each([
+  ["goes down at the third failure", "+---", "+++-"],
+  ["comes up at the second success", "-++", "--+"],
+  ["counts only failures in a row", "+-+--+---", "++++++++-"],
+  ["counts only successes in a row", "-+-+-++", "------+"],
+  ["counts anew after each change", "+---++---", "+++--+++-"],
+  ["counts a warning as a success, and keeps it through permitted failures", "-!!--+", "--!!!+"],
+])("a check with rise 2 and fall 3 %s", async (_, results, expected) => {
+  const check = checkOf(results, { rise: 2, fall: 3 });
+  let states = "";
+  for (const _ of results) {
+    await check.look(() => 0);
+    states += signs[check.state!];
+  }
+  expect(states).toBe(expected);
+});
+
+test("a check keeps the time and the reason of its last change apart from its last result", async () => {
+  const check = checkOf("-+");
+  expect([await check.look(() => 1), check.passedMs, await check.look(() => 2)]).toEqual([true, undefined, false]);
+  expect(check).toMatchObject({ sinceMs: 1, reason: "result 1", passedMs: 2, result: "result 2", output: "output 2" });
+});

@@ -120,3 +120,15 @@ describe("the packet gate", () => {
     expect(socket.turn(["former"])).toEqual([]);
   });
 });
+
+test.each([
+  [256, true],
+  [257, false],
+])("a flood admits 64 packets of strangers in 100 ms, and is over after %i refusals: %s", (refusals, isOver) => {
+  const socket = new Socket();
+  socket.flood(501, "flooder");
+  const admitted = (count: number) => socket.turn(Array(count).fill("flooder")).length;
+  expect([socket.floods, admitted(64 + refusals)]).toEqual([1, 64]);
+  socket.nowMs += 98;
+  expect([admitted(100), socket.floods]).toEqual([isOver ? 100 : 64, 1]);
+});

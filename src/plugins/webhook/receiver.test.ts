@@ -158,3 +158,15 @@ describe("incoming webhook requests", () => {
     expect((await ask({ target: "/event/a" })).status).toBe(429);
   });
 });
+
+test("the webhook's allowed events and allowed queries are separate lists", async () => {
+  const { ask } = receiverOf({ eventsAllowed: ["deploy"], queriesAllowed: ["load"] });
+  const replies = await Promise.all(
+    ["/event/deploy", "/query/load", "/event/load", "/query/deploy"].map((target) => ask({ target })),
+  );
+  expect(replies.map(({ status }) => status)).toEqual([202, 200, 403, 403]);
+});
+
+test("a webhook with an empty token admits no request", async () => {
+  expect((await receiverOf({ token: "" }).ask({ target: "/event/deploy", authorization: "" })).status).toBe(401);
+});

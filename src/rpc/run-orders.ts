@@ -32,7 +32,7 @@ export function hasTicket({ Nonce, Tickets }: RunRequest, node: string): boolean
   return false;
 }
 
-/** Has every field that a target obeys. */
+/** Has every field that decides what a target runs, and how. `HeldMs` grows after the signing, so it is not here. */
 export function orderText(request: RunRequest): string {
   const { DrainMs, HealthTimeoutMs, ID, Name, PayloadHash, RestartTimeoutMs, Targets, TimeoutMs, User } = request;
   if (request.Action === "cancel") return JSON.stringify({ Order: "cancel", ID });

@@ -33,6 +33,7 @@ const realTime = {
   maxWorkers: 8,
   testTimeout: 120_000,
   hookTimeout: 120_000,
+  expect: { poll: { timeout: 30_000 } },
   sequence: { groupOrder: 1 },
 };
 

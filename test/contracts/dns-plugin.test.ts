@@ -133,7 +133,7 @@ describe("DNS over TCP", () => {
     send();
     // Rounds and not seconds: while the server works, none goes by.
     const isStalled = (): boolean => ++quietRounds > 20;
-    await waitFor(isStalled, { what: "nothing more to be taken", deadlineMs: 15_000 });
+    await waitFor(isStalled, { what: "nothing more to be taken", deadlineMs: 100_000 });
     expect(sent).toBeLessThan(50_000_000);
     socket.resume();
     await waitFor(() => messages.length > 1000, { what: "the answers to be read" });

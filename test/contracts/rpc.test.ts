@@ -331,7 +331,7 @@ describe("RPC limits", () => {
     await expect(first.members()).resolves.toBeDefined();
     expect(lines.filter((line) => line.includes("Refusing clients: 2 are connected"))).toHaveLength(1);
     second.close();
-    await vi.waitFor(async () => expect(await (await connect()).members()).toBeDefined());
+    await vi.waitFor(async () => expect(await (await connect()).members()).toBeDefined(), 30_000);
   });
 
   test("the RPC server refuses new clients under load, and closes those with large buffers on low memory", async () => {
@@ -348,7 +348,7 @@ describe("RPC limits", () => {
     await vi.waitFor(() => {
       server.shedLoad(true, true);
       expect(lines.some((line) => line.includes("memory is short"))).toBe(true);
-    });
+    }, 30_000);
     await gone;
     await expect(quiet.members()).resolves.toBeDefined();
     server.shedLoad(false);

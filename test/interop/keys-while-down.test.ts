@@ -61,8 +61,10 @@ describe.skipIf(requirePeer("serf") === undefined)("key changes while members ar
   });
 
   test("a key install fails, and names the members that have just gone down as not responding", async () => {
-    await stopTwo();
+    // Killed members could be marked as failed before the command has started.
+    for (const name of ["debian-2", "ours-2"] as const) agents.get(name)!.process.signal("SIGSTOP");
     const { code, stdout } = await keys(`-install=${newKey}`);
+    await stopTwo();
     expect([code, stdout]).toEqual([
       1,
       [

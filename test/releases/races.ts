@@ -19,7 +19,7 @@ const secondTries: readonly Change[] = [
   ],
 ];
 
-const idle = JSON.stringify(join(root, "test/support/system/idle.ts"));
+const todays = (file: string) => `(await import(${JSON.stringify(join(root, "test", file))}))`;
 
 const races: readonly Change[] = [
   // The clean-up fails if a handler that outlives its agent still writes into the folder.
@@ -28,7 +28,40 @@ const races: readonly Change[] = [
   [
     "support/agent.ts",
     "return this.process.exit === undefined;",
-    `if (this.kind === "debian") await (await import(${idle})).untilIdle(this.process.pid); $&`,
+    `if (this.kind === "debian") await ${todays("support/system/idle.ts")}.untilIdle(this.process.pid); $&`,
+  ],
+  // All stages at once starve each other, and the files beside them.
+  [
+    "interop/differential/table.ts",
+    "await compare(stage)",
+    `await ${todays("interop/differential/turns.ts")}.inTurn(() => compare(stage))`,
+  ],
+  // The tests of 0.1.0 look before the plugin has had HAProxy's answer, and while HAProxy reloads.
+  [
+    "interop/haproxy.test.ts",
+    "expect(own.bench.problem).toBeUndefined()",
+    "await expect.poll(() => own.bench.problem).toBeUndefined()",
+  ],
+  [
+    "interop/haproxy.test.ts",
+    /const state = (readProcesses.*);\s+expect\(state\)/,
+    "await expect.poll(async () => $1)",
+  ],
+  // With small objects, the plugin can reach the time limit before the memory limit.
+  ["fixtures/plugins/misbehaves/index.mjs", "{ bite: [eaten.length] }", "new Array(10_000).fill(eaten.length)"],
+  // With a process for each, the events fill the disk too slowly.
+  [
+    "interop/mounts.test.ts",
+    'await seed.command(["event", "-coalesce=false", "more"]);',
+    `await ${todays("support/agents/command-here.ts")}.commandHere(["event", "-rpc-addr", seed.rpcAddress, "-coalesce=false", "more"]);`,
+  ],
+  // Filling the socket's buffers takes several seconds of processor time.
+  ["contracts/dns-plugin.test.ts", "deadlineMs: 15_000", "deadlineMs: 100_000"],
+  // Killed members can be marked as failed before the command has started.
+  [
+    "interop/keys-while-down.test.ts",
+    /(await stopTwo\(\);)\s+(const \{ code, stdout \}.*)/,
+    'for (const name of ["debian-2", "ours-2"]) agents.get(name).process.signal("SIGSTOP"); $2 $1',
   ],
   // Two tests read the log as soon as the members are listed, which is before the line of the rejoin is written.
   ["interop/differential/stages/files.ts", "Snapshot|Tags/, count: 2", "Snapshot|Tags/, count: 3"],

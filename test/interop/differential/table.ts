@@ -5,6 +5,7 @@ import { Sandbox } from "../../support/sandbox.ts";
 import { type Combination, type NotPlayed, type Outcome, play } from "./play.ts";
 import { stages } from "./stages/index.ts";
 import type { Deviation, Stage, Step } from "./step.ts";
+import { inTurn } from "./turns.ts";
 
 export const reference: Combination = { command: "debian", agent: "debian" };
 
@@ -46,7 +47,7 @@ export async function compareAll(
     progress(`${stage.title}: ${rows.length} steps in ${seconds} s, ${wrong.length} wrong${first}`);
     return rows;
   };
-  return (await Promise.all(chosen.map(timed))).flat();
+  return (await Promise.all(chosen.map((stage) => inTurn(() => timed(stage))))).flat();
 }
 
 async function compare(stage: Stage): Promise<Row[]> {

@@ -19,7 +19,6 @@ const longest = [
   "interop/faults",
   "interop/dashboard-prometheus",
   "interop/mounts",
-  "interop/push-pull",
   "contracts/doctor",
   "contracts/run-records",
   "contracts/rollout",

@@ -35,7 +35,13 @@ export class EventTimes {
 
   /** The highest time of all events until then. */
   newestUntil(ms: number): number {
-    return this.rises.findLast(({ atMs }) => atMs <= ms)?.time ?? 0;
+    let [low, high] = [0, this.rises.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.rises[middle]!.atMs <= ms) low = middle + 1;
+      else high = middle;
+    }
+    return this.rises[low - 1]?.time ?? 0;
   }
 
   /** The time in the snapshot with which the node started. */

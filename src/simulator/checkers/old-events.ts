@@ -60,7 +60,9 @@ class OldEvents implements Checker {
     const { lives, nowMs } = this.world;
     const reporters = this.reporters.get(name)!;
     if (certainMs <= node.serf.memberlist.options.streamTimeoutMs) return "within the clocks' error of the start";
-    if (node.host.resumedMs > node.startedMs) return "the node was paused";
+    // An age lacks the time that its push/pull waited for the process. That stream ends soon after the pause.
+    const lateMs = node.serf.memberlist.options.streamTimeoutMs + node.serf.options.eventOrderWaitMs;
+    if (node.host.clock.monotonicMs() - node.host.resumedMs <= lateMs) return "just after a pause of the node";
     // Gossip has no age. So the node cannot know an event for old that the other side of its first push/pull lacked.
     const isLacking = (other: SimulatedNode) => other.isUp && other.startedMs < spreadMs && !reporters.has(other);
     const sinceExchangeMs = nowMs - (this.exchangedMs.get(node) ?? nowMs);

@@ -18,9 +18,15 @@ const soundLatencyMsMax = 250;
 /** Addresses. Undefined means all. */
 type Group = ReadonlySet<string> | undefined;
 
-interface Rule {
+/** The links from one group to another. */
+export interface LinkSet {
   readonly from: Group;
   readonly to: Group;
+}
+
+const allLinks: LinkSet = { from: undefined, to: undefined };
+
+interface Rule extends LinkSet {
   readonly conditions: Partial<LinkConditions>;
 }
 
@@ -69,8 +75,8 @@ export class Links {
   private rules: readonly Rule[] = [];
   /** The combined conditions by sender and receiver, if there are rules. */
   private readonly combined = new Map<string, Map<string, LinkConditions>>();
-  private cuts: { readonly from: Group; readonly to: Group }[] = [];
-  private rejections: { readonly from: Group; readonly to: Group }[] = [];
+  private cuts: LinkSet[] = [];
+  private rejections: LinkSet[] = [];
   /** The time until which a sender's link is busy with earlier traffic. */
   private readonly busyUntilMs = new Map<string, number>();
 
@@ -124,7 +130,7 @@ export class Links {
   }
 
   isRejected(from: string, to: string): boolean {
-    return this.rejections.length > 0 && this.rejections.some((rule) => isIn(from, rule.from) && isIn(to, rule.to));
+    return this.rejections.length > 0 && this.rejections.some((rule) => covers(rule, from, to));
   }
 
   /** Returns the addresses whose traffic to `to` is rejected. */
@@ -135,15 +141,18 @@ export class Links {
 
   /** True if no link has a fault. Links can still be slow, or rejected by a firewall. */
   get isFair(): boolean {
-    const { base } = this;
-    const { latency: _, ...fair } = fairConditions;
-    const wrong = Object.entries(fair).some(([name, value]) => base[name as keyof LinkConditions] !== value);
-    return !wrong && this.cuts.length === 0 && this.rules.length === 0;
+    return areFair(this.base) && this.cuts.length === 0 && this.rules.length === 0;
   }
 
   /** True if the links are fair and quick, and no firewall rejects traffic. */
   get isSound(): boolean {
-    return this.isFair && this.rejections.length === 0 && slowestMs(this.base.latency) <= soundLatencyMsMax;
+    return this.isFair && this.rejections.length === 0 && areSound(this.base);
+  }
+
+  /** The links that are not sound. Each fault keeps its object while it lasts. */
+  get faults(): LinkSet[] {
+    const rules = this.rules.filter(({ conditions }) => !areSound(conditions));
+    return [...(areSound(this.base) ? [] : [allLinks]), ...rules, ...this.cuts, ...this.rejections];
   }
 
   passesPackets(from: string, to: string): boolean {
@@ -153,7 +162,7 @@ export class Links {
   }
 
   isCut(from: string, to: string): boolean {
-    return this.cuts.length > 0 && this.cuts.some((cut) => isIn(from, cut.from) && isIn(to, cut.to));
+    return this.cuts.length > 0 && this.cuts.some((cut) => covers(cut, from, to));
   }
 
   /** Returns the delay of one copy of a packet, or undefined if it is lost. */
@@ -221,7 +230,7 @@ export class Links {
     }
     let conditions = ofSender.get(to);
     if (conditions === undefined) {
-      const matching = this.rules.filter((rule) => isIn(from, rule.from) && isIn(to, rule.to));
+      const matching = this.rules.filter((rule) => covers(rule, from, to));
       conditions = Object.assign({}, this.base, ...matching.map((rule) => rule.conditions)) as LinkConditions;
       ofSender.set(to, conditions);
     }
@@ -265,6 +274,18 @@ export class Links {
   private happens(share: number): boolean {
     return share > 0 && this.random.fraction() < share;
   }
+}
+
+export function covers(links: LinkSet, from: string, to: string): boolean {
+  return isIn(from, links.from) && isIn(to, links.to);
+}
+
+function areFair({ latency: _, ...others }: Partial<LinkConditions>): boolean {
+  return Object.entries(others).every(([name, value]) => fairConditions[name as keyof LinkConditions] === value);
+}
+
+function areSound(conditions: Partial<LinkConditions>): boolean {
+  return areFair(conditions) && slowestMs(conditions.latency ?? 0) <= soundLatencyMsMax;
 }
 
 function isIn(address: string, group: Group): boolean {

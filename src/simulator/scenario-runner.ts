@@ -1,5 +1,6 @@
 import type { CheckerFactory } from "./checkers/checker.ts";
 import type { Deliveries } from "./checkers/deliveries.ts";
+import { hasUsualSettings, pairsOf } from "./checkers/healthy-pairs.ts";
 import { allCheckers } from "./checkers/index.ts";
 import { relieveHost } from "./host-faults.ts";
 import type { TrafficCounts } from "./links.ts";
@@ -79,6 +80,8 @@ export class ScenarioRun {
 
   /** Runs one step, or a part of it if the step waits. Returns false when the scenario is complete. */
   advance(): boolean {
+    // Before the step, because the caller can have added a fault too.
+    if (hasUsualSettings(this.scenario)) pairsOf(this.simulation).noteFaults(this.simulation.network.faults);
     return this.course.next().done !== true;
   }
 

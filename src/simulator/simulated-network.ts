@@ -216,6 +216,11 @@ export class SimulatedNetwork {
     return this.links.isSound;
   }
 
+  /** @internal The links that are not sound. */
+  get faults(): Links["faults"] {
+    return this.links.faults;
+  }
+
   /** True if no packet from one host to the other can be lost or held up. */
   passesPackets(from: Place, to: Place): boolean {
     return this.links.passesPackets(from.address, to.address);

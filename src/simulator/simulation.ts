@@ -8,6 +8,7 @@ import type { SerfEvent } from "../serf/events/events.ts";
 import type { Tags } from "../serf/members/member.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MadeCall, MemberChange } from "./checkers/checker.ts";
+import { isHit, pairsOf } from "./checkers/healthy-pairs.ts";
 import { EchoCalls } from "./echo-calls.ts";
 import { findForgotten, giveSeed } from "./joins.ts";
 import { MemberWatch } from "./member-watch.ts";
@@ -61,6 +62,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   /** See `CheckedWorld`. The caller sets both, because it knows the faults. */
   faultsEndedMs = Number.POSITIVE_INFINITY;
   calmSinceMs = Number.POSITIVE_INFINITY;
+  private readonly pairs = pairsOf(this);
   private readonly calls = new EchoCalls((action) => this.notifyCheckers(action));
   private readonly options: SimulationOptions;
   private readonly directory = new Directory();
@@ -91,8 +93,6 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   }
 
   get isSound(): boolean {
-    const isHit = ({ host }: SimulatedNode) =>
-      host.isPaused || host.process.isStalled || host.process.processor.isSlowed || host.clock.isDrifting;
     return this.network.isSound && !this.running.some(isHit);
   }
 
@@ -231,6 +231,7 @@ export class Simulation implements CheckedWorld, NodeWatcher {
     sender.command(() => {
       if (!sender.isUp) return;
       const event = { name, sender, atMs: this.nowMs };
+      this.pairs.noteEvent(sender, this.current.size);
       this.notifyCheckers((checker) => checker.eventSent?.(event));
       sender.serf.userEvent(name, payload, coalesce, (error) => {
         if (error === undefined) this.notifyCheckers((checker) => checker.eventAccepted?.(event));
@@ -262,7 +263,12 @@ export class Simulation implements CheckedWorld, NodeWatcher {
 
   /** Sends `payload` over a channel to a member, which sends it back. */
   call(caller: SimulatedNode, callee: SimulatedNode, payload: Uint8Array, times: Partial<MadeCall> = {}): void {
-    caller.command(() => caller.isUp && this.calls.make({ ...times, caller, callee }, payload));
+    const call = { ...times, caller, callee };
+    caller.command(() => {
+      if (!caller.isUp) return;
+      this.pairs.noteCall(call, payload.length);
+      this.calls.make(call, payload);
+    });
   }
 
   /** Replaces the tags of a node. */
@@ -356,7 +362,10 @@ export class Simulation implements CheckedWorld, NodeWatcher {
   }
 
   private watch(node: SimulatedNode): void {
-    const changed = (change: MemberChange) => this.notifyCheckers((checker) => checker.memberChanged?.(change));
+    const changed = (change: MemberChange) => {
+      this.pairs.memberChanged(change);
+      this.notifyCheckers((checker) => checker.memberChanged?.(change));
+    };
     this.watches[node.id] = new MemberWatch(node, changed);
   }
 

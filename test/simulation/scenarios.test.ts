@@ -155,6 +155,49 @@ describe("nodes that share hosts", () => {
   });
 });
 
+describe("healthy pairs", () => {
+  const wait = (ms: number): Step => ({ kind: "wait", ms });
+  const call = { kind: "call", node: "n1", to: ["n2"] } satisfies Step;
+  const work: Step[] = [{ kind: "event", node: "n1" }, { kind: "query", node: "n1" }, call, wait(20_000)];
+  const cutOff = (name: string): Step => ({ kind: "partition", groups: [["n1"], [name]] });
+
+  /** Returns the required events, answers and calls. All nodes stop at the end, so that no other rule requires any. */
+  function required(faults: Step[], more: Partial<Scenario> = {}): unknown[] {
+    const steps: Step[] = [{ kind: "addNodes", count: 3 }, wait(20_000), ...faults, ...work];
+    const { deliveries, violations } = runScenario({ ...more, steps: [...steps, { kind: "crash", nodes: ["all"] }] });
+    expect(violations).toEqual([]);
+    return ["user-events", "query-answers", "calls"].map((name) => deliveries[name]?.required);
+  }
+
+  test.each<[string, Step[], number[]]>([
+    ["a later stop excuses no delivery", [], [2, 3, 1]],
+    ["a fault that has ended excuses no delivery", [cutOff("n2"), { kind: "heal" }, wait(6_000)], [2, 3, 1]],
+    ["a cut link excuses only its two ends", [cutOff("n3")], [1, 2, 1]],
+    ["a pause excuses only the paused member", [{ kind: "pause", nodes: ["n2"] }], [1, 2, 0]],
+    ["an overloaded sender has no deadline", [{ ...call, payloadBytes: 1_000_000 }], [0, 0, 0]],
+    [
+      "a call has no deadline on a channel that an earlier fault has stalled",
+      [{ kind: "latency", latency: 9_000 }, call, wait(100), { kind: "repair" }, wait(6_000)],
+      [2, 3, 0],
+    ],
+  ])("%s", (_, faults, counts) => {
+    expect(required(faults)).toEqual(counts);
+  });
+
+  test.each<[Partial<Scenario>, number[]]>([
+    [{ profile: "wan", network: { latency: 240 } }, [2, 3, 1]],
+    [{ profile: "local", network: { latency: 50 } }, [2, 3, 1]],
+    [{ serf: { memberlist: { dissemination: "timer" } } }, [0, 3, 1]],
+    [{ profile: "wan", network: { latency: 2_000 } }, [0, 0, 0]],
+    [{ network: { loss: 0.3 } }, [0, 0, 0]],
+    [{ processor: { packetMs: 100, connectionMs: 1_000 } }, [0, 0, 0]],
+    [{ serf: { queryTimeoutMult: 1 }, network: { latency: 200 } }, [0, 0, 0]],
+    [{ serf: { userCoalescePeriodMs: 10_000, userQuiescentPeriodMs: 8_000 } }, [0, 0, 0]],
+  ])("a scenario with %j passes, and requires %j events, answers and calls", (settings, counts) => {
+    expect(required([], settings)).toEqual(counts);
+  });
+});
+
 describe("shrinking", () => {
   test("shrinking reduces a scenario to the minimum that still fails", () => {
     const scenario: Scenario = {

@@ -2,9 +2,19 @@ import type { ChannelFailure } from "../../memberlist/channels/channel.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { CheckedWorld, Checker, CheckerFactory, MadeCall, Report } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
+import { deadlineMs, pairsOf } from "./healthy-pairs.ts";
+
+/** Calls to one member without a pause between them. They share a channel, which keeps the harm of an earlier fault. */
+interface Series {
+  readonly beganMs: number;
+  open: number;
+  /** By then the channel has closed, if no call is open. */
+  closedMs: number;
+}
 
 interface Progress {
   readonly atMs: number;
+  readonly series: Series;
   isServed: boolean;
   /** Undefined while the call is open. */
   outcome?: ChannelFailure["kind"] | "complete";
@@ -12,12 +22,16 @@ interface Progress {
 
 /** After these failures, a caller may safely repeat its call. */
 const withoutEffect: readonly unknown[] = ["unreachable", "unsupported", "no-service", "busy", "refused"];
+/** Once it is open, a channel without calls closes within this time. */
+const idleMs = 10_000;
+/** The interval of the search for late calls. */
+const lookMs = 100;
 
 /**
  * Checks calls:
  * - Only the named member serves a call, at most once, and not if the caller is told that nothing was sent.
  * - Each call ends once. If it is complete, the caller has the right answer.
- * - A call in a calm cluster is complete.
+ * - A call in a calm cluster is complete. So is a call within a healthy pair, by the deadline plus its handler's time.
  */
 class Calls implements Checker {
   readonly name = "calls";
@@ -25,6 +39,9 @@ class Calls implements Checker {
   private readonly report: Report;
   private readonly calls = new Map<MadeCall, Progress>();
   private readonly counts: Deliveries = { required: 0, excused: {} };
+  private readonly dueMs = new Map<MadeCall, number>();
+  private readonly series = new Map<string, Series>();
+  private nextLookMs = 0;
 
   constructor(world: CheckedWorld, report: Report) {
     this.world = world;
@@ -32,7 +49,27 @@ class Calls implements Checker {
   }
 
   callMade(call: MadeCall): void {
-    this.calls.set(call, { atMs: this.world.nowMs, isServed: false });
+    const { nowMs } = this.world;
+    const key = `${call.caller.id} ${call.callee.name}`;
+    const last = this.series.get(key);
+    const series = last && (last.open > 0 || nowMs <= last.closedMs) ? last : { beganMs: nowMs, open: 0, closedMs: 0 };
+    series.open++;
+    this.series.set(key, series);
+    this.calls.set(call, { atMs: nowMs, series, isServed: false });
+    this.dueMs.set(call, nowMs + (call.handlerMs ?? 0) + deadlineMs);
+  }
+
+  turned(): void {
+    const { nowMs } = this.world;
+    if (nowMs < this.nextLookMs) return;
+    this.nextLookMs = nowMs + lookMs;
+    for (const [call, dueMs] of this.dueMs) {
+      if (dueMs > nowMs) continue;
+      this.dueMs.delete(call);
+      const { outcome, series } = this.calls.get(call)!;
+      if (outcome === undefined && pairsOf(this.world).excuse(call.caller, call.callee, series.beganMs) === undefined)
+        this.report(`its call to the healthy member ${call.callee.name} is ${deadlineMs / 1000} s late`, call.caller);
+    }
   }
 
   callServed(call: MadeCall, by: SimulatedNode): void {
@@ -48,14 +85,16 @@ class Calls implements Checker {
     const progress = this.calls.get(call)!;
     if (progress.outcome !== undefined) this.report(`its call to ${callee.name} ended twice`, caller);
     progress.outcome = failure?.kind ?? "complete";
+    progress.series.open--;
+    progress.series.closedMs = this.world.nowMs + caller.serf.memberlist.options.streamTimeoutMs + idleMs;
     if (failure === undefined && !isAnswered) this.report(`its call to ${callee.name} has a wrong answer`, caller);
     this.checkEffect(call, progress);
     const isCalm = this.world.calmSinceMs <= progress.atMs && callee.isUp;
-    const excuse = !isCalm ? "made during faults" : call.giveUpMs === undefined ? undefined : "the caller gives up";
-    const isRequired = excuse === undefined;
+    const fault = isCalm ? undefined : pairsOf(this.world).excuse(caller, callee, progress.series.beganMs);
+    const excuse = call.giveUpMs === undefined ? fault : "the caller gives up";
     countDelivery(this.counts, excuse, failure === undefined);
-    if (isRequired && failure !== undefined)
-      this.report(`its call to ${callee.name} failed in a calm cluster: ${failure.detail}`, caller);
+    if (excuse === undefined && failure !== undefined)
+      this.report(`its call to the healthy member ${callee.name} failed: ${failure.detail}`, caller);
   }
 
   unsettled(): string | undefined {

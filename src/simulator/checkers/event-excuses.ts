@@ -34,6 +34,8 @@ export interface Delivery {
   isToMember: boolean;
   /** The sender listed the receiver as alive, sends to all members itself, and no packet could be lost or held up. */
   isDirect: boolean;
+  /** It was required by its deadline, whatever happens later. */
+  wasDue?: boolean;
 }
 
 /** A node's first push/pull. */
@@ -64,7 +66,8 @@ export function excuseOf(delivery: Delivery, facts: Circumstances): string | und
   const { event, receiver } = delivery;
   const { receiverMet, senderMet, time, times } = facts;
   const newestTime = times.newest;
-  if (!receiver.isUp) return "the receiver stopped";
+  if (delivery.wasDue) return undefined;
+  if (!receiver.isUp) return "the receiver stopped, and no deadline applied";
   if (!facts.hasSurvived) return "all nodes that had the event stopped";
   if (event.isKept && senderMet !== undefined && senderMet.atMs - event.atMs >= heldEventsMs)
     return "kept for too long";

@@ -2,13 +2,22 @@ import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { AskedQuery, CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts";
 import { countDelivery, type Deliveries } from "./deliveries.ts";
+import { pairsOf } from "./healthy-pairs.ts";
+import { readClocks } from "./snapshots.ts";
+
+interface OpenQuery {
+  readonly atMs: number;
+  readonly lamportTime: number;
+  /** The nodes that were running when it was asked. */
+  readonly nodes: readonly SimulatedNode[];
+}
 
 /**
  * Checks queries and their answers:
  * - A node reports each query once.
  * - An answer matches the query and comes from an existing node.
  * - Each node's answer arrives once, and not after the end of the query.
- * - Each query ends. In a calm cluster, all nodes have answered by then.
+ * - Each query ends. By then, each node that forms a healthy pair with the asker has answered, and in a calm cluster all.
  */
 class QueryAnswers implements Checker {
   readonly name = "query-answers";
@@ -17,8 +26,7 @@ class QueryAnswers implements Checker {
   private readonly received = new Map<AskedQuery, Set<string>>();
   private readonly reportedBy = new Map<SimulatedNode, Set<string>>();
   private readonly ended = new Set<AskedQuery>();
-  /** The open queries, with the nodes that were running when they were asked. */
-  private readonly open = new Map<AskedQuery, { readonly atMs: number; readonly nodes: readonly SimulatedNode[] }>();
+  private readonly open = new Map<AskedQuery, OpenQuery>();
   private readonly counts: Deliveries = { required: 0, excused: {} };
 
   constructor(world: CheckedWorld, report: Report) {
@@ -27,7 +35,8 @@ class QueryAnswers implements Checker {
   }
 
   queryAsked(query: AskedQuery): void {
-    this.open.set(query, { atMs: this.world.nowMs, nodes: this.world.running });
+    const lamportTime = query.asker.serfInside.queries.clock.time;
+    this.open.set(query, { atMs: this.world.nowMs, lamportTime, nodes: this.world.running });
   }
 
   told(node: SimulatedNode, event: SerfEvent): void {
@@ -54,13 +63,18 @@ class QueryAnswers implements Checker {
   queryEnded(query: AskedQuery): void {
     if (this.ended.has(query)) this.report(`received the end of the query ${query.payload} twice`, query.asker);
     this.ended.add(query);
-    const { atMs = 0, nodes = [] } = this.open.get(query) ?? {};
+    const { atMs = 0, lamportTime = 0, nodes = [] } = this.open.get(query) ?? {};
     this.open.delete(query);
-    const isRequired = this.world.calmSinceMs <= atMs;
-    for (const { name } of nodes) {
+    const isCalm = this.world.calmSinceMs <= atMs;
+    for (const node of nodes) {
+      const { name } = node;
+      const excuse = isCalm
+        ? undefined
+        : (pairsOf(this.world).excuse(query.asker, node, atMs) ?? whyTakenForOld(node, lamportTime));
       const hasArrived = this.received.get(query)?.has(`answer ${name}`) === true;
-      countDelivery(this.counts, isRequired ? undefined : "asked during faults", hasArrived);
-      if (isRequired && !hasArrived) this.report(`got no answer from ${name} in a calm cluster`, query.asker);
+      countDelivery(this.counts, excuse, hasArrived);
+      if (excuse === undefined && !hasArrived)
+        this.report(`got no answer from the healthy member ${name}`, query.asker);
     }
   }
 
@@ -72,6 +86,12 @@ class QueryAnswers implements Checker {
   deliveries(): Deliveries {
     return structuredClone(this.counts);
   }
+}
+
+/** An asker that has missed queries is behind until its next push/pull. */
+function whyTakenForOld({ formerSnapshot }: SimulatedNode, lamportTime: number): string | undefined {
+  const restoredTime = readClocks(formerSnapshot)?.queryClock ?? 0;
+  return lamportTime <= restoredTime ? "not newer than the receiver's snapshot" : undefined;
 }
 
 export const queryAnswers: CheckerFactory = {

@@ -7,13 +7,17 @@ import { countDelivery, type Deliveries } from "./deliveries.ts";
 import { Drift } from "./drift.ts";
 import { type AcceptedEvent, type Delivery, excuseOf, type FirstExchange } from "./event-excuses.ts";
 import { EventTimes } from "./event-times.ts";
+import { deadlineMs, pairsOf } from "./healthy-pairs.ts";
 
 /** As the manual states. */
 const loneEventsMax = 512;
+/** In a larger cluster, the sender reaches only some members itself. */
+const directMax = 256;
 
 /**
  * Checks that a node reports a user event at most once, and only if it was sent. At the end, every node that was running
- * when an event was accepted must have reported it, unless `excuseOf` has a reason.
+ * when an event was accepted must have reported it, unless `excuseOf` has a reason. Within a healthy pair, an event
+ * must arrive by the deadline, unless it may need a push/pull.
  */
 class UserEvents implements Checker {
   readonly name = "user-events";
@@ -32,6 +36,8 @@ class UserEvents implements Checker {
   private readonly kept = new Map<SimulatedNode, Delivery[]>();
   private readonly lone = new Map<SimulatedNode, AcceptedEvent[]>();
   private readonly all: Delivery[] = [];
+  /** The number of those whose deadline has passed. */
+  private pastDeadline = 0;
   /** Those that had not arrived at the last look. */
   private missing: Delivery[] = [];
   /** Those whose sender shut down in an orderly way, right after it had sent them directly. */
@@ -69,6 +75,7 @@ class UserEvents implements Checker {
 
   /** A kept event is for the members of the cluster that its sender has joined. */
   turned(node: SimulatedNode): void {
+    this.checkDeadlines();
     if (!node.hasExchanged) return;
     if (!this.firstExchanges.has(node)) {
       const { nowMs, running } = this.world;
@@ -148,6 +155,31 @@ class UserEvents implements Checker {
     const excuse = this.excuses();
     for (const delivery of this.all) countDelivery(counts, excuse(delivery), this.hasArrived(delivery));
     return counts;
+  }
+
+  private checkDeadlines(): void {
+    const { nowMs } = this.world;
+    let excuse: ((delivery: Delivery) => string | undefined) | undefined;
+    while (this.pastDeadline < this.all.length && this.all[this.pastDeadline]!.event.atMs + deadlineMs <= nowMs) {
+      const delivery = this.all[this.pastDeadline++]!;
+      const { event, receiver } = delivery;
+      if (
+        this.mayNeedPushPull(delivery) ||
+        pairsOf(this.world).excuse(event.sender, receiver, event.atMs) !== undefined
+      )
+        continue;
+      excuse ??= this.excuses();
+      delivery.wasDue = excuse(delivery) === undefined;
+      if (!delivery.wasDue || this.hasArrived(delivery)) continue;
+      const what = `the event ${event.name} of the healthy member ${event.sender.name}`;
+      this.report(`did not receive ${what} within ${deadlineMs / 1000} s`, receiver);
+    }
+  }
+
+  /** Copies to random members can miss one. And gossip of a sender that has missed earlier events can look old. */
+  private mayNeedPushPull({ event, isDirect }: Delivery): boolean {
+    if (!isDirect || this.world.lives.length > directMax) return true;
+    return this.times.of(event.name) <= this.times.newestUntil(event.atMs - deadlineMs);
   }
 
   /** A node that takes itself for a cluster of one sends only its last events again. */

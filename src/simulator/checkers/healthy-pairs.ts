@@ -1,0 +1,112 @@
+/** The rule for events, answers and calls: between two healthy members on a sound link, they arrive within seconds. */
+
+import { isSameEndpoint } from "../../base/address.ts";
+import { isGone } from "../../memberlist/members/transitions.ts";
+import { covers, type LinkSet } from "../links.ts";
+import type { CheckedScenario } from "../scenario.ts";
+import type { SimulatedNode } from "../simulated-node.ts";
+import { listsAsAlive } from "./acquaintances.ts";
+import type { CheckedWorld, MadeCall, MemberChange } from "./checker.ts";
+
+/** An event waits a second for earlier ones, and the first call to a member takes several round trips. */
+export const deadlineMs = 5_000;
+/** A fault counts for this time after its end, because its packets and connection attempts are still under way. */
+const recoveryMs = 5_000;
+/** A node with more work than this cannot meet the deadline. */
+const backlogMsMax = 3_000;
+/** Request and answer on the slowest link that is sound. */
+const streamBytesPerMs = 64;
+/** Other options can lower a limit or lengthen a wait, so that a correct node misses the deadline. */
+const coveredOptions = ["memberlist", "replayOnRejoin", "compression", "confirmDeaths", "dissemination"];
+
+/** True if the rule holds with the settings of the scenario. */
+export function hasUsualSettings({ processor, serf }: CheckedScenario): boolean {
+  const names = Object.keys({ ...serf, ...(serf["memberlist"] as object) });
+  return processor === undefined && names.every((name) => coveredOptions.includes(name));
+}
+
+/** True if the process or its clock does not run normally. */
+export function isHit({ host }: SimulatedNode): boolean {
+  return host.isPaused || host.process.isStalled || host.process.processor.isSlowed || host.clock.isDrifting;
+}
+
+/**
+ * Knows when two nodes were a healthy pair. Faults and load come from the scenario. Only the member lists come from the
+ * nodes, because chance decides when they meet again after a fault. `agreement` checks those.
+ */
+class HealthyPairs {
+  private readonly world: CheckedWorld;
+  /** When each fault ended. Infinity while it lasts. */
+  private readonly nodeFaults = new Map<SimulatedNode, number>();
+  private readonly linkFaults = new Map<LinkSet, number>();
+  private readonly overloads = new Map<SimulatedNode, number>();
+  private readonly busyUntilMs = new Map<SimulatedNode, number>();
+  /** By the id of the observer and the name of the member: when it was last added, or returned or moved. */
+  private readonly listedMs: Map<string, number>[] = [];
+  private knowsFaults = false;
+
+  constructor(world: CheckedWorld) {
+    this.world = world;
+  }
+
+  /** Call it before each step of a scenario, and during waits. Without these calls, no pair is healthy. */
+  noteFaults(links: readonly LinkSet[]): void {
+    const { nowMs, running } = this.world;
+    const nodes = running.filter((node) => isHit(node) || !node.hasExchanged);
+    this.knowsFaults = true;
+    track(this.nodeFaults, nodes, nowMs);
+    track(this.linkFaults, links, nowMs);
+  }
+
+  /** At worst, an event takes one packet for each member. */
+  noteEvent(sender: SimulatedNode, members: number): void {
+    this.addWork(sender, Math.max(1, (1000 * members) / sender.serf.memberlist.options.eagerPacketsPerSecond));
+  }
+
+  noteCall({ caller, callee }: MadeCall, bytes: number): void {
+    for (const node of [caller, callee]) this.addWork(node, 1 + bytes / streamBytesPerMs);
+  }
+
+  private addWork(node: SimulatedNode, ms: number): void {
+    const untilMs = Math.max(this.busyUntilMs.get(node) ?? 0, this.world.nowMs) + ms;
+    this.busyUntilMs.set(node, untilMs);
+    if (untilMs > this.world.nowMs + backlogMsMax) this.overloads.set(node, untilMs);
+  }
+
+  memberChanged({ observer, before, after }: MemberChange): void {
+    if (!after || (before && !isGone(before.state) && isSameEndpoint(before.descriptor, after.descriptor))) return;
+    this.listedMs[observer.id] ??= new Map();
+    this.listedMs[observer.id]!.set(after.name, this.world.nowMs);
+  }
+
+  /** Returns undefined if the two have been a healthy pair since `sentMs`. Otherwise returns the reason. */
+  excuse(a: SimulatedNode, b: SimulatedNode, sentMs: number): string | undefined {
+    const sinceMs = sentMs - recoveryMs;
+    if (!a.isUp || !b.isUp) return "one of the two stopped";
+    if (!this.knowsFaults) return "no deadline with these settings";
+    if ([a, b].some((node) => Math.max(this.nodeFaults.get(node) ?? 0, this.overloads.get(node) ?? 0) > sinceMs))
+      return "one of the two was joining, slow or overloaded";
+    const [from, to] = [a.host.address, b.host.address];
+    for (const [links, endedMs] of this.linkFaults)
+      if (endedMs > sinceMs && (covers(links, from, to) || covers(links, to, from))) return "their link had a fault";
+    return this.lists(a, b, sinceMs) && this.lists(b, a, sinceMs) ? undefined : "one did not list the other as alive";
+  }
+
+  private lists(observer: SimulatedNode, node: SimulatedNode, sinceMs: number): boolean {
+    const isAlive = listsAsAlive(observer, node) && observer.serf.member(node.name)?.status === "alive";
+    return isAlive && (this.listedMs[observer.id]?.get(node.name) ?? Number.POSITIVE_INFINITY) <= sinceMs;
+  }
+}
+
+const pairsByWorld = new WeakMap<CheckedWorld, HealthyPairs>();
+
+/** The simulation and its checkers share one instance, which is not a part of the public `CheckedWorld`. */
+export function pairsOf(world: CheckedWorld): HealthyPairs {
+  if (!pairsByWorld.has(world)) pairsByWorld.set(world, new HealthyPairs(world));
+  return pairsByWorld.get(world)!;
+}
+
+function track<Fault>(endsMs: Map<Fault, number>, present: readonly Fault[], nowMs: number): void {
+  for (const [fault, endMs] of endsMs) if (endMs === Number.POSITIVE_INFINITY) endsMs.set(fault, nowMs);
+  for (const fault of present) endsMs.set(fault, Number.POSITIVE_INFINITY);
+}

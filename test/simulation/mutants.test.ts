@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { Channels } from "../../src/memberlist/channels/channels.ts";
 import { BroadcastQueue } from "../../src/memberlist/gossip/broadcast-queue.ts";
 import { Dissemination } from "../../src/memberlist/gossip/dissemination.ts";
@@ -15,6 +15,7 @@ import { Membership } from "../../src/memberlist/members/membership.ts";
 import { OwnName } from "../../src/memberlist/members/own-name.ts";
 import { Suspicions } from "../../src/memberlist/probe/suspicions.ts";
 import { PushPull } from "../../src/memberlist/sync/push-pull.ts";
+import { CallClient } from "../../src/serf/calls/call-client.ts";
 import { CallLink } from "../../src/serf/calls/call-link.ts";
 import { EventOrder } from "../../src/serf/events/event-order.ts";
 import { ReceivedEvents } from "../../src/serf/events/received-events.ts";
@@ -25,11 +26,12 @@ import { LamportBuffer } from "../../src/serf/lamport-buffer.ts";
 import { LamportClock } from "../../src/serf/lamport-clock.ts";
 import { SerfMembership } from "../../src/serf/members/serf-membership.ts";
 import { OpenQuery } from "../../src/serf/queries/open-query.ts";
+import { Queries } from "../../src/serf/queries/queries.ts";
 import { ReceivedQueries } from "../../src/serf/queries/received-queries.ts";
 import { Snapshot } from "../../src/serf/snapshots/snapshot.ts";
 import { SnapshotWriter } from "../../src/serf/snapshots/snapshot-writer.ts";
 import { Upkeep } from "../../src/serf/upkeep.ts";
-import { drawScenario, runScenario, type Scenario, type Step } from "../../src/simulator/index.ts";
+import { drawScenario, runScenario, type Scenario, type Step, type Violation } from "../../src/simulator/index.ts";
 import { fixedSeeds } from "./swarm/fixed-seeds.ts";
 
 /** A day on which everything happens to five nodes, and nothing that the protocol does not get over. */
@@ -72,9 +74,24 @@ const restartedSeed: Step[] = [
   { kind: "restart", nodes: ["n1"], seeds: "own" },
 ];
 
-afterEach(() => {
-  vi.restoreAllMocks();
-});
+/** Takes the step while n3 is suspected, and again in a calm cluster. */
+function besidePausedMember(step: Step): Scenario {
+  const paused: Step[] = [
+    { kind: "pause", nodes: ["n3"] },
+    { kind: "wait", ms: 3_000 },
+  ];
+  return {
+    steps: [...formed, ...paused, step, { kind: "wait", ms: 10_000 }, { kind: "calm" }, step, { kind: "calm" }],
+  };
+}
+
+const repairs: (() => void)[] = [];
+
+function removeBugs(): void {
+  for (const repair of repairs.splice(0).reverse()) repair();
+}
+
+afterEach(removeBugs);
 
 /** Returns the checkers that complain with the first seed with which any does. */
 function complaints(scenario: Scenario = eventful): string[] {
@@ -88,17 +105,19 @@ function complaints(scenario: Scenario = eventful): string[] {
 /** The checker finds the bug that is planted now, and the scenario passes without it. */
 function expectOnlyWithBug(checker: string, scenario: Scenario): void {
   expect(complaints(scenario)).toContain(checker);
-  vi.restoreAllMocks();
+  removeBugs();
   expect(complaints(scenario)).toEqual([]);
 }
 
-/** Returns the checker that complains first in the fixed scenarios of the swarm that have such a step. */
-function firstComplaintOfSwarm(needed: Step["kind"]): string | undefined {
-  for (let seed = fixedSeeds.firstSeed; seed <= fixedSeeds.lastSeed; seed++) {
+/** Returns the first violation in the fixed scenarios of the swarm that have such a step. Tries `likely` first. */
+function firstComplaintOfSwarm(needed: Step["kind"], likely?: number): Violation | undefined {
+  const { firstSeed, lastSeed } = fixedSeeds;
+  const seeds = Array.from({ length: lastSeed - firstSeed + 1 }, (_, index) => firstSeed + index);
+  for (const seed of seeds.sort((a, b) => Number(b === likely) - Number(a === likely))) {
     const scenario = drawScenario(seed, fixedSeeds);
     if (!scenario.steps.some(({ kind }) => kind === needed)) continue;
     const [violation] = runScenario(scenario, { seed }).violations;
-    if (violation !== undefined) return violation.checker;
+    if (violation !== undefined) return violation;
   }
   return undefined;
 }
@@ -115,8 +134,13 @@ type Mutation = (real: (...args: Anything[]) => Anything, self: Anything, args: 
 function mutate(prototype: object, method: string, mutation: Mutation): void {
   const target = prototype as Anything;
   const real = target[method];
-  vi.spyOn(target, method).mockImplementation(function (this: Anything, ...args: Anything[]) {
+  expect(real, method).toBeTypeOf("function");
+  // A spy would record each call, and so keep every cluster in memory.
+  target[method] = function (this: Anything, ...args: Anything[]) {
     return mutation(real.bind(this), this, args);
+  };
+  repairs.push(() => {
+    target[method] = real;
   });
 }
 
@@ -296,6 +320,23 @@ describe("planted bugs", () => {
     expect(complaints(regression("restart-without-seeds"))).toContain("old-events");
   });
 
+  test("the checkers detect old events at a node that was paused long before", () => {
+    mutate(ReceivedEvents.prototype, "merge", (real, _, [remote, meeting, slice]) =>
+      real(remote, { ...meeting, replay: true }, slice),
+    );
+    const late: Step[] = [
+      { kind: "event" },
+      { kind: "leave", nodes: ["n3"] },
+      { kind: "wait", ms: 60_000 },
+      { kind: "restart", nodes: ["n3"], seeds: false },
+      { kind: "pause", nodes: ["n3"], forMs: 100 },
+      { kind: "wait", ms: 20_000 },
+      { kind: "join", nodes: ["n3"] },
+      { kind: "wait", ms: 1_000 },
+    ];
+    expectOnlyWithBug("old-events", { replay: false, steps: [...formed, ...late] });
+  });
+
   test("the checkers detect a shutdown that drops an accepted event", () => {
     mutate(Dissemination.prototype, "stop", (_, self) => self.use("none"));
     expect(complaints(regression("event-just-before-a-shutdown"))).toContain("user-events");
@@ -352,6 +393,26 @@ describe("planted bugs", () => {
     expectOnlyWithBug("calls", { steps: [...formed, call, ...crash, { kind: "calm" }] });
   });
 
+  test("the checkers detect a node that drops answers while it suspects a third member", () => {
+    mutate(Queries.prototype, "receiveResponse", (real, self, [response]) => {
+      if (self.deps.memberlist().inspect().table.countIn("suspect") === 0) real(response);
+    });
+    expectOnlyWithBug("query-answers", besidePausedMember({ kind: "query", node: "n1" }));
+  });
+
+  test("the checkers detect a node that refuses calls while it suspects a third member", () => {
+    mutate(CallClient.prototype, "route", (real, self, [member, call]) => {
+      if (self.deps.serf.memberlist.inspect().table.countIn("suspect") === 0) real(member, call);
+      else call.done({ code: "CALL_NOT_SENT", reason: "a member is suspected" });
+    });
+    expectOnlyWithBug("calls", besidePausedMember({ kind: "call", node: "n1", to: ["n2"] }));
+  });
+
+  test("the checkers detect calls that leave six seconds late", () => {
+    mutate(CallClient.prototype, "route", (real, self, args) => self.deps.timers.after(6_000, () => real(...args)));
+    expectOnlyWithBug("calls", besidePausedMember({ kind: "call", node: "n1", to: ["n2"] }));
+  });
+
   test("the checkers detect a timer that outlives its node", () => {
     mutate(Upkeep.prototype, "stop", () => undefined);
     expect(complaints()).toContain("timers");
@@ -367,17 +428,22 @@ describe("planted bugs", () => {
 
 // These run the swarm's scenarios, and so have its time limit.
 describe("planted bugs in the swarm's fixed seeds", { timeout: 600_000 }, () => {
+  test("the swarm's fixed seeds detect nodes that ignore event gossip and wait for a push/pull", () => {
+    mutate(ReceivedEvents.prototype, "receive", () => false);
+    expect(firstComplaintOfSwarm("event")?.problem).toMatch(/did not receive the event .* within 5 s/);
+  });
+
   test("the swarm's fixed seeds detect a restored node that drops every event", () => {
     mutate(ReceivedEvents.prototype, "resumeAfter", (real, self, [lamportTime]) => {
       real(lamportTime);
       if (lamportTime > 0) self.horizon = { ...self.horizon, restoredTime: Number.POSITIVE_INFINITY };
     });
-    expect(firstComplaintOfSwarm("restart")).toBe("user-events");
+    expect(firstComplaintOfSwarm("restart", 27)?.checker).toBe("user-events");
   });
 
   test("the swarm's fixed seeds detect nodes that ignore all queries except name conflict votes", () => {
     mutate(ReceivedQueries.prototype, "isForUs", (real, _, [query]) => query.name === "_serf_conflict" && real(query));
-    expect(firstComplaintOfSwarm("query")).toBe("query-answers");
+    expect(firstComplaintOfSwarm("query")?.checker).toBe("query-answers");
   });
 
   test("the swarm's fixed seeds detect a node that discards events from before its first push/pull", () => {
@@ -385,6 +451,6 @@ describe("planted bugs in the swarm's fixed seeds", { timeout: 600_000 }, () => 
       real(bytes);
       self.earlyEvents.length = 0;
     });
-    expect(firstComplaintOfSwarm("omitAges")).toBe("user-events");
+    expect(firstComplaintOfSwarm("omitAges", 34)?.checker).toBe("user-events");
   });
 });

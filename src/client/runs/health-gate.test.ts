@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { type GateDeps, HealthGate } from "./health-gate.ts";
 
 type Tags = Record<string, string>;
@@ -23,7 +23,7 @@ function setUp(tags: Record<string, Tags>, deployed: string[] = [], more: Partia
     warn: () => {},
     ...more,
   });
-  return { gate, failing, fallen };
+  return { gate, failing, fallen, nowMs: () => nowMs };
 }
 
 test.each(["serf run -drain", ""])(
@@ -152,5 +152,119 @@ test.each(["before its turn", "in its drain", "after its script"])(
     await gate.pause(1, () => false);
     tags["a"] = { role: "db" };
     expect([deployed, await gate.choose(["b"], 1, () => false)]).toEqual([["a"], expect.stringMatching(/^stopped/)]);
+  },
+);
+
+const never = () => false;
+const up = { "svc.web": "80:up" };
+const down = { "svc.web": "80:down" };
+const member = (name: string, tags: Tags, status = "alive") => ({ name, address: "", status, tags });
+
+test.each([
+  ["has no drain", false, { a: up }],
+  ["leaves an instance", true, { a: up, b: up }],
+])("a batch that %s causes no warning", async (_, drains, tags) => {
+  const warn = vi.fn();
+  expect(await setUp(tags, [], { drains, warn }).gate.choose(["a"], 1, never)).toEqual(["a"]);
+  expect(warn).not.toHaveBeenCalled();
+});
+
+test.each([
+  ["service", [], up],
+  ["role", ["b"], { role: "web" }],
+])("a batch that empties a %s asks %j for a lost role, and begins at once if there is none", async (_, asked, tags) => {
+  const lostRole = vi.fn(async () => undefined);
+  const members = async () => [member("a", tags), member("b", {}), member("c", {}, "failed")];
+  const { gate, nowMs } = setUp({}, [], { lostRole, members });
+  expect(await gate.choose(["a"], 1, never)).toEqual(["a"]);
+  expect([lostRole.mock.calls.flat(), nowMs()]).toEqual([asked, 0]);
+});
+
+test("a member still counts in its former role if it reports no lost role", async () => {
+  const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "db" }, c: { role: "db" } };
+  const { gate } = setUp(tags);
+  await gate.pause(1, never);
+  tags["c"] = {};
+  expect(await gate.choose(["a"], 1, never)).toEqual(["a"]);
+  expect(await gate.choose(["b"], 1, never)).toMatch(/without b, the role db/);
+});
+
+test("a stopped run neither pauses nor waits for a batch", async () => {
+  const { gate, nowMs } = setUp({ a: up, b: down });
+  await gate.pause(1_000, () => true);
+  expect([await gate.choose(["a"], 1, () => true), nowMs()]).toEqual([[], 0]);
+});
+
+test("a rolling run reports its wait once after two seconds, and stops exactly at its limit", async () => {
+  const notedMs: number[] = [];
+  const { gate, nowMs } = setUp({ a: up, b: down }, [], { limitMs: 3_000, noteWait: () => void notedMs.push(nowMs()) });
+  await gate.choose(["a"], 1, never);
+  expect([notedMs, nowMs()]).toEqual([[2_000], 3_000]);
+});
+
+test("a rolling run blames no deployed member if the local agent does not answer", async () => {
+  const { fallen, gate } = setUp({}, ["a"], { members: async () => undefined });
+  expect(await gate.review(1)).toBe("the local agent does not answer");
+  expect(await gate.conclude(never)).toBe("stopped after waiting 1s: the local agent does not answer");
+  expect(fallen).toEqual([]);
+});
+
+test("a rolling run that has deployed nothing ends without an answer of the local agent", async () => {
+  expect(await setUp({}, [], { members: async () => undefined }).gate.conclude(never)).toBeUndefined();
+});
+
+test("a batch passes its review only while all its members can be spared", async () => {
+  const tags = { a: up, b: up, c: up };
+  const { gate } = setUp(tags);
+  await gate.choose(["a", "b"], 2, never);
+  expect(await gate.review(2)).toBeUndefined();
+  tags.c = down;
+  expect(await gate.review(2)).toBe("too few instances are available");
+});
+
+test("a deployed member whose tags show it as down holds up the batch, but has not failed yet", async () => {
+  const { fallen, gate } = setUp({ a: up, b: down }, ["a", "b"]);
+  expect([await gate.review(1), fallen]).toEqual(["b has been deployed, but: web is down", []]);
+});
+
+test("a deployed member is asked for its checks once, and only if it is alive and not in maintenance", async () => {
+  const failedCheck = vi.fn(async () => undefined);
+  const members = async () => [member("a", up), member("b", { "serf.maint": "" }), member("c", up, "failed")];
+  await setUp({}, ["a", "b", "c"], { failedCheck, members }).gate.pause(1_000, never);
+  expect(failedCheck.mock.calls).toEqual([["a"]]);
+});
+
+test("a deployed member counts as failed if it is forgotten", async () => {
+  const tags: Record<string, Tags> = { a: up };
+  const { fallen, gate } = setUp(tags, ["a"]);
+  await gate.pause(1, never);
+  delete tags["a"];
+  await gate.conclude(never);
+  expect(fallen).toEqual(["a"]);
+});
+
+test.each([
+  ["has another reason", "a", up, "disk"],
+  ["is outside the last batch", "b", up, ""],
+  ["began before the batch", "a", { ...up, "serf.maint": "" }, ""],
+])("a maintenance that %s does not count as the run's own drain", async (_, chosen, before, reason) => {
+  const tags = { a: before, b: up };
+  const { gate } = setUp(tags);
+  await gate.choose([chosen], 1, never);
+  Object.assign(tags, { a: { ...up, "serf.maint": reason }, b: down });
+  expect(await gate.choose(["a"], 1, never)).toEqual(["a"]);
+});
+
+test.each([
+  ["b", /^a$/],
+  ["c", /\(b: down\)$/],
+])(
+  "a failed check that vanishes is forgotten only for a member of the last batch, here %s",
+  async (chosen, expected) => {
+    const tags: Record<string, Tags> = { a: up, b: { ...up, check: "down" }, c: {} };
+    const { gate } = setUp(tags);
+    await gate.choose([chosen], 1, never);
+    tags["b"] = up;
+    expect(String(await gate.choose(["a"], 1, never))).toMatch(expected);
   },
 );

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { chooseBatch, type Situation } from "./next-batch.ts";
+import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
 
 const inMaintenance = (reason: string) => ({ "serf.maint": reason, check: "down", weight: "0" });
 const tagsOf: Record<string, Record<string, string>> = {
@@ -22,12 +22,42 @@ const tagsOf: Record<string, Record<string, string>> = {
   C: { role: "canary", "svc.web": "80:up" },
   W: { role: "web" },
   w: { role: "web", check: "down" },
+  g: { role: "web" },
+  L: { role: "web" },
+  Z: { "svc.web": "80:up", weight: "0", check: "down" },
   D: { role: "db" },
   "+": { check: "up" },
   "-": { check: "down" },
 };
 
-/** Each letter is a member, named by its place. "f" has failed, and "l" has left. */
+/** Each letter is a member, named by its place. "f" and "g" have failed, and "l" and "L" have left. */
+function choose(letters: string, given: Partial<Situation>) {
+  const members = [...letters].map((letter, at) => ({
+    name: String(at),
+    address: "",
+    status: { f: "failed", g: "failed", l: "left", L: "left" }[letter] ?? "alive",
+    tags: tagsOf[letter]!,
+  }));
+  const targets = members.map(({ name }) => name);
+  return chooseBatch({
+    members,
+    targets,
+    pending: targets,
+    size: 1,
+    minAvailable: undefined,
+    service: undefined,
+    ...given,
+  });
+}
+
+const first = { pending: ["0"] };
+const member = (name: string, letter: string, status = "alive") => ({
+  name,
+  address: "",
+  status,
+  tags: tagsOf[letter]!,
+});
+
 test.each<[string, Partial<Situation>, string]>([
   ["uuu", {}, "0"],
   ["uud", {}, "2"],
@@ -61,22 +91,61 @@ test.each<[string, Partial<Situation>, string]>([
   ["Cuu", { minAvailable: 2 }, "0"],
   ["+-", {}, "1"],
   ["+-", { pending: ["0"] }, "wait"],
+  ["CCuu", { ...first, minAvailable: 2 }, "wait"],
+  ["CCuu", { ...first, minAvailable: 2, service: "web" }, "0"],
+  ["CCuu", { size: 2, pending: ["0", "1"], service: "web" }, "0"],
+  ["CCuu", { size: 2, minAvailable: 0, service: "web" }, "01"],
+  ["Cu", { minAvailable: 2, service: "web" }, "wait"],
+  ["W", { minAvailable: 1 }, "wait"],
+  ["WL", first, "0"],
+  ["Wg", first, "wait"],
+  ["+-", { ...first, targets: ["0"] }, "0"],
+  ["+d", first, "0"],
+  ["+-", { ...first, former: [member("0", "+")] }, "wait"],
+  ["+-", { ...first, former: [member("0", "W")] }, "0"],
+  ["xy", { ...first, service: "web", members: [member("0", "x"), member("1", "y"), member("2", "r", "failed")] }, "0"],
+  ["ud", { ...first, former: [member("0", "W")] }, "wait"],
 ])("the next batch of a rolling run over the members %s with %o is '%s'", (letters, given, expected) => {
-  const members = [...letters].map((letter, at) => ({
-    name: String(at),
-    address: "",
-    status: { f: "failed", l: "left" }[letter] ?? "alive",
-    tags: tagsOf[letter]!,
-  }));
-  const targets = members.map(({ name }) => name);
-  const next = chooseBatch({
-    members,
-    targets,
-    pending: targets,
-    size: 1,
-    minAvailable: undefined,
-    service: undefined,
-    ...given,
-  });
+  const next = choose(letters, given);
   expect("batch" in next ? next.batch.join("") : "wait").toBe(expected);
+});
+
+test.each([
+  ["u", ""],
+  ["umzZ", " (1: maintenance, 2: weight 0, 3: down)"],
+  ["ufddd", " (1: failed, 2: down, 3: down, …)"],
+])("a rolling run that waits names at most three unavailable members of %s", (letters, named) => {
+  expect(choose(letters, { ...first, minAvailable: 1 })).toEqual({
+    waitsFor: `without 0, web would have 0 available, and -min-available is 1${named}`,
+  });
+});
+
+test.each([
+  ["u", ["web"]],
+  ["+", ["the targets"]],
+  ["s", []],
+  ["uu", []],
+])("a batch of one of the members %s empties the pools %j", (letters, emptied) => {
+  expect(choose(letters, first)).toMatchObject({ emptied });
+});
+
+test.each([
+  ["uuuuud", ["1", "2", "3", "4"]],
+  ["uuuuuu", []],
+])("a batch relies on the other serving members of %s only if they are at most four", (letters, reliedOn) => {
+  expect(choose(letters, first)).toMatchObject({ reliedOn });
+});
+
+test.each([
+  ["is forgotten", "not a member", undefined],
+  ["has failed", "marked as failed", member("0", "u", "failed")],
+  ["has a starting service", "web is starting", member("0", "s")],
+  ["has a failed check", "it has the tag check=down", member("0", "-")],
+])("a deployed member that %s is unhealthy with the reason '%s'", (_, reason, deployed) => {
+  expect(whyNotHealthy(deployed, undefined)).toBe(reason);
+});
+
+test("a deployed member is healthy if the selected service is up or in maintenance", () => {
+  expect(whyNotHealthy(member("0", "u"), "web")).toBeUndefined();
+  expect(whyNotHealthy(member("0", "m"), "web")).toBeUndefined();
 });

@@ -32,16 +32,26 @@ test("SIGTERM ends an agent at once while its -join waits for an answer", async 
   expect(await agent.process.exited).toBe("SIGTERM");
 });
 
-test("an agent without -join shuts down in order if SIGTERM arrives during its start", async () => {
+async function terminateDuringStart(...args: string[]): Promise<Agent> {
   const path = join(await sandbox.folder(), "tags");
   execFileSync("mkfifo", [path]);
-  const agent = await sandbox.launchAgent({ ...web, args: [`-tags-file=${path}`] });
+  const agent = await sandbox.launchAgent({ ...web, args: [`-tags-file=${path}`, ...args] });
   // The pipe opens when the agent reads its tags, and holds up the start until it is closed.
   const pipe = await open(path, "w");
   await rm(path);
   agent.process.signal("SIGTERM");
   await pipe.writeFile("{}");
   await pipe.close();
+  return agent;
+}
+
+test("an agent with -join ends if SIGTERM arrives during its start", async () => {
+  const agent = await terminateDuringStart(`-join=${await startSeed(() => {})}`);
+  expect(await agent.process.exited).toBe("SIGTERM");
+});
+
+test("an agent without -join shuts down in order if SIGTERM arrives during its start", async () => {
+  const agent = await terminateDuringStart();
   expect(await agent.process.exited).toBe(1);
   expect(agent.log).toContain("==> Caught signal: terminated");
 });

@@ -14,11 +14,12 @@ export interface SignalTarget extends Pick<EventEmitter, "on" | "off"> {
 export class EarlySignals {
   private readonly target: SignalTarget;
   private readonly held: AgentSignal[] = [];
-  private unsubscribe: () => void;
+  private readonly unsubscribe: () => void;
+  private isReleased = false;
 
   constructor(target: SignalTarget = process) {
     this.target = target;
-    this.unsubscribe = subscribeSignals(target, (signal) => void this.held.push(signal));
+    this.unsubscribe = subscribeSignals(target, (signal) => this.receive(signal));
   }
 
   /** Passes the held signals and all later ones to `receive`. Returns a function that stops this. */
@@ -31,23 +32,23 @@ export class EarlySignals {
     return stop;
   }
 
-  /** Restores the default effect of SIGINT and SIGTERM, and sends the held ones again. SIGHUP stays held. */
+  /** Lets SIGINT and SIGTERM end the process, also the held ones. SIGHUP stays held. */
   release(): void {
-    const stop = this.unsubscribe;
-    this.unsubscribe = subscribeSignals(this.target, (signal) => void this.held.push(signal), ["SIGHUP"]);
-    stop();
-    for (const signal of this.held.splice(0)) {
-      if (signal === "SIGHUP") this.held.push(signal);
-      else this.target.kill(this.target.pid, signal);
-    }
+    // The listeners stay: Node drops a signal that has arrived if its listener is removed before the next turn.
+    this.isReleased = true;
+    for (const signal of this.held.splice(0)) this.receive(signal);
+  }
+
+  private receive(signal: AgentSignal): void {
+    if (this.isReleased && signal !== "SIGHUP") {
+      this.unsubscribe();
+      this.target.kill(this.target.pid, signal);
+    } else this.held.push(signal);
   }
 }
 
-function subscribeSignals(
-  target: SignalTarget,
-  receive: (signal: AgentSignal) => void,
-  signals: readonly AgentSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"],
-): () => void {
+function subscribeSignals(target: SignalTarget, receive: (signal: AgentSignal) => void): () => void {
+  const signals: readonly AgentSignal[] = ["SIGINT", "SIGTERM", "SIGHUP"];
   for (const signal of signals) target.on(signal, receive);
   return () => {
     for (const signal of signals) target.off(signal, receive);

@@ -30,7 +30,7 @@ const virtualTime = {
 const realTime = {
   ...sharedModules,
   setupFiles: [fixedSeed],
-  maxWorkers: 8,
+  maxWorkers: 6,
   testTimeout: 120_000,
   hookTimeout: 120_000,
   expect: { poll: { timeout: 30_000 } },

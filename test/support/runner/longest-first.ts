@@ -15,6 +15,7 @@ const longest = [
   "interop/keys-while-down",
   "interop/seeds",
   "differential/differential",
+  "interop/rolling-upgrade",
   "interop/dev",
   "interop/faults",
   "interop/dashboard-prometheus",

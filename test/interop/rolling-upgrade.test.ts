@@ -8,12 +8,12 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { type Agent, waitForView } from "../support/agents/agent.ts";
 import { EventTrickle } from "../support/agents/event-trickle.ts";
 import type { Kind } from "../support/agents/serf-command.ts";
 import { requirePeer } from "../support/peers/peers.ts";
-import { useSandbox } from "../support/sandbox.ts";
+import { inSandbox, type Sandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const firstKey = "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=";
@@ -34,14 +34,37 @@ const endings: Readonly<Record<Name, "leaves" | "is told to end" | "is away unti
     n5: "is killed",
   };
 
-describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
-  const sandbox = useSandbox();
+/**
+ * HashiCorp's agent sends a leave, a refutation or a query only to random members, so it can miss one. That also happens
+ * in a cluster without serf-ts. Any other failure ends the test at once.
+ */
+class MissedByHashiCorp extends Error {}
+const clustersMax = 3;
+
+test.skipIf(requirePeer("serf") === undefined)(
+  "a rolling upgrade to serf-ts and back fails no other member, and loses no tag, key or event " +
+    "(repeats with a new cluster if the gossip of HashiCorp Serf misses a member)",
+  { timeout: 900_000 },
+  async () => {
+    for (let cluster = 1; ; cluster++) {
+      try {
+        return await inSandbox(upgradeAndGoBack);
+      } catch (error) {
+        if (!(error instanceof MissedByHashiCorp) || cluster === clustersMax) throw error;
+        console.warn(`REPEATED with a new cluster, because HashiCorp Serf missed a member: ${error.message}`);
+      }
+    }
+  },
+);
+
+async function upgradeAndGoBack(sandbox: Sandbox): Promise<void> {
   const folders = new Map<Name, string>();
   const running = new Map<Name, Agent>();
   /** Every process that ever was part of it. */
   const history: Agent[] = [];
-  const failuresSeen = new Set<string>();
+  const linesRead = new Map<Agent, number>();
   const trickle = new EventTrickle(() => [...running.values()]);
+  sandbox.onClose(() => trickle.pause());
 
   const fileOf = (name: Name, file: string) => join(folders.get(name)!, file);
 
@@ -81,20 +104,30 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
 
   const run = async (name: Name, ...args: string[]) => {
     const { code, stdout, stderr } = await running.get(name)!.command(args);
+    const hasOurs = [...running.values()].some(({ kind }) => kind === "ours");
+    if (!hasOurs && stdout.includes("4/5 nodes reported success")) throw new MissedByHashiCorp(stdout);
     expect([code, stderr], `${name}: serf ${args.join(" ")}\n${stdout}`).toEqual([0, ""]);
     return stdout;
   };
 
-  /** Who was seen failed since the last call. */
-  const newFailures = (): ReadonlySet<string> => {
-    const fresh = new Set<string>();
-    for (const [index, { log }] of history.entries())
-      for (const [line, name = ""] of log.matchAll(/^.* EventMemberFailed: (\S+).*$/gm)) {
-        if (failuresSeen.has(`${index} ${line}`)) continue;
-        failuresSeen.add(`${index} ${line}`);
-        fresh.add(name);
-      }
-    return fresh;
+  /** Reads the logs since the last call. `agents` are the processes that ran at that call. */
+  const expectNoFailures = (agents: readonly Agent[], excused?: Name): void => {
+    const news = history.flatMap((agent) => {
+      const lines = agent.log.split("\n").slice(0, -1);
+      const unread = lines.slice(linesRead.get(agent));
+      linesRead.set(agent, lines.length);
+      return unread.map((line) => `${agent.kind} ${line}`);
+    });
+    const failed = agents.filter(
+      ({ name }) => name !== excused && news.some((line) => line.includes(`EventMemberFailed: ${name} `)),
+    );
+    if (failed.length === 0) return;
+    const isHashiCorps = ({ kind, name }: Agent) =>
+      kind === "debian" &&
+      news.some((line) => line.startsWith("debian") && line.includes(`EventMemberFailed: ${name} `)) &&
+      !news.some((line) => line.startsWith("ours") && line.includes(`Marking ${name} as failed`));
+    const evidence = failed.map(({ name }) => `${name} was marked as failed\n${linesAbout(name)}`).join("\n");
+    throw failed.every(isHashiCorps) ? new MissedByHashiCorp(evidence) : new Error(evidence);
   };
 
   const linesAbout = (name: string): string =>
@@ -128,14 +161,11 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
   };
 
   const replace = async (name: Name, kind: Kind): Promise<void> => {
-    // Else each further test would wait for events until its time is up.
-    expect(trickle.sent.length, "events sent so far").toBeGreaterThan(0);
+    const before = [...running.values()];
     await end(name);
     await start(kind, name, []);
     await waitForView([...running.values()], allAlive);
-    const failures = newFailures();
-    const wrong = [...failures].filter((one) => one !== name || endings[name] === "leaves");
-    expect(wrong, wrong.map(linesAbout).join("\n")).toEqual([]);
+    expectNoFailures(before, endings[name] === "leaves" ? undefined : name);
   };
 
   const expectTags = async (tags: (name: Name) => Record<string, string>): Promise<void> => {
@@ -157,55 +187,39 @@ describe.skipIf(requirePeer("serf") === undefined)("a rolling upgrade", () => {
     for (const name of names) expect(JSON.parse(await readFile(fileOf(name, "keyring.json"), "utf8"))).toEqual(keys);
   };
 
-  test("five HashiCorp Serf agents form a cluster, and get tags and keys before a rolling upgrade", async () => {
-    for (const name of names) {
-      folders.set(name, await sandbox.folder());
-      await writeFile(fileOf(name, "keyring.json"), JSON.stringify([firstKey]), { mode: 0o600 });
-      await start("debian", name, history.slice(0, 1));
-    }
-    await waitForView([...running.values()], allAlive);
-    for (const name of names) await run(name, "tags", `-set=rack=${name}`, "-set=phase=one");
-    await run("n2", "keys", `-install=${secondKey}`);
-    await run("n2", "keys", `-use=${secondKey}`);
-    trickle.resume();
-    await waitFor(() => trickle.sent.length >= 3, { what: "the first events" });
-    await expectKeys(secondKey, firstKey);
-  }, 60_000);
+  for (const name of names) {
+    folders.set(name, await sandbox.folder());
+    await writeFile(fileOf(name, "keyring.json"), JSON.stringify([firstKey]), { mode: 0o600 });
+    await start("debian", name, history.slice(0, 1));
+  }
+  await waitForView([...running.values()], allAlive);
+  for (const name of names) await run(name, "tags", `-set=rack=${name}`, "-set=phase=one");
+  await run("n2", "keys", `-install=${secondKey}`);
+  await run("n2", "keys", `-use=${secondKey}`);
+  trickle.resume();
+  await waitFor(() => trickle.sent.length >= 3, { what: "the first events" });
+  await expectKeys(secondKey, firstKey);
 
-  test.each(names)(
-    "a rolling upgrade replaces %s with serf-ts, and no other member fails",
-    (name) => replace(name, "ours"),
-    120_000,
-  );
+  for (const name of names) await replace(name, "ours");
+  await expectTags((name) => ({ rack: name, phase: "one" }));
+  await expectKeys(secondKey, firstKey);
+  for (const name of names) await run(name, "tags", "-set=phase=two", ...(name === "n1" ? ["-delete=rack"] : []));
+  await run("n4", "keys", `-install=${thirdKey}`);
+  await run("n4", "keys", `-use=${thirdKey}`);
+  await run("n4", "keys", `-remove=${firstKey}`);
+  await expectKeys(thirdKey, secondKey);
 
-  test("tags and keys survive a rolling upgrade to serf-ts, and can still be changed", async () => {
-    await expectTags((name) => ({ rack: name, phase: "one" }));
-    await expectKeys(secondKey, firstKey);
-    for (const name of names) await run(name, "tags", "-set=phase=two", ...(name === "n1" ? ["-delete=rack"] : []));
-    await run("n4", "keys", `-install=${thirdKey}`);
-    await run("n4", "keys", `-use=${thirdKey}`);
-    await run("n4", "keys", `-remove=${firstKey}`);
-    await expectKeys(thirdKey, secondKey);
-  }, 60_000);
-
-  test.each(names)(
-    "a rolling downgrade replaces %s with HashiCorp Serf, and no other member fails",
-    (name) => replace(name, "debian"),
-    120_000,
-  );
-
-  test("a rolling upgrade to serf-ts and back loses no tag, key or event", async () => {
-    await expectTags((name) => ({ phase: "two", ...(name === "n1" ? {} : { rack: name }) }));
-    await expectKeys(thirdKey, secondKey);
-    await trickle.pause();
-    await waitUntilHandled();
-    for (const name of names) {
-      const handled = await handledBy(name);
-      // HashiCorp's writes lines of the snapshot only with the next one: killed, it may forget what it handled last.
-      const wasKilled = endings[name] === "is killed";
-      if (!wasKilled) expect(handled.toSorted(), name).toEqual(trickle.sent.toSorted());
-    }
-    expect(trickle.refused).toEqual([]);
-    expect([...newFailures()]).toEqual([]);
-  }, 120_000);
-});
+  for (const name of names) await replace(name, "debian");
+  await expectTags((name) => ({ phase: "two", ...(name === "n1" ? {} : { rack: name }) }));
+  await expectKeys(thirdKey, secondKey);
+  await trickle.pause();
+  await waitUntilHandled();
+  for (const name of names) {
+    const handled = await handledBy(name);
+    // HashiCorp's writes lines of the snapshot only with the next one: killed, it may forget what it handled last.
+    const wasKilled = endings[name] === "is killed";
+    if (!wasKilled) expect(handled.toSorted(), name).toEqual(trickle.sent.toSorted());
+  }
+  expect(trickle.refused).toEqual([]);
+  expectNoFailures([...running.values()]);
+}

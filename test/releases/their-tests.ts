@@ -11,6 +11,10 @@ import { mendRaces } from "./races.ts";
 import { redirect } from "./redirect.ts";
 import { judge, type TestResult } from "./verdict.ts";
 
+/** The only file that may run twice, and the failures for which it may. Today's version of it explains why. */
+const rollingUpgrade = "test/interop/rolling-upgrade.test.ts";
+const missedMember = /4\/5 nodes reported success|expected \[ 'n\d' \] to deeply equal \[\]|to deep equally contain/;
+
 /** Prints the counts, and returns the problems. `words` are file names and options for the test runner. */
 export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
   const folder = realpathSync(unpack(release));
@@ -18,7 +22,14 @@ export function runTheirTests(release: Release, words: readonly string[]): reado
     mendRaces(folder);
     const redirection = redirect(folder);
     const missing = findMissingNames(buildRelease(release), folder);
-    const results = runTests(folder, release, words);
+    let results = runTests(folder, release, words);
+    const missed = results?.filter(({ file, state }) => file === rollingUpgrade && state === "failed") ?? [];
+    if (missed.length > 0 && missed.every(({ message }) => missedMember.test(message))) {
+      console.log("REPEATED with a new cluster, because the gossip of HashiCorp Serf can miss a member:");
+      for (const { name, message } of missed) console.log(`${name}\n${message}`);
+      const others = results!.filter(({ file }) => file !== rollingUpgrade);
+      results = runTests(folder, release, [rollingUpgrade])?.concat(others);
+    }
     if (results === undefined) return ["The test runner ended without results."];
     const count = (wanted: string) => results.filter(({ state }) => state === wanted).length;
     console.log(`${count("passed")} passed, ${count("failed")} differ, ${count("skipped")} skipped`);
@@ -46,7 +57,8 @@ function runTests(folder: string, { version }: Release, words: readonly string[]
   // This variable would choose another command. Tests of early releases leave caches in the home folder.
   const { SERF_TS_COMMAND: _, ...inherited } = process.env;
   const env = { ...inherited, HOME: mkdtempSync(join(tmpdir(), "home-")), NO_COLOR: "1", RELEASE_VERSION: version };
-  spawnSync(process.execPath, [vitest, "run", "--config", config, ...words], { cwd: folder, env, stdio: "inherit" });
   const results = join(folder, "results.json");
+  rmSync(results, { force: true });
+  spawnSync(process.execPath, [vitest, "run", "--config", config, ...words], { cwd: folder, env, stdio: "inherit" });
   return existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : undefined;
 }

@@ -68,7 +68,7 @@ const races: readonly Change[] = [
   [
     "interop/snapshot.test.ts",
     'expect(second.log).toContain("serf: Re-joined',
-    'await expect.poll(() => second.log, { timeout: 30_000 }).toContain("serf: Re-joined',
+    `await ${todays("support/wait-for.ts")}.waitFor(() => second.log.includes("Re-joined"), { what: "it" }); $&`,
   ],
 ];
 

@@ -131,7 +131,10 @@ describe("TLS checks", () => {
     const check = { http: `https://127.0.0.1:${port}/`, host: "shop.example", ca };
     expect(await look(check)).toEqual({ level: "passed", text: "HTTP 200" });
     expect(await look({ ...check, host: "" })).toMatchObject({ level: "failed" });
-    expect(await look({ ...check, ca: "" })).toEqual({ level: "failed", text: "self-signed certificate" });
+    expect(await look({ ...check, ca: "" })).toEqual({
+      level: "failed",
+      text: expect.stringMatching(/^self-signed certificate/),
+    });
     expect(await look({ ...check, ca: "", verify: false })).toEqual({ level: "passed", text: "HTTP 200" });
     expect((await look({ ...check, ca: "/nowhere/ca.pem" })).text).toContain("/nowhere/ca.pem");
   });

@@ -172,7 +172,10 @@ async function upgradeAndGoBack(sandbox: Sandbox): Promise<void> {
     const expected = Object.fromEntries(names.map((name) => [name, tags(name)]));
     for (const agent of running.values()) {
       const view = async () => Object.fromEntries((await agent.members()).map(({ name, tags }) => [name, tags]));
-      await waitFor(async () => expect(await view()).toEqual(expected), { what: `${agent.name} to see all tags` });
+      await waitFor(async () => expect(await view()).toEqual(expected), {
+        what: `${agent.name} to see all tags`,
+        deadlineMs: 75_000,
+      });
     }
   };
 

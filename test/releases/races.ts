@@ -30,6 +30,10 @@ const races: readonly Change[] = [
     "return this.process.exit === undefined;",
     `if (this.kind === "debian") await ${todays("support/system/idle.ts")}.untilIdle(this.process.pid); $&`,
   ],
+  // If the gossip of HashiCorp Serf misses a member, the update comes with a push/pull, within 60 s.
+  ["support/agent.ts", "deadlineMs = 30_000", "deadlineMs = Object.keys(statuses).length > 3 ? 75_000 : 30_000"],
+  ["interop/rolling-upgrade.test.ts", "to see all tags`", "$&, deadlineMs: 75_000"],
+  ["interop/rolling-upgrade.test.ts", /\}, 60_000\)/g, "}, 120_000)"],
   // All stages at once starve each other, and the files beside them.
   [
     "interop/differential/table.ts",

@@ -150,7 +150,8 @@ export class Agent implements Witness {
 export async function waitForView(
   agents: readonly Agent[],
   statuses: Readonly<Record<string, string>>,
-  deadlineMs = 30_000,
+  // Among more than three, the gossip of HashiCorp Serf can miss a member. Its first push/pull comes within 60 s.
+  deadlineMs = Object.keys(statuses).length > 3 ? 75_000 : 30_000,
 ): Promise<void> {
   const wanted = Object.entries(statuses)
     .map(([name, status]) => `${name}=${status}`)

@@ -30,6 +30,13 @@ const races: readonly Change[] = [
     "return this.process.exit === undefined;",
     `if (this.kind === "debian") await ${todays("support/system/idle.ts")}.untilIdle(this.process.pid); $&`,
   ],
+  // After a signal, HashiCorp's agent exits with or without this line, by chance.
+  [
+    "support/agent.ts",
+    "return this.process.output;",
+    `if (this.kind === "debian" && this.process.output.includes("Caught signal"))
+      return this.process.output.replace(/^.* Serf shutdown detected, quitting\\n/m, ""); $&`,
+  ],
   // If the gossip of HashiCorp Serf misses a member, the update comes with a push/pull, within 60 s.
   ["support/agent.ts", "deadlineMs = 30_000", "deadlineMs = Object.keys(statuses).length > 3 ? 75_000 : 30_000"],
   ["interop/rolling-upgrade.test.ts", "to see all tags`", "$&, deadlineMs: 75_000"],

@@ -84,7 +84,10 @@ export class Agent implements Witness {
   }
 
   get log(): string {
-    return this.process.output;
+    const { output } = this.process;
+    // After a signal, HashiCorp's agent exits with or without this line, by chance.
+    const isRacy = this.kind === "debian" && output.includes("Caught signal");
+    return isRacy ? output.replace(/^.* Serf shutdown detected, quitting\n/m, "") : output;
   }
 
   /** Waits until it runs, with its `-join` done, or until it has ended: true if it runs. */

@@ -41,7 +41,7 @@ export async function benchStartup(sandbox: Sandbox): Promise<Row[]> {
       reference: debian,
       aim: atMost(ours, 1.4 * bare, "at most 1.4x `node -e 0`"),
     },
-    { what: "`../serf members`, the launcher with it", unit: "ms", ours: launched },
+    { what: "`./serf members`, the launcher with it", unit: "ms", ours: launched },
     ...(alone === undefined ? [] : [standaloneRow(alone, debian)]),
   ];
 }

@@ -1,8 +1,8 @@
 /** HAProxy as a child in master-worker mode. The master process survives every reload. */
 
 import * as v from "valibot";
+import { ChildProgram, commandOf } from "../balancer/child-program.ts";
 import type { PluginContext } from "../plugin.ts";
-import { ChildProgram, commandOf } from "../shared/child-program.ts";
 import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { askMaster, explain, hasWorker, reloadMaster } from "./master.ts";

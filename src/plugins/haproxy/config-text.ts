@@ -4,7 +4,7 @@
  */
 
 import { formatEndpoint } from "../../base/address.ts";
-import type { Bind } from "../shared/blocked-binds.ts";
+import type { Bind } from "../balancer/blocked-binds.ts";
 
 /** A server line of a backend. */
 export interface ConfigServer {

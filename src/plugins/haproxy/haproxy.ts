@@ -3,7 +3,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import type { PluginContext } from "../plugin.ts";
+import { findBlocked, noteRefusal } from "../balancer/blocked-binds.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
@@ -12,8 +12,8 @@ import {
   type FormerContent,
   NotApplied,
   withStaleServers,
-} from "../shared/balancer-program.ts";
-import { findBlocked, noteRefusal } from "../shared/blocked-binds.ts";
+} from "../balancer/program.ts";
+import type { PluginContext } from "../plugin.ts";
 import { describeFailure } from "../shared/file-commands.ts";
 import { bindsOf, type ConfigText, readConfig, withServersOf } from "./config-text.ts";
 import { askThroughMaster, explain, noReason } from "./master.ts";

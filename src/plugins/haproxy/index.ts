@@ -1,12 +1,12 @@
 /** Balances connections between members with HAProxy. Writes its configuration, and by default also runs it. */
 
 import { join } from "node:path";
+import { Balancer } from "../balancer/balancer.ts";
+import { childFolder } from "../balancer/child-program.ts";
+import { modelOf } from "../balancer/pools.ts";
+import { quoteForHaproxy } from "../balancer/quote.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
-import { Balancer } from "../shared/balancer.ts";
-import { childFolder } from "../shared/child-program.ts";
 import { KnownMembers } from "../shared/known-members.ts";
-import { modelOf } from "../shared/pools.ts";
-import { quoteForHaproxy } from "../shared/quote.ts";
 import { HaproxyChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { Haproxy, type HaproxyProcess } from "./haproxy.ts";

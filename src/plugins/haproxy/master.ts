@@ -1,7 +1,7 @@
 /** Talks to the master process of HAProxy. It starts a worker for each configuration and passes it the open ports. */
 
-import { NotApplied } from "../shared/balancer-program.ts";
-import { until } from "../shared/child-program.ts";
+import { until } from "../balancer/child-program.ts";
+import { NotApplied } from "../balancer/program.ts";
 import { askSocket, type MasterState, readProcesses, readWorker } from "./runtime-socket.ts";
 
 /** The time limit for loading a configuration. */

@@ -1,8 +1,8 @@
 import { records, secret } from "../../base/option-types.ts";
 import { boolean, choice, durationMs, integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../balancer/pools.ts";
+import { quoteForHaproxy } from "../balancer/quote.ts";
 import { paceOptions } from "../shared/file-options.ts";
-import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
-import { quoteForHaproxy } from "../shared/quote.ts";
 import { keepSilentOption } from "../shared/silent-members.ts";
 
 const poolFields = {

@@ -7,7 +7,7 @@
  */
 
 import { formatEndpoint } from "../../base/address.ts";
-import type { Departures } from "../shared/balancer-program.ts";
+import type { Departures } from "../balancer/program.ts";
 import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
 import { readConnections, readServersState, type ServerState } from "./runtime-socket.ts";
 

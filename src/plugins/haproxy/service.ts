@@ -1,8 +1,8 @@
 /** An HAProxy that another program runs, such as systemd. The plugin makes it reload its file and verifies that. */
 
+import { until } from "../balancer/child-program.ts";
+import { NotApplied } from "../balancer/program.ts";
 import type { PluginContext } from "../plugin.ts";
-import { NotApplied } from "../shared/balancer-program.ts";
-import { until } from "../shared/child-program.ts";
 import { runOn, signalPidFile } from "../shared/file-commands.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { loadMsMax, noReason, reloadMaster } from "./master.ts";

@@ -1,8 +1,8 @@
 /** nginx as a child. Its master process survives every reload, and old workers end after their last client. */
 
 import { readFile } from "node:fs/promises";
+import { ChildProgram, commandOf, until } from "../balancer/child-program.ts";
 import type { PluginContext } from "../plugin.ts";
-import { ChildProgram, commandOf, until } from "../shared/child-program.ts";
 import type { NginxProcess } from "./nginx.ts";
 import { confirmReload, explain, workersOf } from "./workers.ts";
 

@@ -1,6 +1,6 @@
 /** Finds the pools and addresses in a configuration of nginx. It reads the rendered text, and so works with any template. */
 
-import type { Bind } from "../shared/blocked-binds.ts";
+import type { Bind } from "../balancer/blocked-binds.ts";
 
 const upstreamBlock = /^[ \t]*upstream\s+([^\s{]+)\s*\{[^{}]*\}/gm;
 

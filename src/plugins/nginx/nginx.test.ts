@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { resolveOptions } from "../../base/options.ts";
+import { modelOf } from "../balancer/pools.ts";
 import type { PluginMember } from "../plugin.ts";
 import { createPluginBench } from "../runtime/bench.ts";
-import { modelOf } from "../shared/pools.ts";
 import { plugin } from "./index.ts";
 import { nginxOptions, serverSettings, templatePools } from "./options.ts";
 

@@ -3,18 +3,18 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { PluginContext } from "../plugin.ts";
+import { findBlocked, noteRefusal } from "../balancer/blocked-binds.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
   type Content,
   type FormerContent,
   NotApplied,
-} from "../shared/balancer-program.ts";
-import { findBlocked, noteRefusal } from "../shared/blocked-binds.ts";
+} from "../balancer/program.ts";
+import { quoteForNginx } from "../balancer/quote.ts";
+import type { PluginContext } from "../plugin.ts";
 import { describeFailure, runOn } from "../shared/file-commands.ts";
 import type { NoteFolder } from "../shared/notes.ts";
-import { quoteForNginx } from "../shared/quote.ts";
 import { listensOf, withUpstreamsOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
 import { explain } from "./workers.ts";

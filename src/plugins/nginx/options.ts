@@ -1,7 +1,7 @@
 import { records } from "../../base/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
+import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../balancer/pools.ts";
 import { paceOptions } from "../shared/file-options.ts";
-import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../shared/pools.ts";
 import { keepSilentOption } from "../shared/silent-members.ts";
 
 const poolFields = {

@@ -2,7 +2,7 @@
 
 import { readdir, readFile, stat } from "node:fs/promises";
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { commandOf } from "../shared/child-program.ts";
+import { commandOf } from "../balancer/child-program.ts";
 import { fitsGlob } from "../shared/glob.ts";
 import { findMasters } from "./workers.ts";
 

@@ -4,8 +4,8 @@
  */
 
 import { readdir, readFile } from "node:fs/promises";
-import { NotApplied } from "../shared/balancer-program.ts";
-import { commandOf, until } from "../shared/child-program.ts";
+import { commandOf, until } from "../balancer/child-program.ts";
+import { NotApplied } from "../balancer/program.ts";
 
 const reloadMsMax = 15_000;
 /** If the processes are not visible, a reload counts as successful after this time without an error. */

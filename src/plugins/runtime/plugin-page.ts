@@ -3,10 +3,10 @@
 import { formatDuration } from "../../base/duration.ts";
 import { keyOf } from "../../base/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../base/options.ts";
+import { poolOptions } from "../balancer/pools.ts";
 import type { Plugin } from "../plugin.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { tagOption } from "../shared/member-choice.ts";
-import { poolOptions } from "../shared/pools.ts";
 import { keepSilentOption } from "../shared/silent-members.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */

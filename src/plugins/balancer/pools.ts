@@ -8,7 +8,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { isAvailable, isServing, serviceOf } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
-import { memberTest, serviceOption } from "./member-choice.ts";
+import { memberTest, serviceOption } from "../shared/member-choice.ts";
 
 const portMax = 65_535;
 const weightMax = 256;

@@ -8,16 +8,16 @@ import { messageOf } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options.ts";
 import { plural } from "../../base/plural.ts";
 import type { PluginContext, PluginEnding, PluginMember, RunningPlugin } from "../plugin.ts";
+import type { Pace } from "../shared/file-keeper.ts";
+import type { KnownMembers } from "../shared/known-members.ts";
+import { SilentMembers } from "../shared/silent-members.ts";
 import type { TemplateApi } from "../template/api.ts";
 import { BalancerFile, type BalancerFileOptions } from "./balancer-file.ts";
-import { type Departures, NotApplied } from "./balancer-program.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
-import type { Pace } from "./file-keeper.ts";
-import type { KnownMembers } from "./known-members.ts";
 import { LoadedPools } from "./loaded-pools.ts";
 import { type FurtherServers, type PoolsModel, serverName } from "./pools.ts";
+import { type Departures, NotApplied } from "./program.ts";
 import { readRetired, saveRetired } from "./retired-file.ts";
-import { SilentMembers } from "./silent-members.ts";
 import {
   mayHaveOtherChoice,
   mayServeOtherClients,

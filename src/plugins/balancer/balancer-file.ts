@@ -3,15 +3,9 @@
 import { readFile } from "node:fs/promises";
 import * as v from "valibot";
 import type { PluginContext } from "../plugin.ts";
-import {
-  type BalancerProgram,
-  type Content,
-  type FormerContent,
-  NotApplied,
-  withStaleServers,
-} from "./balancer-program.ts";
-import { type CheckedFile, type FileOutcome, writeFileChecked } from "./checked-file.ts";
-import { readNote, saveNote } from "./notes.ts";
+import { type CheckedFile, type FileOutcome, writeFileChecked } from "../shared/checked-file.ts";
+import { readNote, saveNote } from "../shared/notes.ts";
+import { type BalancerProgram, type Content, type FormerContent, NotApplied, withStaleServers } from "./program.ts";
 
 export interface BalancerFileOptions {
   readonly program: BalancerProgram;

@@ -6,7 +6,7 @@
 
 import * as v from "valibot";
 import { type OptionDeclarations, resolveOptions } from "../../base/options.ts";
-import { type NoteFolder, readNote, saveNote } from "./notes.ts";
+import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 
 const noteName = "pools.json";
 

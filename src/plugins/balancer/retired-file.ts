@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import { type NoteFolder, readNote, saveNote } from "./notes.ts";
+import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 
 const noteName = "retired.json";
 /** `options` is JSON. */

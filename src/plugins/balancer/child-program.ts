@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PluginContext, StartedProcess } from "../plugin.ts";
-import type { BalancerProcess } from "./balancer-program.ts";
+import type { BalancerProcess } from "./program.ts";
 
 const startMsMax = 15_000;
 /** A plugin has ten seconds to stop. Afterwards its programs are killed. */

@@ -13,6 +13,7 @@ import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
 import type { KnownMembers } from "./known-members.ts";
+import { OwedReloads } from "./owed-reloads.ts";
 import type { SilentMembers } from "./silent-members.ts";
 import { system } from "./system.ts";
 
@@ -59,7 +60,10 @@ export interface Pace {
   readonly startWaitMs: number | undefined;
 }
 
-type Surroundings = Pick<PluginContext, "agent" | "scheduler" | "processes" | "logger" | "setProblem" | "setStatus">;
+type Surroundings = Pick<
+  PluginContext,
+  "agent" | "scheduler" | "processes" | "logger" | "setProblem" | "setStatus" | "dataDirectory"
+>;
 
 const retryMs = 10_000;
 /** Far larger than any configuration file. */
@@ -69,8 +73,7 @@ export class FileKeeper {
   private readonly context: Surroundings;
   private readonly files = new Map<string, KeptFile>();
   private readonly problems = new Map<string, string>();
-  /** The written files whose reader could not be notified yet. */
-  private readonly unnotified = new Set<string>();
+  private readonly owed: OwedReloads;
   /** The last action on each file. Actions on one file run one after another. */
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly askForAll: () => void;
@@ -85,6 +88,7 @@ export class FileKeeper {
     this.silent = silent;
     this.context = context;
     this.known = known;
+    this.owed = new OwedReloads(context);
     this.askForAll = context.scheduler.debounce(() => this.updateAll(), { quietMs, waitMaxMs });
     known.onChange(this.askForAll);
     silent?.onChange(this.askForAll);
@@ -113,7 +117,6 @@ export class FileKeeper {
     this.files.delete(destination);
     this.waiting.delete(destination);
     this.problems.delete(destination);
-    this.unnotified.delete(destination);
     this.showStatus();
   }
 
@@ -188,11 +191,10 @@ export class FileKeeper {
       const outcome = await this.replace(file, content);
       if (outcome.kind === "refused") return failed(outcome.problem);
       if (this.files.get(destination) === file) this.known.wrote(destination, ownPartOf(file, content));
-      if (outcome.kind === "written") this.unnotified.add(destination);
-      if (this.unnotified.has(destination)) {
+      if (await this.owed.has(destination)) {
         const problem = await this.notifyReader(file);
         if (problem !== undefined) return failed(problem, true);
-        this.unnotified.delete(destination);
+        await this.owed.set(destination, false);
       }
       if (outcome.kind === "written") this.context.logger.info(`wrote ${destination}`);
       return outcome;
@@ -217,7 +219,8 @@ export class FileKeeper {
           return problem === undefined ? undefined : `the check refuses the new content: ${problem}`;
         },
       }),
-      ...(file.confirm !== undefined && { confirm: () => file.confirm!() }),
+      // The debt is saved first, because the plugin can end at any time.
+      confirm: async () => (await file.confirm?.()) ?? this.owed.set(destination, Boolean(file.reload || file.signal)),
     };
     try {
       return await writeFileChecked(wanted);

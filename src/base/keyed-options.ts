@@ -79,7 +79,11 @@ export function withTexts(
     if (text === "") delete changed[stays];
     else changed[stays] = storedForm(option, source[name], text);
   }
-  return changed;
+  const replaced = Object.entries(source).flatMap(([name, value]) =>
+    Array.isArray(value) && value.length > 0 ? (declarations[name]!.replaces ?? []) : [],
+  );
+  const stays = (name = "") => name in source || !replaced.includes(name);
+  return Object.fromEntries(Object.entries(changed).filter(([key]) => stays(findByKey(declarations, key))));
 }
 
 /** Lists every option with its default and its configured value. */
@@ -126,8 +130,8 @@ function storedForm({ type }: Option<unknown>, value: unknown, text: string): un
 }
 
 function shownDefault({ type, default: value }: Option<unknown>): unknown {
-  if (type.name !== "duration") return value;
-  return value === undefined ? "" : formatDuration(value as number);
+  if (value === undefined) return "";
+  return type.name === "duration" ? formatDuration(value as number) : value;
 }
 
 function shownValue(type: OptionType<unknown>, value: unknown): unknown {

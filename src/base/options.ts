@@ -38,6 +38,8 @@ export interface Option<T> {
   readonly flagNegates?: string | true;
   /** An empty flag, as from an unset shell variable, is an error, because the default would be dangerous. */
   readonly refusesEmpty?: true;
+  /** @internal The options of a plugin that a command removes when it gives this list entries. */
+  readonly replaces?: readonly string[];
 }
 
 /** The values that a shell suggests: names of files, folders or members, or a list of words. */

@@ -67,6 +67,21 @@ export class InstanceFiles {
     if (problem !== undefined) throw failed(problem);
   }
 
+  /** Returns the copy of the last configuration that a load balancer has served. */
+  readServed(name: string): InstanceConfig | undefined {
+    const config = this.readFile(name, this.servedPathOf(name));
+    return "problem" in config ? undefined : config;
+  }
+
+  /** Saves or removes that copy. The instance works without it, so failures are ignored. */
+  writeServed(name: string, config: InstanceConfig | undefined): void {
+    const path = this.servedPathOf(name);
+    try {
+      if (config === undefined) removeFile(path);
+      else writeFileWhole(path, JSON.stringify({ plugin: config.plugin, options: config.options }), fileMode);
+    } catch {}
+  }
+
   /** Deletes the file of an instance. Throws PLUGIN_FILE_FAILED. */
   remove(name: string): void {
     try {
@@ -96,6 +111,10 @@ export class InstanceFiles {
     return join(this.folderOf(name), `${name}.json`);
   }
 
+  private servedPathOf(name: string): string {
+    return join(this.folderWith(join("data", name)), "data", name, "served.json");
+  }
+
   private folderOf(name: string): string {
     return this.folderWith(`${name}.json`);
   }
@@ -115,8 +134,7 @@ export class InstanceFiles {
     }
   }
 
-  private readFile(name: string): InstanceConfig | BrokenFile {
-    const path = this.pathOf(name);
+  private readFile(name: string, path = this.pathOf(name)): InstanceConfig | BrokenFile {
     const broken = (problem: string): BrokenFile => ({ name, problem: `${path}: ${problem}` });
     if (!isPluginName(name)) return broken("invalid instance name. Use 1 to 32 lower-case letters, digits and dashes");
     let json: ReturnType<typeof readJsonFile>;

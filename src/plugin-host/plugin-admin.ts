@@ -31,11 +31,9 @@ export class PluginAdmin {
     const { files, logger } = this.host.options;
     try {
       const { configs, broken } = files?.read() ?? { configs: [], broken: [] };
-      for (const config of configs) {
-        const instance = this.host.add(config);
-        if (config.enabled) instance.begin();
-      }
+      for (const config of configs) this.host.add(config);
       for (const { name, problem } of broken) this.addBroken(name, problem);
+      for (const instance of [...this.host.instances.values()]) void this.resume(instance);
     } catch (error) {
       logger.log("ERR", `plugins: ${messageOf(error)}`);
     }
@@ -163,6 +161,21 @@ export class PluginAdmin {
     const instance = this.host.instances.get(name);
     if (instance === undefined) throw this.unknownInstance(name);
     return instance;
+  }
+
+  /** A mistake in a load balancer's file must not freeze its servers. It keeps what it served, as after SIGHUP. */
+  private async resume(instance: PluginInstance): Promise<void> {
+    const { config } = instance;
+    const served = this.host.options.files?.readServed(config.name);
+    instance.served = served;
+    if (config.enabled) instance.begin();
+    if (instance.state === "disabled") return instance.setServed(undefined);
+    const problem = instance.fileProblem || (await instance.settled());
+    if (!served || !problem || instance.description !== undefined || instance.config !== config) return;
+    if (JSON.stringify(served) === JSON.stringify(config)) return;
+    instance.config = served;
+    instance.begin();
+    this.setFileProblem(instance, `the changed file is not applied: ${problem}`);
   }
 
   private async takeOver(config: InstanceConfig): Promise<void> {

@@ -52,6 +52,7 @@ export class PluginHost {
       timers: this.options.timers,
       createSession: (current, listener, cause) => this.createSession(current, listener, cause),
       changed: () => this.review(),
+      saveServed: (served) => this.options.files?.writeServed(config.name, served),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });
     this.instances.set(config.name, instance);
@@ -111,7 +112,7 @@ export class PluginHost {
     return {
       instance: name,
       plugin: config.plugin,
-      state,
+      state: state === "running" && !instance.isServing ? "waiting" : state,
       status,
       ...(kept.length > 0 && { kept }),
       problem: fileProblem || problem,
@@ -150,9 +151,18 @@ export class PluginHost {
         if (files !== undefined) return files.dataFolder(config.name);
         throw new SerfError("PLUGIN_FILE_FAILED", "This agent has no directory for plugins. Start it with -plugin-dir");
       },
+      rivals: () => this.rivalsOf(config, cause),
       use: (input: RequestInput<"use">) => this.use(input),
     };
     return new PluginSession(setup, deps, listener);
+  }
+
+  /** An instance that has served keeps its place. Among the others, a new one yields, and then the later name. */
+  private rivalsOf({ name, plugin }: InstanceConfig, cause: StartCause): InstanceConfig[] {
+    const yields = (other: string) => !this.instances.get(name)?.served && (cause !== "restart" || other < name);
+    return [...this.instances.values()]
+      .filter(({ config }) => config.name !== name && config.plugin === plugin && config.enabled)
+      .flatMap(({ served, config }) => served ?? (yields(config.name) ? config : []));
   }
 
   /** Plugins see the end of the search for the cluster as a change of this node. */

@@ -25,6 +25,7 @@ export interface InstanceDeps {
   createSession(config: InstanceConfig, listener: SessionListener, cause: StartCause): PluginSession;
   /** Called after each change of state. */
   changed(): void;
+  saveServed(config: InstanceConfig | undefined): void;
   log(level: LogLevel, line: string): void;
 }
 
@@ -39,6 +40,10 @@ export class PluginInstance {
   status = "";
   /** The failed members that it keeps in its pools. */
   kept: readonly string[] = [];
+  /** False while a load balancer does not serve the pools of `config`. */
+  isServing = true;
+  /** The last configuration that a load balancer has served, also in an earlier run of the agent. */
+  served: InstanceConfig | undefined;
   problem = "";
   restarts = 0;
   /** Why it starts. Further attempts have the same cause, until one succeeds. */
@@ -73,6 +78,7 @@ export class PluginInstance {
     this.wanted = true;
     this.status = "";
     this.kept = [];
+    this.isServing = true;
     this.problem = "";
     this.enter("loading");
     try {
@@ -91,6 +97,7 @@ export class PluginInstance {
   /** Stops the plugin and does not start it again. Resolves when its thread and programs have ended. */
   async halt(ending: PluginEnding = "stopped"): Promise<void> {
     this.wanted = false;
+    if (ending === "removed") this.setServed(undefined);
     this.cancelRetry?.();
     if (this.session === undefined) {
       this.enter("disabled");
@@ -134,6 +141,11 @@ export class PluginInstance {
     }
   }
 
+  setServed(config: InstanceConfig | undefined): void {
+    if (JSON.stringify(config) !== JSON.stringify(this.served)) this.deps.saveServed(config);
+    this.served = config;
+  }
+
   private createListener(): SessionListener {
     return {
       loaded: (description) => {
@@ -155,6 +167,8 @@ export class PluginInstance {
   private receiveNotice(notice: Exclude<PluginNotice, { kind: "failed" }>): void {
     if (notice.kind === "log") this.log(notice.level, notice.line);
     if (notice.kind === "kept") this.kept = notice.names.map(String);
+    if (notice.kind === "serving") this.isServing = notice.serving !== "none";
+    if (notice.kind === "serving" && notice.serving === "current" && this.wanted) this.setServed(this.config);
     if (notice.kind === "status") this.status = escapeUnprintable(notice.text);
     if (notice.kind !== "problem") return;
     const problem = escapeUnprintable(notice.text ?? "");

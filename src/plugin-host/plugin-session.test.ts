@@ -31,6 +31,7 @@ function startSession() {
         };
         return { post: () => undefined, terminate };
       },
+      rivals: () => [],
       findMember: () => undefined,
       dataDirectory: refuse,
       rpcAccess: { address: "127.0.0.1:7373", authKey: "" },

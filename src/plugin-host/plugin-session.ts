@@ -1,7 +1,7 @@
 import { messageOf, SerfError, unreachable } from "../base/errors.ts";
 import type { Programs } from "../host/programs.ts";
 import type { PluginEnding, PluginMember, RpcAccess } from "../plugins/plugin.ts";
-import type { PluginNotice, PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
+import type { PluginNotice, PluginOccurrence, RequestInput, RequestOutput } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import {
   type FromThread,
@@ -36,6 +36,7 @@ export interface SessionDeps {
   findMember(name: string): PluginMember | undefined;
   dataDirectory(): Promise<string>;
   readonly rpcAccess: RpcAccess;
+  rivals(): RequestOutput<"rivals">;
   /** Calls another plugin, which this one needs. */
   use(input: RequestInput<"use">): Promise<unknown>;
 }
@@ -244,6 +245,8 @@ export class PluginSession {
         return this.startProgram(request.input);
       case "signal-process":
         return programs.signal(request.input.id, request.input.signal);
+      case "rivals":
+        return this.deps.rivals();
       case "use":
         return this.deps.use(request.input);
       default:

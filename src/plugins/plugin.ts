@@ -93,6 +93,9 @@ export interface RunningPlugin {
  */
 export type StartCause = "change" | "addition" | "restart";
 
+/** @internal With which options a load balancer serves the instance's pools. With "none", it is listed as "waiting". */
+export type Serving = "current" | "former" | "none";
+
 /**
  * Why a plugin must stop.
  *
@@ -139,6 +142,9 @@ export interface PluginContext<O = unknown> {
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     /** Names the failed members that stay in its pools, for the doctor and the metrics. */
     reportKept(names: readonly string[]): void;
+    reportServing(serving: Serving): void;
+    /** Returns the other instances of this plugin that have the older right to their files and addresses. */
+    rivals(): Promise<readonly { readonly name: string; readonly options: object }[]>;
   };
   /** Aborted when the plugin must stop. */
   readonly signal: AbortSignal;

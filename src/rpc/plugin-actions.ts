@@ -1,6 +1,9 @@
 /** The actions of the RPC command `plugin`, typed for client and server. Input and output are sent as JSON. */
 
-/** "waiting": for another plugin that it depends on. "failed": the agent tries it again, unless its file is broken. */
+/**
+ * "waiting": for another plugin that it depends on, or for its load balancer to serve its pools. "failed": the agent
+ * tries it again, unless its file is broken.
+ */
 export type PluginState = "disabled" | "loading" | "waiting" | "starting" | "running" | "stopping" | "failed";
 
 /** One plugin instance, as in `serf plugin list`. */

@@ -12,14 +12,18 @@ import { restoreState } from "../../src/agent/state-files.ts";
 import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { SerfError } from "../../src/base/errors.ts";
 import { findRepeatedKey, parseJson } from "../../src/base/json-problem.ts";
+import { readByKeys } from "../../src/base/keyed-options.ts";
 import { servicesOf } from "../../src/base/services.ts";
 import { decodeText } from "../../src/base/text-encoding.ts";
 import { historyRecord } from "../../src/dashboard/history/history.ts";
 import { parseRecords } from "../../src/dashboard/history/record-file.ts";
 import { readOutput } from "../../src/dashboard/page/output.ts";
 import { InstanceFiles } from "../../src/plugin-host/instance-files.ts";
+import { poolOptions } from "../../src/plugins/balancer/pools.ts";
+import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
 import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/balancer/written-servers.ts";
-import { includesIn } from "../../src/plugins/nginx/own-master.ts";
+import { findSharedAddress } from "../../src/plugins/haproxy/config-text.ts";
+import { claimsIn, includesIn, listensOf } from "../../src/plugins/nginx/config-text.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import type { FuzzTarget } from "./fuzz.ts";
@@ -75,11 +79,25 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     isRefusal: (result) => result === undefined,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
-  "nginx-includes": {
+  "nginx-config": {
     ...shortText,
-    seeds: ['http { # include a;\n include "conf.d/*.conf"; include /b; }'].map(utf8Encode),
-    decode: (input) => includesIn(utf8Decode(input)),
+    seeds: ['http { # include a;\n include "conf.d/*.conf"; include /b; server { listen 80; server_name a; } }'].map(
+      utf8Encode,
+    ),
+    decode: (input) => [includesIn, claimsIn, listensOf].flatMap<unknown>((read) => read(utf8Decode(input))),
     isRefusal: (result) => (result as readonly string[]).length === 0,
+    resultBytesMax: (bytes) => 4000 + 40 * bytes,
+  },
+  sites: {
+    ...shortText,
+    seeds: ["*:443,[::]:443 ssl\nShop.example,*.a\n/api/\n*:80\n/a.pem"].map(utf8Encode),
+    decode: (input) => {
+      const [bind = "", host, path, redirect_from, certificate] = utf8Decode(input).split("\n");
+      findSharedAddress(`frontend a\nbind ${utf8Decode(input)}`, "");
+      const read = readByKeys(poolOptions, { bind: [bind], host, path, redirect_from, certificate });
+      return "problem" in read ? read.problem : sitesProblem([read.value as never]);
+    },
+    isRefusal: (result) => result !== undefined,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
   "service-tag": {

@@ -65,7 +65,7 @@ async function startSite(
   const notes = (...names: string[]) =>
     readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((path) => names.includes(basename(path)));
   return {
-    notes,
+    isChanging: () => readFileSync(join(folder, notes("pools.json")[0]!), "utf8").includes('"pending"'),
     one,
     two,
     taken,
@@ -184,8 +184,7 @@ describeBalancer("haproxy", ({ program }) => {
     await site.plugin("enable");
     await site.moveTo(site.two, "two");
     await site.until("the server in the file", () => site.file().includes(`:${site.two.port} `));
-    // Until then a note has the file with the former server. An earlier version leaves no such note.
-    await site.until("the end of the change", () => site.notes("unconfirmed.json").length === 0);
+    await site.until("the end of the change", () => !site.isChanging());
     await site.restart("SIGKILL", site.forgetNotes);
     await site.reports("Its servers do not follow the members");
     expect(await ask(site.port)).toBe("two");
@@ -273,6 +272,16 @@ describeBalancer("haproxy", ({ program }) => {
     await site.until("the new choice", async () => (await ask(site.takenPort)) === "two");
   });
 
+  test.concurrent("a refused rename keeps the new file if the base no longer fits the old one, and is finished later", async (context) => {
+    const site = await startSite(context, "haproxy", program, "both sockets");
+    appendFileSync(site.base, `frontend own\nmode http\nbind 127.0.0.1:${site.takenPort}\ndefault_backend renamed\n`);
+    expect((await site.configure("name=renamed")).stdout).toContain("haproxy is waiting");
+    await site.moveTo(site.two, "two");
+    expect(site.file()).toContain("backend renamed");
+    await site.taken.close();
+    await site.until("the freed address", async () => (await ask(site.takenPort)) === "two");
+  });
+
   test.concurrent("an address that this machine lacks is refused, and then accepted with the setting transparent", async (context) => {
     const site = await startSite(context, "haproxy", program, "both sockets");
     const floating = `bind=192.0.2.1:${site.takenPort + 1}`;
@@ -288,8 +297,8 @@ describeBalancer("haproxy", ({ program }) => {
     writeFileSync(slow, `#!/bin/sh\nsleep 2\nexec ${program} "$@"\n`, { mode: 0o755 });
     expect(await site.configure(`program=${slow}`)).toMatchObject({ code: 0 });
     await site.setTag(`port=${site.two.port}`);
-    // The agent dies as the change ends. Its notes must already show that it wrote this file.
-    const hasEnded = () => site.file().includes(`:${site.two.port} `) && site.notes("unconfirmed.json").length === 0;
+    // The agent dies as the change ends.
+    const hasEnded = () => site.file().includes(`:${site.two.port} `) && !site.isChanging();
     for (const endMs = Date.now() + 30_000; !hasEnded(); ) expect(Date.now()).toBeLessThan(endMs);
     await site.restart("SIGKILL");
     expect(await site.configure(`bind=127.0.0.1:${site.takenPort}`)).toMatchObject({ code: 1 });

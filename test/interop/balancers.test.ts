@@ -146,6 +146,25 @@ describeBalancer("haproxy", ({ program }) => {
     expect(readProcesses(await askSocket(master, "show proc"))?.reloads).toBe(0);
   });
 
+  test("a server that the haproxy plugin adds by socket has a dynamic cookie", async () => {
+    const [port, path] = [await sandbox.port(), join(await sandbox.folder(), "base.cfg")];
+    await writeFile(path, "defaults\nmode http\ncookie S insert dynamic\ndynamic-cookie-key k\n");
+    const bench = await startBench(haproxy, { program, base_config: [path], bind: [`127.0.0.1:${port}`] });
+    bench.setMember(await startWeb("web1"));
+    await waitFor(() => ask(port), { what: "the server" });
+    expect((await fetch(`http://127.0.0.1:${port}`)).headers.get("set-cookie")).toMatch(/^S=\w{16};/);
+  });
+
+  test("a server with quoted settings returns if its member is back before the file has changed", async () => {
+    const [port, member] = [await sandbox.port(), await startWeb("web1")];
+    const options = { program, bind: [`127.0.0.1:${port}`], server_options: 'rise "1"', quiet: "1s" };
+    const bench = await startBench(haproxy, options, [member]);
+    bench.setMember({ ...member, status: "leaving" });
+    await waitFor(() => expect(ask(port)).rejects.toThrow("503"), { what: "the drain" });
+    bench.setMember({ ...member, status: "alive" });
+    expect(await waitFor(() => ask(port), { what: "the server", deadlineMs: 15_000 })).toBe("web1");
+  });
+
   test.each(["pid_file", "master_socket"])(
     "the haproxy plugin reports a failed reload, and keeps the working file (%s)",
     async (how) => {

@@ -134,7 +134,7 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
     expect(await balanced.reloads()).toBe(3);
   });
 
-  test("the haproxy plugin reports HAProxy's error, keeps the working file, and applies the next valid one", async () => {
+  test("the haproxy plugin reports HAProxy's error, and follows the members with the last good template", async () => {
     const [, one] = await startWeb("web1");
     const refused = startBench({ server_options: "chek" }, [one]);
     await expect(refused).rejects.toThrow(/refuses the new configuration: .*unknown keyword 'chek'/);
@@ -147,10 +147,9 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
     await writeFile(path, defaultTemplate.replace("retries", "retires"));
     own.bench.setMember({ name: "web2", tags: { role: "web" } });
     await waitFor(() => own.bench.problem?.includes("unknown keyword 'retires'") === true, { what: "the problem" });
-    expect(await own.file()).toBe(before);
-    expect(await ask(own.port)).toBe("web1");
+    expect((await own.file()).replace(/.* server web2 .*\n/, "+")).toBe(before.replace(/\n$/, "+\n"));
+    expect(await own.servers()).toEqual(["web1 1", "web2 1"]);
     await writeFile(path, defaultTemplate);
-    await own.expectServers("web1 1", "web2 1");
     await waitFor(() => own.bench.problem === undefined, { what: "no problem" });
   });
 

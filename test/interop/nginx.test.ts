@@ -206,21 +206,35 @@ describe.skipIf(program === undefined)("the nginx plugin", () => {
     };
   }
 
+  test("the nginx plugin finds a clash through nested and relative includes, and names the real files", async () => {
+    const { main, config } = await startService();
+    await mkdir(join(dirname(main), "deep"));
+    await writeFile(config, "include deep/*;\nupstream web { server 127.0.0.1:1; }\n");
+    const options = { run: "service", config: join(dirname(main), "deep/own"), reload: `nginx -c ${main} -s reload` };
+    await expect(startBench(options)).rejects.toThrow(`duplicate upstream "web" in ${config}:2`);
+    expect((await startBench({ ...options, name: "shop" })).bench.problem).toBeUndefined();
+  });
+
+  test("the nginx plugin reports a default server in another file that takes the requests of its pool", async () => {
+    const [[, one], service, port] = [await startWeb("web1"), await startSharedService(), await sandbox.port()];
+    await writeFile(service.site, `server { listen 127.0.0.1:${port} default_server; }`);
+    const bind = [`127.0.0.1:${port}`];
+    expect((await service.start("addition", { bind }, one)).problem).toContain("site.conf also claims all requests");
+    expect((await service.start("change", { bind, host: "shop.example" }, one)).problem).toBeUndefined();
+  });
+
   test.each(["addition", "change", "restart"] as const)(
-    "a file that clashes with a handwritten upstream stays with a warning, so that the operator can remove that (%s)",
+    "a file that clashes with a handwritten upstream is refused, and accepted once that is removed (%s)",
     async (cause) => {
       const [, one] = await startWeb("web1");
       const service = await startSharedService();
       if (cause !== "addition") await service.start("addition", {}, one);
       const site = `server { listen 127.0.0.1:${await sandbox.port()}; location / { proxy_pass http://shop; } }`;
       await writeFile(service.site, `upstream shop { server 127.0.0.1:1; } ${site}`);
-      const bench = await service.start(cause, { name: "shop" }, one);
-      expect([service.couldStart(), bench.problem]).toEqual([
-        false,
-        expect.stringContaining("may not be able to start"),
-      ]);
-      await bench.stop();
+      const problem = await service.start(cause, { name: "shop" }, one).then(({ problem }) => problem, String);
+      expect([service.couldStart(), problem]).toEqual([true, expect.stringContaining('duplicate upstream "shop"')]);
       await writeFile(service.site, site);
+      expect((await service.start(cause, { name: "shop" }, one)).problem).toBeUndefined();
       expect(service.couldStart()).toBe(true);
     },
   );

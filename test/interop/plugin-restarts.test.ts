@@ -151,6 +151,14 @@ test("a new template gets the saved members, which an agent without seeds drops 
   expect(read(second)).toBe("servers 10.0.0.1");
 });
 
+test("the template plugin owes a reload over restarts and new options, until one has succeeded", async () => {
+  const folder = await sandbox.folder();
+  const [destination, log] = [join(folder, "file"), join(folder, "log")];
+  for (const reload of ["false", "exit 2", `echo first >>${log}`, `echo second >>${log}`])
+    await restart(template, folder, { templates: [{ destination, text: "fixed", reload }] }, [web]);
+  expect(read(log)).toBe("first\n");
+});
+
 test("the hosts plugin adds its block before the join if the file has none", async () => {
   const folder = await sandbox.folder();
   const file = join(folder, "hosts");
@@ -188,7 +196,7 @@ for (const [name, plugin] of [
       const options = { program: requirePeer(name), config: join(folder, "config"), ...more };
       const first = { ...options, pools: [kept.options, removed.options] };
       const bench = await restart(plugin, folder, first, members);
-      return { bench, folder, options, first, poolOf, kept, removed };
+      return { bench, folder, options, first, poolOf, kept, removed, members };
     }
 
     test("a restarted load balancer plugin serves its former servers in a new pool, and closes a removed pool", async () => {
@@ -249,8 +257,8 @@ for (const [name, plugin] of [
     });
 
     test.each([
-      ["its file", true],
-      ["its saved members", false],
+      ["its last good template", true],
+      ["a good template", false],
     ])(
       "a load balancer plugin that waited with %s no longer says so if it fails after the join",
       async (_, isBroken) => {
@@ -264,7 +272,7 @@ for (const [name, plugin] of [
         bench.setMember({ name: "self", isJoining: false });
         await bench.advance(1_000);
         await waitFor(() => expect(bench.problem).toContain('has no "other"'), { what: "the problem" });
-        expect(bench.status).toBe(isBroken ? "" : "2 servers in 2 pools");
+        expect(bench.status).toBe("2 servers in 2 pools");
       },
     );
 
@@ -346,6 +354,34 @@ for (const [name, plugin] of [
       await bench.advance(500);
       await waitFor(() => expect(bench.problem).toContain("Its servers do not follow"), { what: "the report" });
       expect(await ask(kept.port).catch(() => "")).not.toBe("api");
+    });
+
+    test("a load balancer that starts with two saved pools at one address serves, and reports them", async () => {
+      const { options, kept, members } = await afterFirstRun({ config: "" });
+      const both = { ...options, pools: [kept.options, { ...kept.options, name: "twin" }] };
+      const bench = await restart(plugin, await sandbox.folder(), both, members, "restart");
+      expect([await ask(kept.port), bench.problem]).toEqual(["web-1", expect.stringContaining("kept and twin both")]);
+    });
+
+    test("the notes of 0.4.0 give a load balancer the options and the file from before an unfinished change", async () => {
+      const { folder, options, kept } = await afterFirstRun();
+      const [moved, busy] = [await WebServer.start("moved"), await WebServer.start("busy")];
+      sandbox.onClose(() => Promise.all([moved.close(), busy.close()]));
+      await restart(plugin, folder, { ...options, ...kept.options }, [web]);
+      await stopAll();
+      const { config } = options;
+      writeFileSync(join(folder, "pools.json"), JSON.stringify({ config, options: kept.options }));
+      writeFileSync(join(folder, "unconfirmed.json"), JSON.stringify({ config, text: read(config) }));
+      writeFileSync(config, read(config).replace(`:${kept.port}`, `:${busy.port}`));
+      const members = [{ ...web, address: "127.0.0.1", tags: { role: "web", port: String(moved.port) } }];
+      await restart(
+        plugin,
+        folder,
+        { ...options, tag: "role=api", bind: [`127.0.0.1:${busy.port}`] },
+        members,
+        "restart",
+      );
+      expect([await ask(kept.port), existsSync(join(folder, "unconfirmed.json"))]).toEqual(["moved", false]);
     });
 
     test("a restarted load balancer plugin passes its former members to a custom template", async () => {

@@ -9,6 +9,8 @@ import { integer, type OptionType, option, type ResolvedOptions, text, texts } f
 import { isAvailable, isServing, serviceOf } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest, serviceOption } from "../shared/member-choice.ts";
+import { isSite, siteOptions } from "./site-options.ts";
+import { sitesProblem } from "./sites.ts";
 
 const portMax = 65_535;
 const weightMax = 256;
@@ -21,6 +23,7 @@ export const poolOptions = {
     [],
     'Address for clients: "*:80", "127.0.0.1:8080". Repeatable. Further settings of the load balancer can follow the address.',
   ),
+  ...siteOptions,
   service: serviceOption(
     "Service whose healthy instances are the servers of the pool. `port` and `port_tag` then have no effect.",
   ),
@@ -49,6 +52,11 @@ export const poolOptions = {
 } as const;
 
 export type PoolChoice = ResolvedOptions<typeof poolOptions>;
+
+export type PoolsOptions = PoolChoice & { readonly pools: readonly PoolChoice[] };
+
+/** The options of a single pool that cannot stand beside `pools`. A command that sets `pools` removes them. */
+export const replacedByPools = ["name", "bind", "service", "tag", ...Object.keys(siteOptions)];
 
 /** A member as a server of a pool. */
 export interface PoolServer {
@@ -100,20 +108,20 @@ export function poolsOf<P extends PoolChoice>(
  * Checks the pools together. Returns the problem, or undefined. With `needsBind`, each pool needs an address for
  * clients.
  */
-export function poolsProblem(
-  options: PoolChoice & { readonly pools: readonly PoolChoice[] },
-  needsBind: boolean,
-): string | undefined {
+export function poolsProblem(options: PoolsOptions, needsBind: boolean): string | undefined {
   const { pools, bind, tag, name } = options;
   if (pools.length > 0 && (bind.length > 0 || tag !== "" || name !== ""))
     return "with pools, bind, tag and name stand in each of them, and not beside";
   if (pools.length > 0 && options.service !== "") return "with pools, set service in each of them";
+  if (pools.length > 0 && isSite(options)) return "with pools, set the options of a site in each of them";
   const names = pools.map((pool) => pool.name);
   const repeated = names.find((entry, index) => entry === "" || names.indexOf(entry) < index);
   if (repeated === "") return "each of the pools needs a name";
   if (repeated !== undefined) return `two pools are named ${repeated}`;
   const closed = needsBind && poolsOf(options, "the pool").find((pool) => pool.bind.length === 0);
-  return closed ? `${closed.name} needs bind, where clients come in: "*:80"` : undefined;
+  return closed
+    ? `${closed.name} needs bind, where clients come in: "*:80"`
+    : sitesProblem(poolsOf(options, "the pool"));
 }
 
 /** A pool in a template. */

@@ -1,36 +1,41 @@
 /** What the common code of load balancers needs of HAProxy and nginx. */
 
+import type { OptionDeclarations } from "../../base/options.ts";
+import type { PluginMember } from "../plugin.ts";
+import type { Pace } from "../shared/file-keeper.ts";
+import type { FurtherServers, PoolsModel, PoolsOptions } from "./pools.ts";
+
 /** The program keeps its old configuration, although the check accepted the new one. Perhaps a port is in use. */
-export class NotApplied extends Error {
-  /** The old configuration with the new servers, for the file. */
-  readonly running: string | undefined;
+export class NotApplied extends Error {}
 
-  constructor(message: string, running?: string) {
-    super(message);
-    this.running = running;
-  }
+export interface CommonOptions extends PoolsOptions, Pace {
+  readonly run: "child" | "service";
+  readonly config: string;
+  readonly template: string;
+  readonly keepSilent: boolean;
 }
 
-/** Adds to the message of a NotApplied that the old configuration also keeps its servers. */
-export function withStaleServers(message: string): string {
-  const ending = ". Its servers do not follow the members";
-  return message.endsWith(ending) ? message : message + ending;
+/** The differences between the plugins for load balancers. */
+export interface BalancerKind<O> {
+  readonly program: BalancerProgram;
+  /** The path of the configuration file. */
+  readonly config: string;
+  /** Its permissions. If undefined, they stay unchanged, and a new file has 0644. */
+  readonly mode?: number | undefined;
+  /** The built-in template. */
+  readonly template: string;
+  readonly declarations: OptionDeclarations;
+  model(members: readonly PluginMember[], options: O, further?: FurtherServers): PoolsModel;
+  /** Returns the variables of the template besides the pools. With `isShown`, they must not contain secrets. */
+  variables(options: O, isShown: boolean): object | Promise<object>;
+  /** Removes the files that only this run needed. */
+  remove(): Promise<void>;
 }
 
-/** A content for the file. */
-export interface Content {
-  readonly text: string;
-  /** Has the servers for the old configuration, in case the program keeps it. If undefined, they stay as they are. */
-  readonly withFormerPools: string | undefined;
-}
-
-/** The content that a file had before a change. */
-export interface FormerContent {
-  readonly text: string;
-  /** False if a former process has made the change. The program may have loaded it or not. */
-  readonly isCertain: boolean;
-  /** From `findWorker`, before the change. */
-  readonly worker?: number | undefined;
+/** The result of a check. With neither field, the agent lacks the rights to check everything. */
+export interface Verdict {
+  readonly problem?: string | undefined;
+  readonly isComplete?: boolean;
 }
 
 /** The process of a load balancer: a child of the plugin, or a service that another program manages. */
@@ -58,25 +63,31 @@ export interface BalancerProgram {
   /** The name in messages, such as "HAProxy". */
   readonly title: string;
   readonly process: BalancerProcess;
+  /** Whether several files can serve different hosts at one address. */
+  readonly sharesByHost?: true;
   /** The number of servers that get no new clients but still serve old ones. */
   readonly leavingCount?: number;
-  /** Checks a configuration file. Returns the program's error message, or undefined. */
-  check(path: string): Promise<string | undefined>;
+  /** Checks the whole configuration, with this file in place of the plugin's. */
+  check(path: string): Promise<Verdict>;
+  /** Returns why the text would take requests away from another part of the configuration. */
+  findClash?(text: string): Promise<string | undefined>;
   /**
-   * Makes the program use the current content of its file. `isNew` is false if the program has already read it. Rejects
-   * with the program's error message, and with a NotApplied if it keeps its old configuration.
+   * Changes the servers without a reload, or returns why it needs one. `running` is the text that it serves. With
+   * `isUrgent`, no reload is possible. Never rejects.
    */
-  apply(content: Content, isNew: boolean, former?: FormerContent): Promise<void>;
+  setServers(text: string, running: string, isUrgent: boolean): Promise<string | undefined>;
+  /** Starts the program, or makes it read its file, which has `text`. Rejects with a NotApplied if it refuses. */
+  reload(text: string, running: string, why: string): Promise<void>;
+  /** Returns why that change would be refused again: see blocked-binds.ts. */
+  whyBlocked(text: string, running: string): Promise<string | undefined>;
+  /** Returns undefined unless the program is known not to serve the text. Never rejects. */
+  whyNotServing(running: string): Promise<string | undefined>;
   /** Returns a number that changes with each reload, or undefined. Never rejects. */
   findWorker?(): Promise<number | undefined>;
-  /** Loads the file after it has got `running` of a NotApplied. Undefined if the program has taken the servers already. */
-  applyRestored?(): Promise<void>;
-  /** Changes the servers of the running program, if it can do that without its file. */
-  applyUnsaved?(text: string): Promise<void>;
   /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */
-  hasLoadedOldState?(): Promise<boolean>;
-  /** Stops new connections to servers immediately. If undefined, the file is written immediately instead. */
-  drain?(servers: readonly string[]): Promise<void>;
-  /** Deletes the leaving servers that have no more clients. Called until none is left. */
-  sweep?(departures: Departures): Promise<void>;
+  hasLoadedOldState?(running: string): Promise<boolean>;
+  /** Stops new connections to servers immediately. Returns the reason if the next update needs a reload. */
+  drain?(servers: readonly string[], running: string): Promise<string | undefined>;
+  /** Deletes the leaving servers that have no more clients. Returns the reason if that needs a reload. */
+  sweep?(departures: Departures): Promise<string | undefined>;
 }

@@ -62,6 +62,13 @@ export function mayServeOtherClients(text: string, { pools }: PoolsModel, former
   });
 }
 
+/** Returns the addresses at which the clients of each pool come in. */
+export function bindsByPool(text: string): ReadonlyMap<string, readonly string[]> {
+  const binds = new Map<string, string[]>();
+  for (const [route, pool] of routesOf(text)) binds.set(pool, [...(binds.get(pool) ?? []), route.split(" ")[0]!]);
+  return binds;
+}
+
 /** Returns the pools by "ADDRESS POOL", for each address at which their clients come in. */
 function routesOf(text: string): ReadonlyMap<string, string> {
   const routes = new Map<string, string>();

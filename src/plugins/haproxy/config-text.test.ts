@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { readConfig, withServersOf } from "./config-text.ts";
+import { findSharedAddress, readConfig } from "./config-text.ts";
 
 const text = `global
     stats socket /run/x.sock
@@ -47,7 +47,7 @@ describe("HAProxy configuration parsing", () => {
 
   test("readConfig ignores comments and empty lines in an HAProxy configuration", () => {
     const text = "# two of three\nbackend web\n\n  # more\n";
-    expect(readConfig(text)).toEqual({ ...readConfig("backend web"), text });
+    expect(readConfig(text)).toEqual(readConfig("backend web"));
   });
 
   test("HAProxy server lines outside a backend or with a duplicate name are not managed", () => {
@@ -88,19 +88,11 @@ describe("default-server", () => {
 });
 
 test.each([
-  ["a changed list of servers applies", "backend web\nserver web3 10.0.0.3:80", ["web/web3"]],
-  ["a renamed pool keeps its servers", "backend api\nserver web3 10.0.0.3:80", ["web/web1", "web/web2"]],
-  ["a server whose new settings need a reload stays", "backend web\nserver web1 10.0.0.1:80 sni 'a b'", ["web/web1"]],
-])("while HAProxy refuses a reload, %s", (_, wanted, servers) => {
-  expect([...readConfig(withServersOf(readConfig(wanted), readConfig(text))).servers.keys()]).toEqual(servers);
-});
-
-test("the configuration that HAProxy keeps takes the wanted addresses, weights and servers, and no other settings", () => {
-  const file = (bind: string, ...servers: string[]) =>
-    `frontend in\n  bind ${bind}\nbackend web\n${servers.map((one) => `  server ${one}\n`).join("")}\nbackend empty\n`;
-  const loaded = file(":80", "a 10.0.0.1:80 weight 1 check", "b 10.0.0.2:80", "c 10.0.0.3:80 check");
-  const wanted = file(":81", "a [fd00::1]:81 weight 5 backup", "b 10.0.0.2:80 weight 0", "d 10.0.0.4:80 backup");
-  expect(withServersOf(readConfig(`${wanted}  server e 10.0.0.5:80`), readConfig(loaded))).toBe(
-    `${file(":80", "a [fd00::1]:81 weight 5 check", "b 10.0.0.2:80 weight 0", "d 10.0.0.4:80 backup")}  server e 10.0.0.5:80\n`,
-  );
+  ["frontend a\n bind *:80\nlisten b\n bind :81,0.0.0.0:80", "", "*:80"],
+  ["frontend a\n bind *:80", "frontend own\n bind :80 ssl", "*:80"],
+  ["frontend a\n bind *:80 thread 1\n bind *:80 thread 2", "", undefined],
+  ["frontend a\n bind *:80 interface eth0", "frontend own\n bind *:80 interface eth1", undefined],
+  ["frontend a\n bind *:80", "frontend own\n bind *:81\nfrontend other\n bind *:81", undefined],
+])("the frontends of %j and of the base %j share the address %s", (own, base, address) => {
+  expect(findSharedAddress(own, base)).toBe(address);
 });

@@ -3,8 +3,8 @@
  * the rendered text, and therefore works with any template.
  */
 
-import { formatEndpoint } from "../../base/address.ts";
 import type { Bind } from "../balancer/blocked-binds.ts";
+import { addressKey } from "../balancer/sites.ts";
 
 /** A server line of a backend. */
 export interface ConfigServer {
@@ -18,7 +18,6 @@ export interface ConfigServer {
 }
 
 export interface ConfigText {
-  readonly text: string;
   /** Everything else, without comments. While this stays the same, the runtime socket can apply all changes. */
   readonly rest: string;
   /** The servers, by `backend/name`. */
@@ -27,6 +26,7 @@ export interface ConfigText {
   readonly others: ReadonlySet<string>;
   /** The names of all backends, including those without servers. */
   readonly backends: ReadonlySet<string>;
+  readonly hasDynamicCookies: boolean;
 }
 
 const weightDefault = 1;
@@ -65,29 +65,8 @@ export function readConfig(text: string, base = ""): ConfigText {
     rest.push(line);
     for (const suffix of suffixesOf(keyword, count)) others.add(`${key}${suffix}`);
   }
-  return { text, rest: rest.join("\n"), servers, others, backends };
-}
-
-/**
- * Returns the text of `loaded` with the wanted servers in the backends that both have. A server that both have takes only
- * its address and weight, because other settings need a reload.
- */
-export function withServersOf(wanted: ConfigText, loaded: ConfigText): string {
-  const added = linesOf(wanted).filter(({ key }) => wanted.servers.has(key) && !hasServer(loaded, key));
-  const lines = linesOf(loaded);
-  const lastLines = new Map(lines.filter(({ line }) => !isEmpty(line)).map((one) => [one.backend, one]));
-  const follow = ({ backend, key, line }: Line): string[] => {
-    const [before, server] = [loaded.servers.get(key), wanted.servers.get(key)];
-    if (before === undefined || !wanted.backends.has(backend) || wanted.others.has(key)) return [line];
-    if (server === undefined) return [];
-    const moved = line.replace(/^(\s*server\s+\S+\s+)\S+/, `$1${formatEndpoint(server)}`);
-    if (before.weight === server.weight) return [moved];
-    const weight = ` weight ${server.weight}`;
-    return [/\sweight\s+\d/.test(moved) ? moved.replace(/\sweight\s+\d+/g, weight) : moved.trimEnd() + weight];
-  };
-  const newAfter = (one: Line) =>
-    lastLines.get(one.backend) === one ? added.filter(({ backend }) => backend === one.backend) : [];
-  return lines.flatMap((one) => [...follow(one), ...newAfter(one).map(({ line }) => line)]).join("\n");
+  const hasDynamicCookies = /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(`${base}\n${text}`);
+  return { rest: rest.join("\n"), servers, others, backends, hasDynamicCookies };
 }
 
 export function bindsOf(text: string): Bind[] {
@@ -96,26 +75,18 @@ export function bindsOf(text: string): Bind[] {
   );
 }
 
-interface Line {
-  readonly line: string;
-  /** Empty outside of backends. */
-  readonly backend: string;
-  /** Empty unless it is the line of a server. */
-  readonly key: string;
-}
-
-function linesOf({ text }: ConfigText): Line[] {
-  const section = new Section();
-  return text.split("\n").map((line) => {
-    section.read(line);
-    const [keyword, name = ""] = wordsOf(line);
-    const { backend = "" } = section;
-    return { line, backend, key: keyword === "server" ? serverKey(backend, name) : "" };
-  });
-}
-
-function hasServer({ servers, others }: ConfigText, key: string): boolean {
-  return servers.has(key) || others.has(key);
+/** Returns an address of the text that two sections open. The system would give each a part of its clients. */
+export function findSharedAddress(text: string, base: string): string | undefined {
+  // Only HAProxy knows which conditions hold.
+  const keysIn = (whole: string) =>
+    whole
+      .replace(/^[ \t]*\.if\b[\s\S]*/m, "")
+      .split(/^[ \t]*(?:frontend|listen)[ \t]/m)
+      .flatMap((section) => [
+        ...new Set(bindsOf(section).map(({ address, settings }) => addressKey(address, settings))),
+      ]);
+  const taken = new Set(keysIn(base));
+  return keysIn(text).find((key) => taken.size === taken.add(key).size);
 }
 
 function isEmpty(line: string): boolean {

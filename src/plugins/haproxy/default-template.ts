@@ -38,11 +38,42 @@ frontend serf-statistics
 
 {{/if}}
 {{/unless}}
+{{#each frontends}}
+frontend {{name}}
+    mode {{mode}}
+    bind {{{bind}}}
+{{#if (and (eq mode "http") (eq @root.options.run "service"))}}
+    # A reload must not close a connection on which a request is on its way.
+    option idle-close-on-response
+{{/if}}
+{{#each routes}}
+{{#if condition}}
+    use_backend {{backend}} if {{{condition}}}
+{{else}}
+    default_backend {{backend}}
+{{/if}}
+{{/each}}
+{{#unless hasDefault}}
+    default_backend {{name}}:none
+
+backend {{name}}:none
+    mode http
+    http-request return status 404 default-errorfiles
+{{/unless}}
+
+{{/each}}
+{{#each redirects}}
+backend {{name}}:redirect
+    mode http
+    http-request replace-header Host ^(.*):[0-9]+$ \\1
+    http-request redirect prefix https://%[req.hdr(host)]{{port}} code 308
+
+{{/each}}
 {{#each pools}}
-{{#if bind}}
+{{#if (lookup @root.ownBinds name)}}
 frontend {{frontend}}
     mode {{mode}}
-{{#each bind}}
+{{#each (lookup @root.ownBinds name)}}
     bind {{{this}}}
 {{/each}}
     default_backend {{name}}
@@ -59,6 +90,15 @@ backend {{name}}
 {{/if}}
 {{#if checkPath}}
     option httpchk GET {{{checkRequest}}}
+{{/if}}
+{{#if isSite}}
+    timeout tunnel 1h
+{{/if}}
+{{#if isForwarded}}
+    http-request del-header {{{@root.forgeable}}} -m reg
+    http-request set-header X-Forwarded-For %[src]
+    http-request set-header X-Real-IP %[src]
+    http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]
 {{/if}}
 {{#each servers}}
     server {{name}} {{endpoint}} {{{settings}}}

@@ -1,25 +1,26 @@
 /** Applies configurations to HAProxy: over its socket if only servers change, and otherwise by a reload. */
 
-import { readdir, readFile, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { readFile } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
-import { findBlocked, noteRefusal } from "../balancer/blocked-binds.ts";
+import { findBlocked, noteRefusal, type Reload } from "../balancer/blocked-binds.ts";
 import {
   type BalancerProcess,
   type BalancerProgram,
-  type Content,
   type Departures,
-  type FormerContent,
   NotApplied,
-  withStaleServers,
+  type Verdict,
 } from "../balancer/program.ts";
 import type { PluginContext } from "../plugin.ts";
-import { describeFailure } from "../shared/file-commands.ts";
-import { bindsOf, type ConfigText, readConfig, withServersOf } from "./config-text.ts";
-import { askThroughMaster, explain, noReason } from "./master.ts";
+import { checkConfig, listFiles } from "./check.ts";
+import { bindsOf, type ConfigText, findSharedAddress, readConfig } from "./config-text.ts";
+import { askThroughMaster, noReason } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { Roster, type RosterNotes } from "./roster.ts";
 import { askSocket, readWorker } from "./runtime-socket.ts";
+
+const refusal = "HAProxy goes on with its old configuration: ";
+/** The socket cannot express these defaults. So servers change by reloads, and get the real ones. */
+const unknownBase = 'defaults\ndefault-server "unknown"';
 
 /** An HAProxy that the plugin or another program runs. */
 export interface HaproxyProcess extends BalancerProcess {
@@ -39,17 +40,12 @@ export class Haproxy implements BalancerProgram {
   readonly process: HaproxyProcess;
   private readonly context: Context;
   readonly roster: Roster;
-  /** The configuration of the running worker. */
-  private loaded: ConfigText | undefined;
-  private base = "";
   /** The process id of the worker at the last look for an old state. */
   private worker: number | undefined;
   /** The base as it was when this worker was first seen. */
   private loadedBase: { readonly worker: number | undefined; readonly text: string } | undefined;
-  /** HAProxy may have loaded something else than `loaded`, so the next change needs a reload. */
-  private isUncertain = false;
   /**
-   * Without a socket, each change of servers is a reload. Once one was refused, they go through the master process. So
+   * Without a socket, each change of servers is a reload. Once that has failed, they go through the master process. So
    * they do if the failed worker has replaced the socket's file.
    */
   private usesMaster = false;
@@ -71,47 +67,73 @@ export class Haproxy implements BalancerProgram {
   }
 
   private get hasSocket(): boolean {
-    return this.loaded !== undefined && this.process.runs && (this.process.socket !== "" || this.usesMaster);
+    return this.process.runs && (this.process.socket !== "" || this.usesMaster);
   }
 
-  /** Runs `haproxy -c`. Returns HAProxy's error message, or undefined. */
-  async check(path: string): Promise<string | undefined> {
-    const { program, baseConfig, config } = this.context.options;
-    const files = [...baseConfig, path].flatMap((file) => ["-f", file]);
-    const result = await this.context.processes.run([program, "-c", ...files]);
-    const failure = describeFailure(result);
-    // The operator does not know the temporary file.
-    return failure && (explain(result.stderr.split("\n")) || failure).replaceAll(path, config || "haproxy.cfg");
+  check(path: string): Promise<Verdict> {
+    return checkConfig(this.context, path);
   }
 
-  async apply({ text, withFormerPools = "" }: Content, isNew: boolean, former?: FormerContent): Promise<void> {
-    const haproxy = this.process;
+  async findClash(text: string): Promise<string | undefined> {
+    const address = findSharedAddress(text, await this.readBase());
+    return (
+      address && `two frontends open ${address}, and each would get half of its clients. Remove one, or change bind`
+    );
+  }
+
+  async setServers(text: string, running: string, isUrgent: boolean): Promise<string | undefined> {
     const base = await this.readBase();
-    const wanted = readConfig(text, base);
-    const running = isNew ? former?.text : text;
-    if (!haproxy.runs) this.loaded = undefined;
-    else if (running !== undefined && !haproxy.isChild && this.loaded === undefined) {
-      this.loaded = readConfig(running, base);
-      this.isUncertain = former?.isCertain === false;
-    }
-    await this.noteWorker();
-    const why = this.isUncertain ? "the last change was not confirmed" : await this.change(wanted);
-    if (why === undefined) return;
+    const [wanted, loaded] = [readConfig(text, base), readConfig(running, base)];
+    await this.noteWorker(base);
+    if (loaded.rest !== wanted.rest) return "more than servers has changed";
+    if (isUrgent) this.usesMaster = await this.needsMaster();
+    if (!this.hasSocket) return isSame(loaded, wanted) ? undefined : "servers have changed, and there is no socket";
     try {
-      await this.reload(wanted, why);
+      const outcome = await this.roster.bring(wanted, loaded);
+      return outcome.kind === "reload" ? outcome.why : undefined;
     } catch (error) {
-      // Without a refusal, the new content stays in the file. So any new worker has loaded it.
-      const isOld = error instanceof NotApplied || former?.worker === (await this.findWorker());
-      throw await this.followServers(wanted, isOld ? readConfig(withFormerPools, base) : wanted, error);
+      return messageOf(error);
     }
   }
 
-  async applyUnsaved(text: string): Promise<void> {
+  async reload(text: string, running: string, why: string): Promise<void> {
+    const { context, process } = this;
     const base = await this.readBase();
-    const { config } = this.context.options;
-    const saved = this.process.isChild ? undefined : await readFile(config, "utf8").catch(() => undefined);
-    if (saved !== undefined) this.loaded ??= readConfig(saved, base);
-    await this.change(readConfig(text, base));
+    const binds = process.runs ? await this.describeReload(text, running) : undefined;
+    const blocked = binds && (await findBlocked(context, binds));
+    if (blocked !== undefined) throw new NotApplied(refusal + blocked);
+    if (why !== "") context.logger.info(`reloading HAProxy: ${why}`);
+    await this.roster.reload(binds && readConfig(running, base), readConfig(text, base), async () => {
+      await process.load().catch(async (error: unknown) => {
+        if (!(error instanceof NotApplied) || binds === undefined) throw error;
+        this.usesMaster = await this.needsMaster();
+        const reason = await noteRefusal(context, binds);
+        throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
+      });
+      this.usesMaster &&= process.socket === "";
+      await this.noteWorker(base);
+    });
+  }
+
+  async whyBlocked(text: string, running: string): Promise<string | undefined> {
+    if (readConfig(text).rest === readConfig(running).rest) return undefined;
+    const blocked = await findBlocked(this.context, await this.describeReload(text, running));
+    return blocked && refusal + blocked;
+  }
+
+  async whyNotServing(running: string): Promise<string | undefined> {
+    const { isChild, socket, masterSocket } = this.process;
+    if (isChild || socket + masterSocket === "") return undefined;
+    const [ask, path] = socket === "" || this.usesMaster ? [askThroughMaster, masterSocket] : [askSocket, socket];
+    try {
+      const [header, ...loaded] = (await ask(path, "show backend")).split("\n");
+      const own = running.match(/(?<=^(backend|listen) )\S+/gm);
+      if (header !== "# name" || own === null || own.some((name) => loaded.includes(name))) return undefined;
+      return `HAProxy has not read ${this.context.options.config}. Add it to HAProxy's command with -f, and restart HAProxy`;
+    } catch (error) {
+      const isDown = ["ENOENT", "ECONNREFUSED"].includes((error as NodeJS.ErrnoException).code ?? "");
+      return isDown ? `HAProxy does not answer at ${path}. Start it, or correct that path` : undefined;
+    }
   }
 
   async findWorker(): Promise<number | undefined> {
@@ -119,9 +141,9 @@ export class Haproxy implements BalancerProgram {
     return (await workerAt(askSocket, socket)) ?? workerAt(askThroughMaster, masterSocket);
   }
 
-  async hasLoadedOldState(): Promise<boolean> {
-    if (!this.hasSocket || !/^\s*load-server-state-from-file\s+(global|local)/m.test(this.base + this.loaded!.rest))
-      return false;
+  async hasLoadedOldState(running: string): Promise<boolean> {
+    const text = `${this.loadedBase?.text}\n${running}`;
+    if (!this.hasSocket || !/^[ \t]*load-server-state-from-file\s+(global|local)/m.test(text)) return false;
     const before = this.worker;
     this.worker = (await this.findWorker()) ?? before;
     if (this.worker === before) return false;
@@ -129,57 +151,25 @@ export class Haproxy implements BalancerProgram {
     return true;
   }
 
-  async drain(servers: readonly string[]): Promise<void> {
-    if (this.hasSocket) await this.roster.drain(servers, this.loaded!);
+  async drain(servers: readonly string[], running: string): Promise<string | undefined> {
+    if (!this.hasSocket) return undefined;
+    const loaded = readConfig(running, this.loadedBase?.text);
+    await this.roster.drain(servers, loaded);
+    return servers.some((key) => loaded.others.has(key)) ? "the socket cannot bring a drained server back" : undefined;
   }
 
-  async sweep(departures: Departures): Promise<void> {
-    if (!this.hasSocket) return this.roster.forget();
+  async sweep(departures: Departures): Promise<string | undefined> {
+    if (!this.hasSocket) return void this.roster.forget();
     const outcome = await this.roster.sweep(departures);
-    if (outcome.kind === "done") return;
-    await this.reload(this.loaded!, outcome.why);
+    return outcome.kind === "reload" ? outcome.why : undefined;
   }
 
-  private async reload(wanted: ConfigText, why: string): Promise<void> {
-    const { context, loaded } = this;
-    const binds = loaded && {
-      // With these settings, HAProxy opens addresses that the agent cannot.
-      wanted: bindsOf(`${this.base}\n${wanted.rest}`).filter(
-        (one) => !/\s(transparent|namespace)\b/.test(one.settings),
-      ),
-      open: bindsOf(`${this.loadedBase?.text}\n${loaded.rest}`),
-      worker: await this.findWorker(),
-    };
-    const known = binds && (await findBlocked(context, binds));
-    if (known !== undefined) throw new NotApplied(`HAProxy goes on with its old configuration: ${known}`);
-    if (why !== "") this.context.logger.info(`reloading HAProxy: ${why}`);
-    const load = async (): Promise<void> => {
-      await this.process.load().catch(async (error: unknown) => {
-        if (!(error instanceof NotApplied) || binds === undefined) throw error;
-        const reason = await noteRefusal(context, binds);
-        throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
-      });
-      this.loaded = wanted;
-      this.isUncertain = false;
-      this.usesMaster &&= this.process.socket === "";
-      await this.noteWorker();
-    };
-    await this.roster.reload(loaded, wanted, load);
-  }
-
-  /** Servers leave over the socket even while reloads fail, so they must return too. Returns the error to report. */
-  private async followServers(wanted: ConfigText, chosen: ConfigText, error: unknown): Promise<unknown> {
-    if (this.loaded === undefined) return error;
-    const isRefusal = error instanceof NotApplied;
-    if (isRefusal) this.isUncertain = false;
-    if (isRefusal) this.usesMaster = await this.needsMaster();
-    const text = withServersOf(chosen, this.loaded);
-    const isFollowed = (await this.change(readConfig(text, this.base))) === undefined;
-    if (!isRefusal) return error;
-    if (isFollowed) return new NotApplied(error.message, text);
-    // A file that differs only in its servers would count as loaded.
-    const forFile = wanted.rest === this.loaded.rest ? undefined : text;
-    return new NotApplied(withStaleServers(error.message), forFile);
+  private async describeReload(text: string, running: string): Promise<Reload> {
+    const base = await this.readBase();
+    const worker = await this.noteWorker(base);
+    // With these settings, HAProxy opens addresses that the agent cannot.
+    const wanted = bindsOf(`${base}\n${text}`).filter((one) => !/\s(transparent|namespace)\b/.test(one.settings));
+    return { wanted, open: bindsOf(`${this.loadedBase?.text}\n${running}`), worker };
   }
 
   private async needsMaster(): Promise<boolean> {
@@ -189,40 +179,21 @@ export class Haproxy implements BalancerProgram {
     return (await askThroughMaster(masterSocket, "show cli level").catch(() => "")) === "admin";
   }
 
-  private async noteWorker(): Promise<void> {
+  private async noteWorker(base: string): Promise<number | undefined> {
     const worker = await this.findWorker();
     if (this.loadedBase === undefined || (worker !== undefined && worker !== this.loadedBase.worker))
-      this.loadedBase = { worker, text: this.base };
+      this.loadedBase = { worker, text: base };
+    return worker;
   }
 
-  /**
-   * Applies the change over the socket if possible. Otherwise returns the reason for a reload, or "" before the first
-   * load.
-   */
-  private async change(wanted: ConfigText): Promise<string | undefined> {
-    const { loaded } = this;
-    if (loaded === undefined) return "";
-    if (loaded.rest !== wanted.rest) return "more than servers has changed";
-    if (!this.hasSocket) return isSame(loaded, wanted) ? undefined : "servers have changed, and there is no socket";
-    try {
-      const outcome = await this.roster.bring(wanted, loaded);
-      if (outcome.kind === "reload") return outcome.why;
-    } catch (error) {
-      return messageOf(error);
-    }
-    this.loaded = wanted;
-    return undefined;
-  }
-
-  /** Returns the text of the files in `baseConfig`. In a folder, HAProxy reads the .cfg files in alphabetical order. */
+  /** Returns the text of the files in `baseConfig`, or the last one that this user could read. */
   private async readBase(): Promise<string> {
-    const texts = this.context.options.baseConfig.map(async (path) => {
-      const isFolder = (await stat(path)).isDirectory();
-      const names = isFolder ? (await readdir(path)).filter((name) => /^[^.].*\.cfg$/.test(name)).sort() : [""];
-      return (await Promise.all(names.map((name) => readFile(join(path, name), "utf8")))).join("\n");
-    });
-    this.base = (await Promise.all(texts)).join("\n");
-    return this.base;
+    try {
+      const files = await listFiles(this.context.options.baseConfig);
+      return (await Promise.all(files.map((file) => readFile(file, "utf8")))).join("\n");
+    } catch {
+      return this.loadedBase?.text ?? unknownBase;
+    }
   }
 }
 

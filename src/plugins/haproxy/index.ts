@@ -6,18 +6,11 @@ import { childFolder } from "../balancer/child-program.ts";
 import { modelOf } from "../balancer/pools.ts";
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
-import { KnownMembers } from "../shared/known-members.ts";
 import { HaproxyChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
+import { siteVariables } from "./frontends.ts";
 import { Haproxy, type HaproxyProcess } from "./haproxy.ts";
-import {
-  checkHaproxyOptions,
-  type HaproxyOptions,
-  haproxyOptions,
-  poolsOptions,
-  serverSettings,
-  templatePools,
-} from "./options.ts";
+import { checkHaproxyOptions, type HaproxyOptions, haproxyOptions, serverSettings, templatePools } from "./options.ts";
 import { saveNotes, takeSavedNotes } from "./roster-notes.ts";
 import { askSocket } from "./runtime-socket.ts";
 import { HaproxyService } from "./service.ts";
@@ -37,11 +30,11 @@ export const plugin = definePlugin({
   },
   checkOptions: checkHaproxyOptions,
   start: async (context) => {
-    const { options, instance } = context;
+    const { instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`HAProxy has ended: ${why}`));
     // A child ends with the plugin, and all its states with it.
     const program = new Haproxy(process, context, process.isChild ? undefined : await takeSavedNotes(context));
-    const balancer = new Balancer(
+    const balancer: Balancer<HaproxyOptions> = await Balancer.load(
       {
         program,
         config,
@@ -49,17 +42,15 @@ export const plugin = definePlugin({
         template: defaultTemplate,
         // The file can contain the password of the statistics page.
         mode: process.isChild ? 0o600 : undefined,
-        poolsOptions,
-        model: (members, further, former) =>
-          modelOf(members, templatePools({ ...options, ...former }, instance), serverSettings, further),
-        variables: (isShown, former) =>
-          variablesOf(
-            { ...options, ...former, ...(isShown && options.statsAuth !== "" && { statsAuth: "(set)" }) },
-            process,
-          ),
+        declarations: haproxyOptions,
+        model: (members, options, further) =>
+          modelOf(members, templatePools(options, instance), serverSettings, further),
+        variables: async (options, isShown) => ({
+          ...variablesOf({ ...options, ...(isShown && options.statsAuth !== "" && { statsAuth: "(set)" }) }, process),
+          ...(await siteVariables(templatePools(options, instance), config)),
+        }),
       },
       context,
-      await KnownMembers.load(context, options.startWaitMs),
     );
     const { actions, stop } = await balancer.start();
     const servers = () => {
@@ -77,7 +68,9 @@ export const plugin = definePlugin({
 });
 
 /** Returns the variables of the template besides the pools. */
-function variablesOf(options: HaproxyOptions, { socket, isChild }: HaproxyProcess) {
+function variablesOf(options: HaproxyOptions, process: HaproxyProcess) {
+  const { isChild } = process;
+  const { socket } = isChild ? process : options;
   const { statsPath, statsAuth, user, group } = options;
   const texts = Object.entries({ socket, statsPath, statsAuth, user, group });
   const quoted = Object.fromEntries(texts.map(([name, value]) => [name, quoteForHaproxy(value)]));

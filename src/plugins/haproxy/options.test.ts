@@ -4,6 +4,13 @@ import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "./index.ts";
 import { haproxyOptions, templatePools } from "./options.ts";
 
+const two = (a: object, b: object) => ({
+  pools: [
+    { name: "a", bind: ["*:80"], ...a },
+    { name: "b", bind: ["0.0.0.0:80"], ...b },
+  ],
+});
+
 test.each([
   [{}, "the pool needs bind"],
   [
@@ -28,6 +35,24 @@ test.each([
   [{ bind: ["*:80"], template: "own.hbs" }, "files need absolute paths"],
   [{ bind: ["*:80"], name: "a b" }, "letters, digits"],
   [{ bind: ["*:80"], check_path: "/x\n" }, "must be one line"],
+  [{ bind: ["*:80"], host: "a;b" }, "must be a host name"],
+  [{ bind: ["*:80"], host: "shop.example:443" }, "without a port"],
+  [{ bind: ["*:80"], host: Array(65).fill("a") }, "at most 64 entries"],
+  [{ bind: ["*:80"], path: "/api/*" }, "without patterns"],
+  [{ bind: ["*:80"], path: "/a/.." }, "must be a path"],
+  [{ bind: ["*:443"], certificate: "/$host.pem" }, "must be an absolute path"],
+  [{ bind: ["*:443"], certificate_key: "/key.pem" }, "needs certificate"],
+  [{ bind: ["*:80"], certificate: "/a.pem" }, "has no HTTPS"],
+  [{ bind: ["*:443"], redirect_from: "*:80" }, "has no HTTPS"],
+  [{ bind: ["*:443", ":80"], certificate: "/a.pem", redirect_from: "*:80" }, "in both bind and redirect_from"],
+  [{ bind: ["*:80"], host: "a", mode: "tcp" }, "needs mode=http"],
+  [{ host: "a", pools: [{ name: "a", bind: ["*:80"] }] }, "in each of them"],
+  [
+    two({ host: "A.example.", path: "/x/" }, { host: ["b", "a.example"], path: "/x" }),
+    "a and b both claim a.example/x",
+  ],
+  [two({ host: "a" }, { mode: "tcp" }), "cannot share"],
+  [two({ host: "a", bind: ["*:80 v4v6"] }, { bind: ["*:80 tfo"] }), "different settings"],
 ])("the HAProxy plugin rejects the options %j", (fileOptions, problem) => {
   expect(() => createPluginBench(plugin, { fileOptions })).toThrow(problem);
 });

@@ -1,7 +1,8 @@
 import { records, secret } from "../../base/option-types.ts";
 import { boolean, choice, durationMs, integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../balancer/pools.ts";
+import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { quoteForHaproxy } from "../balancer/quote.ts";
+import { isForwarded, isSite } from "../balancer/site-options.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { keepSilentOption } from "../shared/silent-members.ts";
 
@@ -25,17 +26,16 @@ const poolFields = {
 
 export type HaproxyPool = ResolvedOptions<typeof poolFields>;
 
-export const poolsOptions = {
-  ...poolFields,
-  pools: option(
-    records(poolFields, 64),
-    [],
-    "Several pools in one HAProxy. Each has the options above, which then have no effect on their own.",
-  ),
-} as const;
-
 export const haproxyOptions = {
-  ...poolsOptions,
+  ...poolFields,
+  pools: {
+    ...option(
+      records(poolFields, 64),
+      [],
+      "Several pools in one HAProxy. Each has the options above, which then have no effect on their own.",
+    ),
+    replaces: replacedByPools,
+  },
   stats: option(line(), "", 'Address of HAProxy\'s statistics page: "127.0.0.1:8404". Default: off.'),
   statsPath: option(line(), "/", "Path of the statistics page."),
   statsAuth: option(secret(line()), "", 'User and password for the statistics page: "USER:PASSWORD".'),
@@ -126,6 +126,8 @@ export function templatePools(options: HaproxyOptions, instance: string) {
       ...pool,
       // HAProxy 3.3 and later refuse a frontend and a backend with the same name. Names of pools have no colon.
       frontend: `${pool.name}:in`,
+      isSite: isSite(pool) && pool.mode === "http",
+      isForwarded: isForwarded(pool),
       checkRequest: path === "" ? "" : [quoteForHaproxy(path), ...words].join(" "),
     };
   });

@@ -72,6 +72,16 @@ describe("HAProxy roster", () => {
     ]);
   });
 
+  test.each([
+    ["check agent-check", ["enable health", "enable agent", "enable server"]],
+    ["check agent-check no-check no-agent-check", ["enable server"]],
+    ["check disabled", ["enable health"]],
+  ])("a server with %j that the roster adds starts as one from the file", async (settings, commands) => {
+    const worker = new Worker();
+    await worker.roster().bring(config(`a 10.0.0.1:80 ${settings}`), config());
+    expect(worker.told[0]!.split("; ").slice(1)).toEqual(commands.map((command) => `${command} web/a`));
+  });
+
   test("the roster leaves an HAProxy server alone that an operator has taken out of service", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 1");
     const same = config("a 10.0.0.1:80");

@@ -134,7 +134,7 @@ export class Roster {
       const before = loaded.servers.get(key);
       const why =
         state === undefined
-          ? await this.add(key, server)
+          ? await this.add(key, server, wanted)
           : before !== undefined && before.settings !== server.settings
             ? `server ${key} has other settings`
             : await this.change(key, server, state, before);
@@ -243,14 +243,21 @@ export class Roster {
     return { admin: setting?.admin ?? "ready", weight };
   }
 
-  private async add(key: string, server: ConfigServer): Promise<string | undefined> {
+  private async add(key: string, server: ConfigServer, { hasDynamicCookies }: ConfigText): Promise<string | undefined> {
     const { settings } = server;
     const { admin, weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
+    const words = settings.split(" ");
+    const isOn = (on: string, off: string) => words.lastIndexOf(on) > words.lastIndexOf(off);
     const commands = [
       `add server ${key} ${formatEndpoint(server)} weight ${weight} ${settings}`.trimEnd(),
-      ...(/(^| )check( |$)/.test(settings) ? [`enable health ${key}`] : []),
-      admin === "ready" ? `enable server ${key}` : `set server ${key} state ${admin}`,
+      // A new server is in maintenance, and runs no checks. In HAProxy 2.6 it has no cookie either.
+      ...(hasDynamicCookies ? [`enable dynamic-cookie backend ${server.backend}`] : []),
+      ...(isOn("check", "no-check") ? [`enable health ${key}`] : []),
+      ...(isOn("agent-check", "no-agent-check") ? [`enable agent ${key}`] : []),
+      ...(isOn("disabled", "enabled")
+        ? []
+        : [admin === "ready" ? `enable server ${key}` : `set server ${key} state ${admin}`]),
     ];
     const answer = await this.options.ask(commands.join("; "));
     if (answer.startsWith("New server registered")) return undefined;

@@ -2,7 +2,9 @@
 
 import { readFile } from "node:fs/promises";
 import { ChildProgram, commandOf, until } from "../balancer/child-program.ts";
+import type { Verdict } from "../balancer/program.ts";
 import type { PluginContext } from "../plugin.ts";
+import type { Test } from "./check.ts";
 import type { NginxProcess } from "./nginx.ts";
 import { confirmReload, explain, workersOf } from "./workers.ts";
 
@@ -45,6 +47,10 @@ export class NginxChild extends ChildProgram implements NginxProcess {
     const before = await workers();
     process.kill(pid, "SIGHUP");
     await confirmReload(workers, before, () => Promise.resolve(this.complaint));
+  }
+
+  check(path: string, test: Test): Promise<Verdict> {
+    return test(path, this.folder);
   }
 
   /** Stops an nginx that still runs because its agent was killed. It frees its ports and ends after its last client. */

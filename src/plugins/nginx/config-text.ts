@@ -1,18 +1,56 @@
-/** Finds the pools and addresses in a configuration of nginx. It reads the rendered text, and so works with any template. */
+/** Reads configurations of nginx: the plugin's own, from any template, and the operator's. */
 
 import type { Bind } from "../balancer/blocked-binds.ts";
+import { addressKey } from "../balancer/sites.ts";
 
-const upstreamBlock = /^[ \t]*upstream\s+([^\s{]+)\s*\{[^{}]*\}/gm;
-
-/** Returns `loaded` with the wanted content of the upstreams that both have. */
-export function withUpstreamsOf(wanted: string, loaded: string): string {
-  const blocks = new Map([...wanted.matchAll(upstreamBlock)].map(([block, name]) => [name, block]));
-  return loaded.replace(upstreamBlock, (block, name: string) => blocks.get(name) ?? block);
+interface Directive {
+  readonly words: readonly string[];
+  readonly start: number;
+  readonly end: number;
 }
 
 export function listensOf(text: string): Bind[] {
-  return [...text.matchAll(/^[ \t]*listen[ \t]+([^\s;]+)([^;\n]*)/gm)].map(([, address = "", settings = ""]) => ({
-    address: /^\d+$/.test(address) ? `*:${address}` : address,
-    settings,
-  }));
+  return directivesIn(text).flatMap(({ words: [name, address = "", ...settings] }) =>
+    name === "listen"
+      ? { address: /^\d+$/.test(address) ? `*:${address}` : address, settings: settings.join(" ") }
+      : [],
+  );
+}
+
+/** Returns the directives `include`, with their patterns and their places in the text. */
+export function includesIn(text: string) {
+  return directivesIn(text).flatMap(({ words: [name, pattern], start, end }) =>
+    name === "include" && pattern !== undefined ? { pattern, start, end } : [],
+  );
+}
+
+/** Returns the hosts that the servers name, as "HOST ADDRESS". The host of a `default_server` is empty. */
+export function claimsIn(text: string): string[] {
+  const servers: { readonly listens: string[][]; readonly hosts: string[] }[] = [];
+  for (const [name, ...given] of directivesIn(text).map(({ words }) => words)) {
+    if (name === "server" && given.length === 0) servers.push({ listens: [], hosts: [] });
+    if (name === "listen") servers.at(-1)?.listens.push(given);
+    if (name === "server_name") servers.at(-1)?.hosts.push(...given.filter(Boolean));
+  }
+  return servers.flatMap(({ listens, hosts }) =>
+    listens.flatMap(([address = "", ...settings]) =>
+      [...hosts, ...(settings.includes("default_server") ? [""] : [])].map(
+        (host) => `${host.toLowerCase()} ${addressKey(address, settings.join(" "))}`,
+      ),
+    ),
+  );
+}
+
+function directivesIn(text: string): Directive[] {
+  const directives: Directive[] = [];
+  let words: string[] = [];
+  let start = 0;
+  for (const { 0: token, index } of text.matchAll(/#.*|"[^"]*"?|'[^']*'?|[;{}]|[^\s;{}]+/g)) {
+    if (words.length === 0) start = index;
+    if (/^[;{}]$/.test(token)) {
+      directives.push({ words, start, end: index + 1 });
+      words = [];
+    } else if (!token.startsWith("#")) words.push(token.replace(/^["']|["']$/g, ""));
+  }
+  return directives;
 }

@@ -6,18 +6,11 @@ import { childFolder } from "../balancer/child-program.ts";
 import { modelOf } from "../balancer/pools.ts";
 import { quoteForNginx } from "../balancer/quote.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
-import { KnownMembers } from "../shared/known-members.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
+import { siteVariables } from "./frontends.ts";
 import { Nginx } from "./nginx.ts";
-import {
-  checkNginxOptions,
-  type NginxOptions,
-  nginxOptions,
-  poolsOptions,
-  serverSettings,
-  templatePools,
-} from "./options.ts";
+import { checkNginxOptions, type NginxOptions, nginxOptions, serverSettings, templatePools } from "./options.ts";
 import { NginxService } from "./service.ts";
 
 export const plugin = definePlugin({
@@ -31,23 +24,25 @@ export const plugin = definePlugin({
   },
   checkOptions: checkNginxOptions,
   start: async (context) => {
-    const { options, instance } = context;
+    const { instance } = context;
     const { config, process, remove } = await findProcess(context, (why) => balancer.fail(`nginx has ended: ${why}`));
-    // The option can contain two words, the user and the group.
-    const user = options.user.split(" ").map(quoteForNginx).join(" ");
-    const balancer = new Balancer(
+    const balancer: Balancer<NginxOptions> = await Balancer.load(
       {
         program: new Nginx(process, context),
         config,
         remove,
         template: defaultTemplate,
-        poolsOptions,
-        model: (members, further, former) =>
-          modelOf(members, templatePools({ ...options, ...former }, instance), serverSettings, further),
-        variables: () => ({ folder: process.folder, quoted: { user } }),
+        declarations: nginxOptions,
+        model: (members, options, further) =>
+          modelOf(members, templatePools(options, instance), serverSettings, further),
+        variables: (options) => ({
+          folder: process.folder,
+          // The option can contain two words, the user and the group.
+          quoted: { user: options.user.split(" ").map(quoteForNginx).join(" ") },
+          ...siteVariables(templatePools(options, instance)),
+        }),
       },
       context,
-      await KnownMembers.load(context, options.startWaitMs),
     );
     return balancer.start();
   },

@@ -1,6 +1,6 @@
 import { records } from "../../base/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
-import { line, type PoolServer, poolOptions, poolsOf, poolsProblem } from "../balancer/pools.ts";
+import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { keepSilentOption } from "../shared/silent-members.ts";
 
@@ -22,17 +22,16 @@ const poolFields = {
 
 export type NginxPool = ResolvedOptions<typeof poolFields>;
 
-export const poolsOptions = {
-  ...poolFields,
-  pools: option(
-    records(poolFields, 64),
-    [],
-    "Several pools in one nginx. Each has the options above, which then have no effect on their own.",
-  ),
-} as const;
-
 export const nginxOptions = {
-  ...poolsOptions,
+  ...poolFields,
+  pools: {
+    ...option(
+      records(poolFields, 64),
+      [],
+      "Several pools in one nginx. Each has the options above, which then have no effect on their own.",
+    ),
+    replaces: replacedByPools,
+  },
   timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
   timeoutServerMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive server connections."),
   user: option(line(), "", "User of nginx's workers, if the agent is root and runs nginx. Default: nobody."),
@@ -59,7 +58,7 @@ export const nginxOptions = {
   check: option(
     text(),
     "",
-    'For `run=service`: shell command that checks the new file `"$FILE"`. Default: `nginx -t` with a configuration that includes only this file.',
+    'For `run=service`: shell command that checks the new file `"$FILE"`. Default: `nginx -t` on a copy of the whole configuration.',
   ),
   reload: option(text(), "nginx -t -q && nginx -s reload", "For `run=service`: shell command that reloads nginx."),
   keepSilent: keepSilentOption,

@@ -1,12 +1,28 @@
 /** An nginx that another program runs. The plugin makes it reload its file and verifies that. */
 
+import { existsSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
+import { poolsOf } from "../balancer/pools.ts";
+import type { Verdict } from "../balancer/program.ts";
+import { routesOf } from "../balancer/sites.ts";
 import type { PluginContext } from "../plugin.ts";
 import { runOn } from "../shared/file-commands.ts";
+import { type Test, testAlone, testWhole } from "./check.ts";
+import { claimsIn } from "./config-text.ts";
+import { type ConfigTree, placeIn, readTree } from "./config-tree.ts";
 import type { NginxProcess } from "./nginx.ts";
 import type { NginxOptions } from "./options.ts";
-import { findOwnMasters } from "./own-master.ts";
+import { ownAmong, readMasters } from "./own-master.ts";
 import { confirmReload, explain, workersOf } from "./workers.ts";
+
+const lookAgainMs = 10_000;
+
+interface Look {
+  /** The last ones that were seen. */
+  readonly masters: readonly number[];
+  readonly sign: string;
+  readonly why: string | undefined;
+}
 
 /** Reloads a running nginx. */
 export class NginxService implements NginxProcess {
@@ -18,6 +34,8 @@ export class NginxService implements NginxProcess {
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
   private defaultConfig: Promise<string | undefined> | undefined;
+  /** Reading all processes and files is costly, so the result stands while nginx has the same workers. */
+  private lastLook: Look | undefined;
 
   constructor(options: NginxOptions, processes: PluginContext["processes"]) {
     this.options = options;
@@ -25,17 +43,13 @@ export class NginxService implements NginxProcess {
   }
 
   async load(): Promise<void> {
-    const defaultConfig = await this.findDefaultConfig();
-    const findMasters = () => findOwnMasters(this.options.config, defaultConfig);
+    const findMasters = async () => ownAmong(await this.readMasters()).map(({ pid }) => pid);
     const masters = await findMasters();
     const before = await workersOf(masters);
     const logs = await Promise.all(masters.map(followErrorLog));
     const problem = await runOn(this.options.config, this.options.reload, this.processes);
-    // The file stays. A clash with other files can be a step of a change, and the old content may no longer fit them.
-    if (problem !== undefined)
-      throw new Error(
-        `nginx does not reload: ${problem}. It may not be able to start with the new file: run "nginx -t"`,
-      );
+    if (problem !== undefined) throw new Error(`nginx does not reload: ${problem}`);
+    this.lastLook = undefined;
     this.note =
       before === undefined
         ? "reload not confirmed: the processes of nginx cannot be seen, or none is known to include the file"
@@ -49,6 +63,66 @@ export class NginxService implements NginxProcess {
   }
 
   async stop(): Promise<void> {}
+
+  async check(path: string, test: Test): Promise<Verdict> {
+    const { check } = this.options;
+    const problem = check === "" ? undefined : await runOn(path, check, this.processes);
+    if (check !== "") return problem === undefined ? { isComplete: true } : { problem };
+    const verdict = (await this.checkWhole(path, test)) ?? { problem: (await testAlone(test, path)).problem };
+    if (verdict.problem !== undefined || verdict.isComplete) return verdict;
+    // Only a running nginx can judge the rest. Another one may need the file to start.
+    const hasKeys = poolsOf(this.options, "").some(({ certificate }) => certificate !== "");
+    return { isComplete: !hasKeys && ownAmong(await this.readMasters()).length === 0 };
+  }
+
+  async whyNotServing(running: string): Promise<string | undefined> {
+    const { masters: before = [], sign: last, why: known } = this.lastLook ?? {};
+    const sign = [...((await workersOf(before)) ?? [Math.floor(performance.now() / lookAgainMs)])].join();
+    if (sign === last) return known;
+    const all = await this.readMasters();
+    const own = ownAmong(all);
+    // A reload command can copy the file to its place.
+    const mayRead = (tree: ConfigTree | undefined) =>
+      tree?.hasOwn !== false || [...tree.files.values()].some(({ text }) => text === running);
+    const isUnread = all.length + before.length > 0 && !all.some(({ tree }) => mayRead(tree));
+    const why = isUnread
+      ? `no running nginx includes ${this.options.config}. Start nginx, or include the file within http`
+      : this.findRivalServer(own[0]?.tree);
+    this.lastLook = { masters: own.length > 0 ? own.map(({ pid }) => pid) : before, sign, why };
+    return why;
+  }
+
+  private findRivalServer(tree: ConfigTree | undefined): string | undefined {
+    const routes = this.options.template === "" ? poolsOf(this.options, "").flatMap(routesOf) : [];
+    for (const [path, { text, isOwn }] of tree?.files ?? []) {
+      const claims = new Set(isOwn ? [] : claimsIn(text));
+      const route = routes.find(({ host, key }) => claims.has(`${host} ${key}`));
+      if (route !== undefined)
+        return `${path} also claims ${route.host || "all requests"} at ${route.address}. Remove that server and reload nginx, or choose another host`;
+    }
+    return undefined;
+  }
+
+  /**
+   * Returns undefined if the other files are unknown, or fail whatever this one has. The main file comes from `reload`,
+   * and never from a process: any user can name one like nginx, and `nginx -t` loads modules.
+   */
+  private async checkWhole(path: string, test: Test): Promise<Verdict | undefined> {
+    const { config, reload } = this.options;
+    const place = placeIn(reload, await this.findDefaultConfig());
+    const tree = place && (await readTree(place.main, config));
+    if (place === undefined || !tree?.hasOwn) return undefined;
+    const testWith = (file: string) => testWhole(test, tree, place.prefix, file).catch(() => undefined);
+    const verdict = await testWith(path);
+    if (verdict?.problem === undefined) return verdict;
+    return verdict.problem === (await testWith(existsSync(config) ? config : "/dev/null"))?.problem
+      ? undefined
+      : verdict;
+  }
+
+  private async readMasters() {
+    return readMasters(this.options.config, await this.findDefaultConfig());
+  }
 
   private findDefaultConfig(): Promise<string | undefined> {
     this.defaultConfig ??= this.processes.run([this.options.program, "-V"]).then(

@@ -238,6 +238,7 @@ export class PluginBench {
         this.failure = notice.reason;
         return;
       case "kept":
+      case "serving":
         return;
       case "answering":
         this.answering = notice.names;
@@ -274,6 +275,8 @@ export class PluginBench {
         return this.programs.signal(request.input.id, request.input.signal);
       case "connect":
         return this.connect(request.input);
+      case "rivals":
+        return [];
       case "use":
         return this.use(request.input);
     }

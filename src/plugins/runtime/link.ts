@@ -47,6 +47,10 @@ export interface PluginRequests {
     readonly input: { readonly address: string; readonly port: number; readonly timeoutMs: number };
     readonly output: "accepted" | "refused" | "silent";
   };
+  readonly rivals: {
+    readonly input: undefined;
+    readonly output: readonly { readonly name: string; readonly options: object }[];
+  };
   readonly use: {
     readonly input: { readonly plugin: string; readonly method: string; readonly args: readonly unknown[] };
     readonly output: unknown;
@@ -66,6 +70,7 @@ export type PluginNotice =
   | { readonly kind: "problem"; readonly text: string | undefined }
   /** The failed members that the plugin keeps in its pools. */
   | { readonly kind: "kept"; readonly names: readonly string[] }
+  | { readonly kind: "serving"; readonly serving: "current" | "former" | "none" }
   /** The plugin has failed and must be stopped. */
   | { readonly kind: "failed"; readonly reason: string }
   /** The names of all queries that the plugin answers. */

@@ -167,6 +167,8 @@ export class PluginRuntime {
         connect: (address, port, timeoutMs) =>
           link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
         reportKept: (names) => link.notify({ kind: "kept", names }),
+        reportServing: (serving) => link.notify({ kind: "serving", serving }),
+        rivals: () => link.request("rivals", undefined),
       },
       signal: this.stopping.signal,
       setStatus: (text) => link.notify({ kind: "status", text: cut(text, textLengthMax.status) }),

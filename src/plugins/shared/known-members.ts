@@ -218,6 +218,6 @@ async function readSaved(path: string | undefined): Promise<Saved> {
   }
 }
 
-function digestOf(content: string | Uint8Array): string {
+export function digestOf(content: string | Uint8Array): string {
   return createHash("sha256").update(content).digest("hex");
 }

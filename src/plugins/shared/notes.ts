@@ -9,7 +9,11 @@ import { writeFileChecked } from "./checked-file.ts";
 export type NoteFolder = Pick<PluginContext, "dataDirectory">;
 
 /** Resolves to undefined if the note is missing or damaged. */
-export function readNote<T>(context: NoteFolder, name: string, schema: v.GenericSchema<T>): Promise<T | undefined> {
+export function readNote<T>(
+  context: NoteFolder,
+  name: string,
+  schema: v.GenericSchema<unknown, T>,
+): Promise<T | undefined> {
   return context
     .dataDirectory()
     .then(async (folder) => v.parse(schema, JSON.parse(await readFile(join(folder, name), "utf8"))))

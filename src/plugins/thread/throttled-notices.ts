@@ -27,6 +27,7 @@ export class ThrottledNotices {
         this.countLine(notice);
         return;
       case "kept":
+      case "serving":
       case "status":
       case "problem":
         this.keepState(notice);

@@ -1,0 +1,41 @@
+/** Finds pools and instances that would take each other's requests or file. Neither program refuses that. */
+
+import { realpath } from "node:fs/promises";
+import { resolve } from "node:path";
+import { readByKeys } from "../../base/keyed-options.ts";
+import type { PluginContext } from "../plugin.ts";
+import { poolsOf } from "./pools.ts";
+import type { BalancerKind, CommonOptions } from "./program.ts";
+import { findSameClaim, type Route, routesOf } from "./sites.ts";
+
+export function findPoolsClash({ options, instance }: PluginContext<CommonOptions>): string | undefined {
+  return findSameClaim(claimsOf(options, instance));
+}
+
+export async function findRivalClash(
+  { config, declarations, program }: Pick<BalancerKind<never>, "config" | "declarations" | "program">,
+  { options, instance, pools }: PluginContext<CommonOptions>,
+): Promise<string | undefined> {
+  const real = (path: string) => realpath(path).catch(() => resolve(path));
+  for (const rival of await pools!.rivals()) {
+    const read = readByKeys(declarations, rival.options);
+    if ("problem" in read) continue;
+    const other = read.value as unknown as CommonOptions;
+    const advice = `For several sites, give ${rival.name} the option pools`;
+    if (other.config !== "" && (await real(other.config)) === (await real(config)))
+      return `the instance ${rival.name} already writes ${config}. ${advice}`;
+    const sharesByHost = program.sharesByHost && options.run === "service" && other.run === "service";
+    const claimOf = ({ key, host }: Route) => (sharesByHost && host !== "" ? `${host} at ${key}` : key);
+    const taken = new Set(claimsOf(other, rival.name).map(claimOf));
+    const claim = claimsOf(options, instance)
+      .map(claimOf)
+      .find((one) => taken.has(one));
+    if (claim !== undefined) return `the instance ${rival.name} already serves ${claim}. ${advice}`;
+  }
+  return undefined;
+}
+
+/** An operator's template can route in its own way. */
+function claimsOf(options: CommonOptions, instance: string): Route[] {
+  return options.template === "" ? poolsOf(options, instance).flatMap(routesOf) : [];
+}

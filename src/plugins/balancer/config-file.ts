@@ -1,0 +1,28 @@
+/** The configuration file of a load balancer. It never gets a text that the program's check refuses. */
+
+import { readFile } from "node:fs/promises";
+import { writeFileChecked } from "../shared/checked-file.ts";
+import type { BalancerKind } from "./program.ts";
+
+type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "mode">;
+
+export function readConfigFile({ config }: ConfigFile): Promise<string | undefined> {
+  return readFile(config, "utf8").catch(() => undefined);
+}
+
+/** See `Surroundings.write`. With `hasWorked`, a complaint that the live file gets too is about the other files. */
+export async function writeConfigFile(
+  { program, config, mode }: ConfigFile,
+  content: string,
+  hasWorked: boolean,
+  prepare: (isChecked: boolean) => Promise<void>,
+): Promise<void> {
+  const check = async (path: string): Promise<string | undefined> => {
+    const { problem, isComplete } = await program.check(path);
+    if (problem !== undefined && !(hasWorked && problem === (await program.check(config)).problem)) return problem;
+    await prepare(isComplete === true);
+    return undefined;
+  };
+  const outcome = await writeFileChecked({ path: config, content, check, ...(mode && { mode }) });
+  if (outcome.kind === "refused") throw new Error(`${program.title} refuses the new configuration: ${outcome.problem}`);
+}

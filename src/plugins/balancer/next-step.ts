@@ -1,0 +1,61 @@
+/**
+ * Chooses each step that brings a load balancer up to date. An update has three candidates for the file:
+ *
+ * - `wanted` is rendered from today's options and template.
+ * - `applied` is rendered from the inputs that worked last. It lets servers follow the members while `wanted` fails.
+ * - `former` is the file as it was. It is the last resort, because its servers are fixed.
+ */
+
+/** Everything that a file is rendered from, except the members. */
+export interface Inputs<O = object> {
+  readonly options: O;
+  readonly template: string;
+  /** Changes when a certificate is renewed. */
+  readonly certificates: string;
+}
+
+/** The facts that one update has learnt about a candidate. */
+export interface Candidate<O = object> {
+  readonly inputs?: Inputs<O> | undefined;
+  text?: string;
+  /** "stopped": it has not reached the file. "refused": the program keeps what it had. "unheard": a reload has failed. */
+  outcome?: "loaded" | "stopped" | "refused" | "unheard" | undefined;
+  error?: unknown;
+  /** Whether the program has taken the servers alone. Undefined if that was not tried. */
+  hasServersSet?: boolean | undefined;
+}
+
+export interface Facts<O = object> {
+  readonly runs: boolean;
+  readonly file: string | undefined;
+  /** The file has a text that is not known to work, from other inputs than the applied ones. */
+  readonly trial: { readonly isChecked: boolean } | undefined;
+  readonly wanted: Candidate<O>;
+  /** The same object as `wanted` if their inputs are equal. */
+  readonly applied: Candidate<O> | undefined;
+  readonly former: Candidate<O> | undefined;
+}
+
+/** "write" checks the text first. "set-servers" changes the running program, whatever its file has. */
+export type Step<O = object> = readonly ["render" | "write" | "load" | "set-servers", Candidate<O>];
+
+/** Returns undefined when the update is complete. */
+export function nextStep<O>({ runs, file, trial, wanted, applied, former }: Facts<O>): Step<O> | undefined {
+  if (wanted.outcome === "loaded") return undefined;
+  const advance = (one: Candidate<O> | undefined): Step<O> | undefined => {
+    if (one === undefined || one.outcome !== undefined) return undefined;
+    if (one.text === undefined) return ["render", one];
+    return [one.text === file ? "load" : "write", one];
+  };
+  const setServers = (): Step<O> | undefined => {
+    if (!runs || applied === undefined || applied.outcome === "loaded") return undefined;
+    if (applied.text === undefined) return advance(applied);
+    return applied.hasServersSet === undefined ? ["set-servers", applied] : undefined;
+  };
+  // Servers come first, because a change of configuration can take long to fail.
+  if (runs && trial === undefined) return advance(applied) ?? setServers() ?? advance(wanted);
+  // A service that is not running yet reads a checked file when it starts.
+  if (runs && trial?.isChecked && wanted.outcome === "unheard") return setServers();
+  const lastResort = applied === undefined || applied.outcome === "stopped" ? former : undefined;
+  return advance(wanted) ?? advance(applied) ?? advance(lastResort) ?? setServers();
+}

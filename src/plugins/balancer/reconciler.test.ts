@@ -1,0 +1,185 @@
+/** The reconciler against a fake program, with a failure or a crash at each step. A text is "TEMPLATE SERVERS". */
+
+import { describe, expect, test } from "vitest";
+import { NotApplied } from "./program.ts";
+import { Reconciler, type State, type Surroundings } from "./reconciler.ts";
+
+type Mishap = "fails" | "crashes before" | "crashes after";
+
+class Machine {
+  file = "old old:1";
+  loaded: string | undefined = this.file;
+  worker = 1;
+  note: State = { applied: inputsOf("old") };
+  members = 1;
+  nowMs = 0;
+  /** The templates that the check refuses, and those that only a reload refuses. */
+  refused = ["typo"];
+  unloadable = ["busy"];
+  isDiskFull = false;
+  isChecked = true;
+  hearsReloads = true;
+  reloads = 0;
+  steps = 0;
+  mishap: { at: number; kind: Mishap } | undefined;
+  readonly history: string[] = [];
+  private reconciler: Reconciler<object> | undefined;
+  private crashed = () => {};
+  private readonly kind: string;
+
+  constructor(kind: string) {
+    this.kind = kind;
+  }
+
+  /** Ends early at a crash. The next call is then that of a new process. */
+  update(template: string) {
+    this.reconciler ??= new Reconciler(this.surroundings(), this.note, this.file);
+    const crash = new Promise<void>((resolve) => (this.crashed = resolve));
+    return Promise.race([crash, this.reconciler.update({ inputs: inputsOf(template) })]);
+  }
+
+  load(): void {
+    if ([...this.refused, ...this.unloadable].includes(templateOf(this.file))) throw new NotApplied("refused");
+    this.loaded = this.file;
+    this.worker += 1;
+  }
+
+  private async step<T>(act: () => T): Promise<T> {
+    this.steps += 1;
+    if (this.steps > 500) return new Promise(() => this.crashed());
+    const kind = this.steps === this.mishap?.at ? this.mishap.kind : undefined;
+    if (kind === "fails") throw new Error("mishap");
+    const result = (async () => (kind === "crashes before" ? undefined : act()))() as Promise<T>;
+    if (this.loaded) this.history.push(this.loaded);
+    if (kind === undefined) return result;
+    await result.catch(String);
+    this.reconciler = undefined;
+    if (this.kind === "child") this.loaded = undefined;
+    return new Promise(() => this.crashed());
+  }
+
+  private surroundings(): Surroundings<object> {
+    const hasSocket = this.kind !== "service without a socket";
+    const fail = (why: string) => Promise.reject(new Error(why));
+    const runs = () => this.loaded !== undefined;
+    const setServers = (text: string, running: string) => {
+      if (!hasSocket || templateOf(text) !== templateOf(running)) return text === running ? undefined : "a change";
+      this.loaded = `${templateOf(this.loaded!)} ${text.split(" ")[1]}`;
+      return undefined;
+    };
+    return {
+      program: {
+        process: {
+          get runs() {
+            return runs();
+          },
+        },
+        setServers: (text, running) => this.step(() => setServers(text, running)).catch(String),
+        reload: async () =>
+          this.step(() => {
+            this.reloads += 1;
+            this.nowMs += 1_000;
+            return this.hearsReloads ? this.load() : fail("unheard");
+          }),
+        whyBlocked: async () => undefined,
+        findWorker: () => this.step(() => (hasSocket && runs() ? this.worker : undefined)).catch(() => undefined),
+      },
+      render: async ({ template }) =>
+        this.step(() => (template === "broken" ? fail("syntax") : `${template} ${template}:${this.members}`)),
+      read: () => this.step(() => this.file),
+      write: async (text, _, prepare) => {
+        await this.step(() => (this.isDiskFull || this.refused.includes(templateOf(text))) && fail("not written"));
+        await prepare(this.isChecked);
+        await this.step(() => (this.file = text));
+      },
+      save: (state) =>
+        this.step(() => {
+          this.note = structuredClone(state);
+        }).catch(() => undefined),
+      nowMs: () => this.nowMs,
+    };
+  }
+}
+
+const inputsOf = (template: string) => ({ options: {}, template, certificates: "" });
+const templateOf = (text: string) => text.split(" ")[0]!;
+
+describe.each(["service with a socket", "service without a socket", "child"])("a %s", (kind) => {
+  const cases = ["old", "new", "broken", "typo", "busy"].flatMap((wanted) =>
+    (["fails", "crashes before", "crashes after"] as const).map((mishap) => [wanted, mishap] as const),
+  );
+
+  test.each(cases)("follows the members with the template %j if the plugin %s any step", async (wanted, mishap) => {
+    const change = async (at: number) => {
+      const machine = Object.assign(new Machine(kind), { members: 2, mishap: { at, kind: mishap } });
+      await machine.update(wanted);
+      return machine;
+    };
+    const { steps } = await change(0);
+    expect(steps).toBeGreaterThan(7);
+    // Afterwards the operator insists or gives up, and the members stay, change again, or change back.
+    const sequels = [wanted, "old"].flatMap((next) => [1, 2, 3].map((members) => ({ next, members })));
+    for (let at = 0; at <= steps; at++)
+      for (const { next, members } of sequels) {
+        const machine = Object.assign(await change(at), { members, nowMs: 1e6 });
+        await machine.update(next);
+        const template = next === "new" ? "new" : "old";
+        const text = `${template} ${template}:${members}`;
+        const { file, loaded, note, history } = machine;
+        expect([file, loaded, note.applied?.template, note.pending], `step ${at}`).toEqual([
+          text,
+          text,
+          template,
+          undefined,
+        ]);
+        // No address ever has the servers of other options.
+        expect(history.filter((one) => !/^(\w+) \1:/.test(one))).toEqual([]);
+      }
+  });
+});
+
+describe("a service", () => {
+  const machineWith = (facts: Partial<Machine>) =>
+    Object.assign(new Machine("service with a socket"), { members: 2 }, facts);
+
+  test.each([
+    ["the disk is full", { isDiskFull: true }, "old old:1"],
+    ["the check refuses every text", { refused: ["old", "new"] }, "old old:1"],
+    ["a checked file waits for its reload", { hearsReloads: false }, "new new:2"],
+    ["the reload command fails for an unchecked file", { hearsReloads: false, isChecked: false }, "old old:2"],
+    ["a rename is refused, and the old name no longer fits", { refused: ["old"], unloadable: ["new"] }, "new new:2"],
+  ])("gets its servers by the socket while %s", async (_, facts, file) => {
+    const machine = machineWith(facts);
+    await machine.update("new");
+    expect([machine.loaded, machine.file]).toEqual(["old old:2", file]);
+    machine.members = 3;
+    expect(await machine.update("new")).toMatchObject({ follows: true });
+    expect(machine.loaded).toBe("old old:3");
+  });
+
+  test("gets the servers of the new options once an operator has reloaded it", async () => {
+    const machine = machineWith({ hearsReloads: false });
+    await machine.update("new");
+    machine.load();
+    machine.members = 3;
+    await machine.update("new");
+    expect(machine.loaded).toBe("new new:3");
+  });
+
+  test("gets its former file back if nothing is known about its inputs", async () => {
+    const machine = machineWith({ note: {} });
+    expect(await machine.update("busy")).toEqual({ isInFile: false, follows: false });
+    expect([machine.file, machine.note.pending]).toEqual(["old old:1", undefined]);
+  });
+
+  test("is spared a refused reload for ten times as long as that took", async () => {
+    const machine = machineWith({});
+    const reloads = [];
+    for (const passedMs of [0, 9_999, 1]) {
+      machine.nowMs += passedMs;
+      await machine.update("busy");
+      reloads.push(machine.reloads);
+    }
+    expect(reloads).toEqual([1, 1, 2]);
+  });
+});

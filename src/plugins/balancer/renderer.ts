@@ -1,0 +1,109 @@
+/** Renders a load balancer's file from inputs and members. Until the agent has joined, it keeps the former servers. */
+
+import { stat } from "node:fs/promises";
+import { messageOf } from "../../base/errors.ts";
+import type { PluginContext, PluginMember } from "../plugin.ts";
+import type { KnownMembers } from "../shared/known-members.ts";
+import { readText } from "../shared/read-text.ts";
+import { SilentMembers } from "../shared/silent-members.ts";
+import type { TemplateApi } from "../template/api.ts";
+import type { Inputs } from "./next-step.ts";
+import { type PoolsModel, poolsOf } from "./pools.ts";
+import type { BalancerKind, CommonOptions } from "./program.ts";
+import { isSame } from "./reconciler.ts";
+import { isSite } from "./site-options.ts";
+import { mayServeOtherClients, readWrittenServers, type WrittenServers } from "./written-servers.ts";
+
+/** `SilentMembers` judges the applied pools beside the wanted ones. No pool's name has a colon. */
+const appliedMark = "applied:";
+
+export class Renderer<O extends CommonOptions> {
+  readonly silent: SilentMembers;
+  /** The servers of the existing file, while the saved members cannot replace them. */
+  written: WrittenServers | undefined;
+  /** Undefined if they are today's options, or unknown. */
+  private applied: O | undefined;
+  private readonly kind: BalancerKind<O>;
+  private readonly context: PluginContext<O>;
+  private readonly known: KnownMembers;
+
+  constructor(kind: BalancerKind<O>, context: PluginContext<O>, known: KnownMembers) {
+    this.kind = kind;
+    this.context = context;
+    this.known = known;
+    const seatsOf = (member: PluginMember, options: O, mark = "") =>
+      kind
+        .model([member], options)
+        .pools.flatMap(({ name, servers }) => servers.map(({ port }) => [mark + name, port] as const));
+    this.silent = new SilentMembers(context, known, (member) => [
+      ...seatsOf(member, context.options),
+      ...(this.applied ? seatsOf(member, this.applied, appliedMark) : []),
+    ]);
+  }
+
+  /** For the status. Empty if the servers are just those of the members. */
+  get note(): string {
+    const { known, silent, written } = this;
+    return written ? `with the servers from before the start: ${known.reasonToWait}` : silent.note || known.note;
+  }
+
+  async useApplied(options: O | undefined): Promise<void> {
+    const before = this.applied;
+    this.applied = isSame(options, this.context.options) ? undefined : options;
+    if (this.applied !== before) await this.silent.settle();
+  }
+
+  /** Returns today's inputs. Rejects if the template cannot be read, or would ignore options. */
+  async readInputs(): Promise<Inputs<O>> {
+    const { options, instance } = this.context;
+    const template = options.template === "" ? this.kind.template : await readText(options.template);
+    if (
+      poolsOf(options, instance).some(isSite) &&
+      !/\{\{[^{}]*\b(frontends|host|certificate|forwarded)\b/.test(template)
+    )
+      throw new Error(`${options.template} ignores the options of sites. Copy the built-in template again`);
+    return { options, template, certificates: await this.readCertificates() };
+  }
+
+  /** A renewal stays unnoticed in a folder that only root can enter. */
+  async readCertificates(): Promise<string> {
+    const paths = poolsOf(this.context.options, "").flatMap((pool) => [pool.certificate, pool.certificateKey]);
+    const found = await Promise.all(paths.filter(Boolean).map((path) => stat(path).catch(() => undefined)));
+    return found.map((one) => one?.ctimeMs).join(" ");
+  }
+
+  model(options: O): PoolsModel {
+    const { kind, known, written, context } = this;
+    if (written && known.isWaiting) return kind.model(context.members.list(), options, { former: written });
+    const mark = options === this.applied ? appliedMark : "";
+    return kind.model(known.list(), options, { kept: (pool) => this.silent.pools.get(mark + pool) });
+  }
+
+  /** With `isShown`, the text is for operators, and has no secrets. */
+  async render({ options, template }: Inputs<O>, { pools } = this.model(options), isShown = false): Promise<string> {
+    const members = options.template === "" ? {} : { members: this.known.list() };
+    const data = { instance: this.context.instance, pools, options, ...(await this.kind.variables(options, isShown)) };
+    try {
+      return await this.context.use<TemplateApi>("template").render({ text: template, data, ...members });
+    } catch (error) {
+      throw new Error(messageOf(error).replace(/^template(?=:)/, (word) => options.template || word));
+    }
+  }
+
+  /** Takes over servers that only the file's text knows. Returns false if there may be some that it cannot take. */
+  takeServersOf(text: string, applied: O | undefined): boolean {
+    const { config, model } = this.kind;
+    const { options } = this.context;
+    this.written = undefined;
+    if (!this.known.mayHaveOtherServers(config, text)) return true;
+    if (options.template !== "" || mayServeOtherClients(text, model([], options), applied && model([], applied)))
+      return false;
+    const written = readWrittenServers(text);
+    if (!written?.size) return written !== undefined;
+    this.written = written;
+    // A new pool in the place of a former one may be the same. The file does not show that, and it would be empty.
+    const { pools } = this.model(options);
+    const isGone = (name: string) => pools.every((pool) => pool.name !== name);
+    return !([...written.keys()].some(isGone) && pools.some(({ servers }) => servers.length === 0));
+  }
+}

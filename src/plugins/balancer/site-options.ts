@@ -1,0 +1,84 @@
+/** The options by which pools share an address. Their values are plain words in both programs' configurations. */
+
+import { boolean, type OptionType, option, type ResolvedOptions } from "../../base/options.ts";
+
+const wordsMax = 64;
+const hostForm = /^(?=.{1,253}$)(\*\.)?([\w-]+\.)*[\w-]+\.?$/;
+const pathForm = /^(?=.{0,256}$)(\/(?!\.\.?(\/|$))[\w.~@+:-]+)*\/?$/;
+const file = word(/^(\/[\w./@+=~*-]{1,1024})?$/, "an absolute path without spaces, quotes or brackets");
+
+export const siteOptions = {
+  host: option(
+    words(word(hostForm, 'a host name such as "shop.example" or "*.shop.example", without a port, in ASCII')),
+    [],
+    'Host names whose requests this pool gets: "shop.example", "*.shop.example". Repeatable. Default: all others.',
+  ),
+  path: option(
+    word(pathForm, 'a path such as "/api", without patterns'),
+    "",
+    'Path whose requests this pool gets: "/api" matches `/api` and `/api/x`, and not `/apix`. The service gets the whole path.',
+  ),
+  certificate: option(
+    file,
+    "",
+    "PEM file with the certificate chain and its key. All addresses in `bind`, except port 80, then use TLS.",
+  ),
+  certificateKey: option(file, "", "PEM file with the key, if it is separate: certbot's `privkey.pem`."),
+  redirectFrom: option(
+    words(word(/^[\w.:*[\]-]{0,253}:\d{1,5}$/, 'an address such as "*:80"')),
+    [],
+    'Address at which HTTP requests for this pool are redirected to HTTPS: "*:80". Repeatable.',
+  ),
+  forwarded: option<boolean | undefined>(
+    boolean(),
+    undefined,
+    "Send the client's address and scheme in `X-Forwarded-For` and `X-Forwarded-Proto`, and drop what the client claims. Default: true with any of the five options above.",
+  ),
+} as const;
+
+export interface Site extends ResolvedOptions<typeof siteOptions> {
+  readonly name: string;
+  readonly bind: readonly string[];
+  readonly mode?: "http" | "tcp";
+}
+
+/** Whether the pool uses any of these options. The text of other pools never depends on them. */
+export function isSite({ host, path, certificate, certificateKey, redirectFrom, forwarded }: Site): boolean {
+  return forwarded === true || [host, path, certificate, certificateKey, redirectFrom].some(({ length }) => length > 0);
+}
+
+export function isForwarded(pool: Site): boolean {
+  return pool.forwarded ?? (isSite(pool) && pool.mode !== "tcp");
+}
+
+/** Further headers from which frameworks take a client's address, scheme or host. */
+export const forgeableHeaders = [
+  "Forwarded",
+  ...["Host", "Port", "Prefix", "Protocol", "Scheme", "Server", "Ssl"].map((name) => `X-Forwarded-${name}`),
+  ...["Client-IP", "X-Client-IP", "True-Client-IP"],
+];
+
+function word(form: RegExp, what: string): OptionType<string> {
+  return {
+    name: "string",
+    readText: (given) => ({ value: given }),
+    check: (value) =>
+      typeof value === "string" && form.test(value)
+        ? { value }
+        : { problem: `must be ${what}, is ${JSON.stringify(value)}` },
+  };
+}
+
+/** One string or a list. Commas separate entries too, and empty ones are ignored. */
+function words(type: OptionType<string>): OptionType<readonly string[]> {
+  return {
+    name: "list of strings",
+    readText: (given) => ({ value: given }),
+    merge: (weaker, stronger) => [...weaker, ...stronger],
+    check: (given) => {
+      const value = [given].flat().flatMap((one) => (typeof one === "string" ? (one.match(/[^\s,]+/g) ?? []) : [one]));
+      if (value.length > wordsMax) return { problem: `must have at most ${wordsMax} entries` };
+      return value.map(type.check).find((checked) => "problem" in checked) ?? { value: value as string[] };
+    },
+  };
+}

@@ -1,0 +1,132 @@
+/** Turns pools that share an address into one frontend with ordered routes. */
+
+import { isSite, type Site } from "./site-options.ts";
+
+/** The requests that a pool claims at an address. An empty host or path stands for all. */
+export interface Route {
+  readonly pool: Site;
+  /** Equal for all spellings of the address. */
+  readonly key: string;
+  readonly address: string;
+  /** The words after the address in `bind`. */
+  readonly settings: string;
+  readonly host: string;
+  readonly path: string;
+  readonly isRedirect: boolean;
+}
+
+export interface Frontend {
+  readonly key: string;
+  readonly address: string;
+  /** With "ssl" if it uses TLS. */
+  readonly settings: string;
+  /** The pools with a certificate for this address. */
+  readonly certified: readonly Site[];
+  /** The first one that matches a request gets it. */
+  readonly routes: readonly Route[];
+}
+
+/** HAProxy tells sockets on one address apart by their interface and namespace. */
+export function addressKey(address: string, settings = ""): string {
+  const plain = address.toLowerCase().replace(/^ipv[46]@|[[\]]/g, "");
+  const scope = settings.match(/\b(interface|namespace) \S+|\b(quic|udp)\b/g) ?? [];
+  return [plain.replace(/^((0\.0\.0\.0)?:)?(?=\d+$)/, "*:"), ...scope].join(" ");
+}
+
+export function routesOf(pool: Site): Route[] {
+  const hosts = new Set(pool.host.map((host) => host.toLowerCase().replace(/\.$/, "")));
+  const path = pool.path.replace(/\/$/, "");
+  const at = (bind: string, isRedirect: boolean) =>
+    addressesOf(bind).flatMap((place) =>
+      (hosts.size === 0 ? [""] : [...hosts]).map((host) => ({ pool, ...place, host, path, isRedirect })),
+    );
+  return [...pool.bind.flatMap((bind) => at(bind, false)), ...pool.redirectFrom.flatMap((bind) => at(bind, true))];
+}
+
+/** Returns a frontend for each address of a site. An exact host wins over a wildcard, and then the longest path. */
+export function frontendsOf(pools: readonly Site[]): Frontend[] {
+  const all = pools.flatMap(routesOf);
+  const rank = ({ host }: Route) => (host === "" || host.startsWith("*") ? host.length : 1_000);
+  return [...new Set(all.filter(({ pool }) => isSite(pool)).map(({ key }) => key))].map((key) => {
+    const routes = all.filter((route) => route.key === key);
+    const served = new Set(routes.filter(({ isRedirect }) => !isRedirect).map(({ pool }) => pool));
+    const { address, settings } = routes.find((route) => route.settings !== "") ?? routes[0]!;
+    const certified = portOf(address) === "80" ? [] : [...served].filter(({ certificate }) => certificate !== "");
+    const ssl = certified.length > 0 && !hasTls({ settings }) ? "ssl " : "";
+    routes.sort((a, b) => rank(b) - rank(a) || b.path.length - a.path.length);
+    return { key, address, settings: (ssl + settings).trim(), certified, routes };
+  });
+}
+
+/** Returns, by the pool's name, its entries of `bind` that are not in a frontend. */
+export function ownBinds(pools: readonly Site[], frontends: readonly Frontend[]): Record<string, readonly string[]> {
+  const ownOf = (bind: string) => {
+    const own = addressesOf(bind).filter(({ key }) => frontends.every((frontend) => frontend.key !== key));
+    return own.length === 0 ? [] : bind.replace(/\S+/, () => own.map(({ address }) => address).join(","));
+  };
+  return Object.fromEntries(pools.map(({ name, bind }) => [name, bind.flatMap(ownOf)]));
+}
+
+/** Returns what follows the host in the pool's HTTPS URL, such as ":8443". Undefined if it has no such URL. */
+export function httpsPortOf(pool: Site, frontends: readonly Frontend[]): string | undefined {
+  const own = frontends.filter((one) => hasTls(one) && one.routes.some((route) => route.pool === pool));
+  const ports = own.map(({ address }) => portOf(address));
+  return ports.includes("443") ? "" : ports[0] && `:${ports[0]}`;
+}
+
+export function hasTls({ settings }: { readonly settings: string }): boolean {
+  return settings.split(" ").includes("ssl");
+}
+
+/** Returns the first mistake in the options of sites, or undefined. */
+export function sitesProblem(pools: readonly Site[]): string | undefined {
+  const frontends = frontendsOf(pools);
+  return [...pools.map((pool) => siteProblem(pool, frontends)), ...frontends.map(frontendProblem)].find(Boolean);
+}
+
+/** Returns two routes of different pools that claim the same requests. */
+export function findSameClaim(routes: readonly Route[]): string | undefined {
+  const claims = new Map<string, Route>();
+  for (const route of routes) {
+    const { pool, key, address, host, path, isRedirect } = route;
+    const first = claims.get(`${key} ${host}${path}`) ?? route;
+    if (first.pool !== pool)
+      return `the pools ${first.pool.name} and ${pool.name} both claim ${host + path || "all requests"} at ${address}. Give each its own host, path or bind`;
+    if (first.isRedirect !== isRedirect) return `${pool.name} has ${address} in both bind and redirect_from`;
+    claims.set(`${key} ${host}${path}`, first);
+  }
+  return undefined;
+}
+
+function siteProblem(pool: Site, frontends: readonly Frontend[]): string | undefined {
+  const { name, certificate } = pool;
+  if (pool.certificateKey !== "" && certificate === "") return `${name} has certificate_key, and needs certificate`;
+  if (pool.mode === "tcp" && isSite({ ...pool, certificate: "", certificateKey: "" }))
+    return `${name} needs mode=http for host, path, redirect_from and forwarded`;
+  if (pool.bind.length === 0 && (pool.host.length > 0 || pool.path !== ""))
+    return `${name} needs bind for host and path`;
+  if ((certificate !== "" || pool.redirectFrom.length > 0) && httpsPortOf(pool, frontends) === undefined)
+    return `${name} has no HTTPS. Set certificate, and a bind such as "*:443"`;
+  return undefined;
+}
+
+function frontendProblem(frontend: Frontend): string | undefined {
+  const { address, routes } = frontend;
+  if (new Set(routes.map(({ settings }) => settings).filter(Boolean)).size > 1)
+    return `pools have different settings after ${address}. Write them in one pool`;
+  if (routes.length > 1 && routes.some(({ pool }) => pool.mode === "tcp"))
+    return `a pool with mode=tcp cannot share ${address}`;
+  if (hasTls(frontend) && routes.some(({ isRedirect }) => isRedirect))
+    return `redirect_from needs an address without TLS, and not ${address}`;
+  return findSameClaim(routes);
+}
+
+function addressesOf(bind: string): Pick<Route, "key" | "address" | "settings">[] {
+  const [list = "", ...words] = bind.trim().split(/\s+/);
+  const settings = words.join(" ");
+  return (list.match(/[^,]+/g) ?? []).map((address) => ({ key: addressKey(address, settings), address, settings }));
+}
+
+function portOf(address: string): string {
+  return address.slice(address.lastIndexOf(":") + 1);
+}

@@ -1,0 +1,176 @@
+/** One update of a load balancer: it collects the inputs, runs the reconciler, and judges the result. */
+
+import { messageOf } from "../../base/errors.ts";
+import { plural } from "../../base/plural.ts";
+import type { PluginContext, Serving, StartCause } from "../plugin.ts";
+import type { KnownMembers } from "../shared/known-members.ts";
+import type { NoteFolder } from "../shared/notes.ts";
+import { findPoolsClash, findRivalClash } from "./clashes.ts";
+import { readConfigFile, writeConfigFile } from "./config-file.ts";
+import { guessInputs, importNotes, type Source } from "./importer.ts";
+import type { Candidate, Inputs } from "./next-step.ts";
+import { type Note, readOwnNote, saveOwnNote } from "./note.ts";
+import { type PoolsModel, poolsOf } from "./pools.ts";
+import type { BalancerKind, CommonOptions } from "./program.ts";
+import { isSame, Reconciler } from "./reconciler.ts";
+import { Renderer } from "./renderer.ts";
+
+export interface Report {
+  readonly status: string;
+  /** The update must be repeated. */
+  readonly failure?: string | undefined;
+  readonly serving: Serving;
+  /** The pools that the program was given. */
+  readonly model?: PoolsModel | undefined;
+}
+
+interface Parts<O extends CommonOptions> extends Source<O> {
+  readonly kind: BalancerKind<O>;
+  readonly context: PluginContext<O>;
+  readonly renderer: Renderer<O>;
+  readonly folder: NoteFolder;
+}
+
+export class Updater<O extends CommonOptions> {
+  readonly reconciler: Reconciler<O>;
+  readonly renderer: Renderer<O>;
+  private readonly parts: Parts<O>;
+  /** The models that this update has rendered, by their options. */
+  private readonly models = new Map<string, PoolsModel>();
+  private retired: O | undefined;
+
+  static async load<O extends CommonOptions>(kind: BalancerKind<O>, context: PluginContext<O>, known: KnownMembers) {
+    const renderer = new Renderer(kind, context, known);
+    await renderer.silent.settle();
+    const { config, declarations } = kind;
+    const text = await readConfigFile(kind);
+    const directory = context.dataDirectory();
+    const folder = { dataDirectory: () => directory };
+    const parts: Parts<O> = {
+      ...{ kind, context, known, renderer, folder, config, declarations, instance: context.instance },
+      render: (inputs) => renderer.render(inputs),
+      liveModel: (options) => kind.model(context.members.list(), options),
+    };
+    const note =
+      (await readOwnNote<O>(folder, config, declarations, text)) ??
+      (await importNotes(folder, parts, text ?? "", await renderer.readInputs().catch(() => undefined)));
+    return new Updater(parts, note, text);
+  }
+
+  private constructor(parts: Parts<O>, { retired, ...state }: Note<O>, text: string | undefined) {
+    const { kind, context, known, renderer, folder, config } = parts;
+    this.parts = parts;
+    this.renderer = renderer;
+    this.retired = retired;
+    this.reconciler = new Reconciler<O>(
+      {
+        program: kind.program,
+        render: (inputs) => this.render(inputs),
+        read: () => readConfigFile(kind),
+        write: async (content, hasWorked, prepare) => {
+          await writeConfigFile(kind, content, hasWorked, prepare);
+          context.logger.info(`wrote ${config}`);
+          if (renderer.written === undefined) known.wrote(config, content);
+        },
+        save: (next) => saveOwnNote(folder, config, { ...next, retired: this.retired }),
+        nowMs: () => performance.now(),
+      },
+      state,
+      text,
+    );
+  }
+
+  /** The first update has a `cause`. It rejects if the start must fail. */
+  async update(cause?: StartCause): Promise<Report> {
+    const { reconciler, renderer } = this;
+    const { kind, context, known, config } = this.parts;
+    const { process } = kind.program;
+    const text = (await readConfigFile(kind)) ?? "";
+    const hasAllServers = renderer.takeServersOf(text, reconciler.state.applied?.options);
+    const isCommand = cause === "addition" || cause === "change";
+    const { wanted, clash } = await this.findWanted(isCommand);
+    const waits = !hasAllServers && wanted.text !== text && !(await kind.program.check(config)).problem;
+    if (waits) wanted.outcome = "stopped";
+    if (waits && cause) context.logger.info(known.whyFileStays(config));
+    const { isInFile, follows } = await this.reconcile(wanted, waits, isCommand);
+    if (cause && !process.runs) throw wanted.error ?? new Error(`${kind.program.title} does not start with ${config}`);
+    if (cause && failsCommand(cause, wanted, isInFile)) throw wanted.error;
+    if (wanted.outcome === "loaded" && !renderer.written) known.wrote(config, wanted.text!);
+    const failure = wanted.error ? messageOf(wanted.error) : clash;
+    if (waits) return { status: `as before: ${known.reasonToWait}`, failure, serving: "former", model: undefined };
+    return this.report(failure, follows, clash === undefined);
+  }
+
+  /** Marks the file as that of a disabled or removed instance, or removes the mark. */
+  async setRetired(isRetired: boolean): Promise<void> {
+    const { context, folder, config } = this.parts;
+    this.retired = isRetired ? context.options : undefined;
+    await saveOwnNote(folder, config, { ...this.reconciler.state, retired: this.retired });
+  }
+
+  /** With `waits`, the file has servers that no inputs can render yet. */
+  private async reconcile(wanted: Candidate<O>, waits: boolean, isCommand: boolean) {
+    const { reconciler, retired } = this;
+    const { kind, context } = this.parts;
+    const isOfRemoved = retired !== undefined && !isSame(retired, context.options);
+    if (!kind.program.process.isChild || !(isCommand || isOfRemoved) || (waits && !wanted.error))
+      return reconciler.update(wanted, waits ? "former" : "all");
+    // A child must not open the ports of a removed instance, or those of a start that is about to fail.
+    const result = await reconciler.update(wanted, "none");
+    return isDiskFull(wanted.error) && !isOfRemoved ? reconciler.update(wanted) : result;
+  }
+
+  private report(failure: string | undefined, follows: boolean, isAlone: boolean): Report {
+    const { reconciler, renderer } = this;
+    const applied = reconciler.state.applied?.options;
+    const model = this.models.get(JSON.stringify(applied));
+    this.models.clear();
+    const { options, instance } = this.parts.context;
+    const hasPools = poolsOf(options, instance).every(({ name }) => model?.pools.some((pool) => pool.name === name));
+    const counts = model && `${plural(model.servers.size, "server")} in ${plural(model.pools.length, "pool")}`;
+    return {
+      status: [counts, renderer.note].filter(Boolean).join(", "),
+      failure: follows || reconciler.running === "" ? failure : `${failure}. Its servers do not follow the members`,
+      serving: isAlone && hasPools ? (isSame(applied, options) ? "current" : "former") : "none",
+      model,
+    };
+  }
+
+  private render(inputs: Inputs<O>): Promise<string> {
+    const model = this.renderer.model(inputs.options);
+    this.models.set(JSON.stringify(inputs.options), model);
+    return this.renderer.render(inputs, model);
+  }
+
+  /** A clash stops a change. In a saved set-up that has nothing better to serve, it is only reported. */
+  private async findWanted(isCommand: boolean): Promise<{ wanted: Candidate<O>; clash?: string | undefined }> {
+    const { reconciler, renderer, parts } = this;
+    const { kind, context } = parts;
+    try {
+      const inputs = await renderer.readInputs();
+      if (reconciler.state.applied === undefined && reconciler.running !== "")
+        reconciler.state = { ...reconciler.state, applied: await guessInputs(parts, reconciler.running, inputs) };
+      const applied = reconciler.state.applied?.options;
+      const text = await this.render(inputs);
+      const rival = await findRivalClash(kind, context);
+      const clash = rival ?? findPoolsClash(context) ?? (await kind.program.findClash?.(text));
+      const isSaved = !isCommand && (applied ? isSame(applied, inputs.options) : rival === undefined);
+      if (clash !== undefined && !isSaved) throw new Error(clash);
+      return { wanted: { inputs, text }, clash };
+    } catch (error) {
+      return { wanted: { outcome: "stopped", error } };
+    } finally {
+      await renderer.useApplied(reconciler.state.applied?.options);
+    }
+  }
+}
+
+/** An installation stays if the check has passed: the plugin then waits for the program. */
+function failsCommand(cause: StartCause, { error, outcome }: Candidate, isInFile: boolean): boolean {
+  if (error === undefined || cause === "restart" || isDiskFull(error)) return false;
+  return outcome === "stopped" || (cause === "change" && !isInFile);
+}
+
+function isDiskFull(error: unknown): boolean {
+  return ["ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException | undefined)?.code ?? "");
+}

@@ -1,0 +1,69 @@
+/** Describes the sites for HAProxy's template. */
+
+import { mkdir, symlink } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { quoteForHaproxy } from "../balancer/quote.ts";
+import { forgeableHeaders, type Site } from "../balancer/site-options.ts";
+import { type Frontend, frontendsOf, httpsPortOf, ownBinds, type Route } from "../balancer/sites.ts";
+import { writeFileChecked } from "../shared/checked-file.ts";
+import { digestOf } from "../shared/known-members.ts";
+
+/** A line of HAProxy has at most 64 words. */
+const certificatesInLineMax = 16;
+
+/** Some certificates need files in a folder beside `config`. Their names follow from their content, so they never change. */
+export async function siteVariables(pools: readonly Site[], config: string) {
+  const folder = join(dirname(config), `${basename(config)}.certificates`);
+  const frontends = frontendsOf(pools);
+  const described = frontends.map(async (frontend) => ({
+    // Names of pools have no colon.
+    name: `sites:${frontend.key.replace("*:", "").replace(/[^\w.:-]/g, "_")}`,
+    mode: frontend.routes[0]!.pool.mode,
+    bind: [frontend.address, frontend.settings, await certificatesOf(frontend, folder)].filter(Boolean).join(" "),
+    routes: frontend.routes.map((route) => ({
+      backend: route.pool.name + (route.isRedirect ? ":redirect" : ""),
+      condition: conditionOf(route),
+    })),
+    hasDefault: frontend.routes.some(({ host, path }) => host + path === ""),
+  }));
+  // CGI and WSGI do not tell `_` from `-`.
+  const forgeable = ["X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP", ...forgeableHeaders].join("|");
+  return {
+    frontends: await Promise.all(described),
+    redirects: pools.flatMap((pool) =>
+      pool.redirectFrom.length > 0 ? { name: pool.name, port: httpsPortOf(pool, frontends) } : [],
+    ),
+    ownBinds: ownBinds(pools, frontends),
+    forgeable: `^(${forgeable.toLowerCase().replaceAll("-", "[-_]")})$`,
+  };
+}
+
+function conditionOf({ host, path }: Route): string {
+  const [method, name] = host.startsWith("*") ? ["end", host.slice(1)] : ["str", host];
+  const tests = [
+    host && `{ req.hdr(host),field(1,:) -i -m ${method} -- ${name} ${name}. }`,
+    path && `{ path,concat(/) -m beg ${path}/ }`,
+  ];
+  return tests.filter(Boolean).join(" ");
+}
+
+async function certificatesOf({ certified }: Frontend, folder: string): Promise<string> {
+  const paths = [...new Set(await Promise.all(certified.map((pool) => pairUp(pool, folder))))];
+  if (paths.length <= certificatesInLineMax) return paths.map((path) => `crt ${quoteForHaproxy(path)}`).join(" ");
+  const content = `${paths.join("\n")}\n`;
+  const path = join(folder, `${digestOf(content).slice(0, 12)}.list`);
+  await mkdir(folder, { recursive: true });
+  await writeFileChecked({ path, content });
+  return `crt-list ${quoteForHaproxy(path)}`;
+}
+
+/** HAProxy looks for a separate key at the certificate's path with ".key". Links need no right to read either. */
+async function pairUp({ name, certificate, certificateKey }: Site, folder: string): Promise<string> {
+  if (certificateKey === "") return certificate;
+  const path = join(folder, `${name}-${digestOf(`${certificate} ${certificateKey}`).slice(0, 12)}.pem`);
+  const unlessExists = (error: NodeJS.ErrnoException) => (error.code === "EEXIST" ? undefined : Promise.reject(error));
+  await mkdir(folder, { recursive: true });
+  await symlink(certificate, path).catch(unlessExists);
+  await symlink(certificateKey, `${path}.key`).catch(unlessExists);
+  return path;
+}

@@ -1,6 +1,6 @@
 /**
  * The Debian package, installed by dpkg in a spare system: it takes the place of Debian's own serf, its service's command runs as its user,
- * and after a purge nothing of it is left. `npm test -- deb` runs this in a fresh Debian besides.
+ * and after a purge only its user is left. `npm test -- deb` runs this in a fresh Debian besides.
  */
 
 import { execFileSync } from "node:child_process";
@@ -119,14 +119,19 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     run("dpkg-statoverride --remove /etc/serf");
   });
 
-  test("removing the Debian package keeps configuration and state, and purging it leaves nothing", () => {
+  test("removing the Debian package keeps configuration and state, and purging it leaves no file", () => {
     run("dpkg --remove serf-ts");
     expect(system.run("serf version").status).toBe(127);
     run("test -e /etc/serf/10-package.json -a -e /var/lib/serf/snapshot");
     run("dpkg --purge serf-ts");
     expect(system.changes().filter((path) => path.includes("serf"))).toEqual([]);
-    expect(system.run("getent passwd serf || getent group serf").output).toBe("");
     const ownedByNobody = "find /etc /usr /var -xdev \\( -nouser -o -nogroup \\) -newer /package.deb";
     expect(run(ownedByNobody)).toBe("");
+  });
+
+  test("after a purge, the next system user gets neither the key nor a file of a handler", () => {
+    run(`${install} && install -m 0640 -g serf /dev/null /etc/serf/key.json && install -o serf /dev/null /srv/made`);
+    run("dpkg --purge serf-ts && adduser --quiet --system --group --no-create-home next");
+    expect(run("find /etc/serf /srv/made -user next -o -group next -o -nouser -o -nogroup")).toBe("");
   });
 });

@@ -328,6 +328,22 @@ describe.skipIf(process.platform === "win32")("handler queues", () => {
     expect(harness.matching(/script output/)).toHaveLength(1);
     hanging.remove();
   });
+
+  test("a script runner that stops names each event whose script has not run", async () => {
+    const harness = new Harness(["true"], { queueLengthMax: 1 });
+    harness.handler.handle(userEvent("running"));
+    for (const name of ["running", "load"]) harness.handler.handle(query(name, ""));
+    for (const name of ["displaced", "new\nline"]) harness.handler.handle(userEvent(name));
+    harness.handler.handle({ kind: "member-failed", members: [serfMember("a"), serfMember("b")] });
+    await harness.handler.stop(0);
+    const dropped = "[WARN] agent: Script 'true' did not run before the agent stopped. Dropped";
+    expect(harness.matching(/WARN/)).toEqual([
+      "[WARN] agent: Script 'true' is behind, 1 events were dropped",
+      `${dropped} user-event: new\\nline (LTime 7)`,
+      `${dropped} member-failed (a, b)`,
+      `${dropped} query: load (LTime 7)`,
+    ]);
+  });
 });
 
 /** Shell commands with which one script waits for another. */

@@ -50,9 +50,10 @@ export class ScriptQueue<T extends Task> {
     return task;
   }
 
-  clear(): void {
-    this.tasks = [];
+  /** Returns the tasks that were waiting. */
+  clear(): readonly T[] {
     this.others = 0;
+    return this.tasks.splice(0);
   }
 
   /**

@@ -4,9 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger, Metrics } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
-import { respondTo } from "../messages.ts";
+import { describeEvent, respondTo } from "../messages.ts";
 import { matchesEvent } from "./event-filter.ts";
 import type { EventScript } from "./event-handler.ts";
 import { FirstAnswer } from "./first-answer.ts";
@@ -122,16 +123,17 @@ export class ScriptRunner {
   }
 
   /**
-   * Accepts no further events. Waiting tasks can still start in order during `graceMs`, and are dropped afterwards.
-   * Running scripts continue, but the agent does not wait for them.
+   * Accepts no further events. Waiting tasks can still start in order during `graceMs`, and are then dropped with a
+   * warning. Running scripts continue, but the agent does not wait for them.
    */
   async stop(graceMs = 1000): Promise<void> {
     this.scripts = [];
     const lanes = [...this.lanes.values()];
     const untilMs = performance.now() + graceMs;
     while (lanes.some(({ waiting }) => waiting.length > 0) && performance.now() < untilMs) await sleep(stopCheckMs);
+    this.logDropped();
     for (const { waiting, running } of lanes) {
-      waiting.clear();
+      for (const task of waiting.clear()) this.logNotRun(task);
       for (const script of running) script.unref();
     }
   }
@@ -194,6 +196,13 @@ export class ScriptRunner {
     for (const [script, count] of this.dropped)
       this.logger.log("WARN", `agent: Script '${script}' is behind, ${count} events were dropped`);
     this.dropped.clear();
+  }
+
+  /** Leaves out the payload, which can be a secret. */
+  private logNotRun({ handler: { script }, event }: Task): void {
+    const which = "members" in event ? event.members.map(({ name }) => name).join(", ") : `LTime ${event.lamportTime}`;
+    const what = escapeUnprintable(`${describeEvent(event)} (${which})`);
+    this.logger.log("WARN", `agent: Script '${script}' did not run before the agent stopped. Dropped ${what}`);
   }
 
   private async invoke(lane: Lane, { handler: { script, limits }, event, settle }: TimedTask): Promise<void> {

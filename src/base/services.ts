@@ -60,6 +60,16 @@ export function isRestarting({ tags }: Pick<ServiceProvider, "tags">): boolean {
   return Object.hasOwn(tags, restartTag);
 }
 
+/** Returns whether the tags differ in more than agents set themselves: health, maintenance and restarts. */
+export function differInSettings(before: Tags, after: Tags): boolean {
+  const hidesWeight = [before, after].some((tags) => maintenanceOf({ tags }) !== undefined);
+  const ignored = [healthTag, maintenanceTag, unreachableTag, restartTag, ...(hidesWeight ? ["weight"] : [])];
+  const setting = (tags: Tags, key: string) =>
+    key.startsWith(serviceTagPrefix) ? tags[key]?.split(":")[0] : tags[key];
+  const keys = Object.keys({ ...before, ...after }).filter((key) => !ignored.includes(key));
+  return keys.some((key) => setting(before, key) !== setting(after, key));
+}
+
 /** Returns false for a member in maintenance, or if a check of the whole node fails. */
 export function isServing(member: Pick<ServiceProvider, "tags">): boolean {
   const isDown = Object.hasOwn(member.tags, healthTag) && member.tags[healthTag] === "down";

@@ -1,4 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
+import { differInSettings, isRestarting } from "../../base/services.ts";
 import type { SerfMember } from "../members/member.ts";
 import { isHere, type MemberNow, outcomeOf } from "./coalesce-outcome.ts";
 import type { CoalesceRule } from "./coalescer.ts";
@@ -23,7 +24,13 @@ export class CoalesceMembers implements CoalesceRule<MemberEvent> {
   private readonly reported = new Map<string, SerfMember>();
 
   take({ kind, members }: MemberEvent): string {
-    for (const member of members) this.changed.set(member.name, { member, isReaped: kind === "member-reap" });
+    for (const member of members) {
+      const pending = this.changed.get(member.name);
+      const last = pending?.member ?? this.reported.get(member.name);
+      const isBack = last !== undefined && isRestarting(last) && !isRestarting(member);
+      const isReconfigured = pending?.isReconfigured || (isBack && differInSettings(last.tags, member.tags));
+      this.changed.set(member.name, { member, isReaped: kind === "member-reap", isReconfigured });
+    }
     return "members";
   }
 

@@ -13,13 +13,16 @@ export interface MemberNow {
   readonly member: SerfMember;
   /** It failed or left, and is no longer in the member list. */
   readonly isReaped: boolean;
+  /** It has returned from an announced restart with other tags of its operator. It need not have failed meanwhile. */
+  readonly isReconfigured?: boolean;
 }
 
 /**
  * Returns the events that lead a listener from `reported`, the last reported state of a member, to its present state.
  * `reported` is undefined for a member that was never reported, or whose reaping was.
  */
-export function outcomeOf(reported: SerfMember | undefined, { member, isReaped }: MemberNow): readonly MemberChange[] {
+export function outcomeOf(reported: SerfMember | undefined, now: MemberNow): readonly MemberChange[] {
+  const { member, isReaped, isReconfigured } = now;
   const join = { kind: "member-join", member } as const;
   if (reported === undefined || !isHere(reported)) {
     if (isReaped) return [{ kind: "member-reap", member }];
@@ -30,7 +33,8 @@ export function outcomeOf(reported: SerfMember | undefined, { member, isReaped }
   if (isReaped) return [departureOf({ ...reported, status: member.status }), { kind: "member-reap", member }];
   if (!isHere(member)) return [departureOf({ ...reported, status: member.status })];
   if (!isSameEndpoint(reported, member)) return [departureOf({ ...reported, status: "failed" }), join];
-  return sameTags(reported.tags, member.tags) ? [] : [{ kind: "member-update", member }];
+  if (sameTags(reported.tags, member.tags)) return [];
+  return [...(isReconfigured ? [join] : []), { kind: "member-update", member }];
 }
 
 function departureOf(member: SerfMember): MemberChange {

@@ -274,6 +274,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       self: this.serf.localMember,
       serfStats: this.serf.stats(),
       join: this.joinStatus,
+      isOnlySeedSearching: this.serf.joining.isOnlySeedSearching,
       heldEvents: this.serf.heldEvents.count,
       scripts: this.config.eventScripts,
       maintenance: this.ownTags.maintenance,

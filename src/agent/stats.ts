@@ -8,6 +8,7 @@ export interface AgentStatsSource {
   readonly self: SerfMember;
   readonly serfStats: Readonly<Record<string, string>>;
   readonly join: JoinStatus;
+  readonly isOnlySeedSearching: boolean;
   /** The number of user events that wait for the join. */
   readonly heldEvents: number;
   readonly scripts: readonly EventScript[];
@@ -22,6 +23,7 @@ export function collectAgentStats({
   self,
   serfStats,
   join,
+  isOnlySeedSearching,
   heldEvents,
   scripts,
   maintenance,
@@ -29,7 +31,11 @@ export function collectAgentStats({
 }: AgentStatsSource): AgentStats {
   return {
     agent: { name: self.name },
-    join: { ...joinStats(join), ...(heldEvents > 0 && { held_events: String(heldEvents) }) },
+    join: {
+      ...joinStats(join),
+      ...(isOnlySeedSearching && { only_seed: "true" }),
+      ...(heldEvents > 0 && { held_events: String(heldEvents) }),
+    },
     runtime: runtimeStats(),
     serf: serfStats,
     tags: self.tags,

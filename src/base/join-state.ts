@@ -62,13 +62,23 @@ export function notJoinedText(lastFailure = ""): string {
   return `has not joined its cluster yet${lastFailure === "" ? "" : ` (${lastFailure})`}`;
 }
 
+type Stats = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
+
+/** Such an agent has no other seed to wait for, and its former members may be waiting for it to be ready. */
+export function isOnlySeedSearching(stats: Stats): boolean {
+  return stats["join"]?.["only_seed"] === "true";
+}
+
+/** The next step after `whyNotJoined`. */
+export function adviseWait(stats: Stats): string {
+  return `Run "serf wait ${isOnlySeedSearching(stats) ? "-members=2" : "-joined"}" first`;
+}
+
 /**
  * Reads an agent's statistics. Returns the words after "the agent" if it looks for its cluster, or if the members list
  * another node under its name. They then know neither its tags nor its services.
  */
-export function whyNotJoined(
-  stats: Readonly<Record<string, Readonly<Record<string, string>> | undefined>>,
-): string | undefined {
+export function whyNotJoined(stats: Stats): string | undefined {
   const holder = stats["serf"]?.["name_held_by"];
   if (holder !== undefined) return notJoinedText(`the members list its name at ${holder}`);
   return isLooking(stats["join"]?.["state"]) ? notJoinedText(stats["join"]?.["last_failure"]) : undefined;

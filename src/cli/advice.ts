@@ -12,7 +12,10 @@ const advice: readonly (readonly [error: RegExp, advice: string])[] = [
     /^Error connecting .*: connect: (connection refused|no such file or directory)$/,
     'Is the agent running? Start it with "serf agent", or set its address with -rpc-addr.',
   ],
-  [/ has not joined its cluster yet/, 'Run "serf wait -joined" first. "serf info" shows the state of the join.'],
+  [
+    / has not joined its cluster yet(?!.*"serf wait -members)/,
+    'Run "serf wait -joined" first. "serf info" shows the state of the join.',
+  ],
   [/: Authentication required$/, "Set the key with -rpc-auth or SERF_RPC_AUTH."],
   [/: Invalid authentication token$/, "The agent has another key than the one in -rpc-auth or SERF_RPC_AUTH."],
   [/: Unknown log level: .*$/, "Use trace, debug, info, warn or err."],

@@ -1,4 +1,4 @@
-import { notJoinedText, whyNotJoined } from "../base/join-state.ts";
+import { isOnlySeedSearching, notJoinedText, whyNotJoined } from "../base/join-state.ts";
 import { isAvailable, servicesOf } from "../base/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
@@ -31,7 +31,8 @@ export async function findMissing(client: SerfClient, conditions: WaitConditions
   }
   // After the list, so that a join which has filled the list shows here too.
   const stats = await client.stats();
-  const why = joined ? (whyNotJoined(stats) ?? whyAlone(stats)) : wanted > 0 && whyNotJoined({ serf: stats["serf"] });
+  const unlisted = (joined || wanted > 0) && whyNotJoined({ serf: stats["serf"] });
+  const why = joined && !isOnlySeedSearching(stats) ? (whyNotJoined(stats) ?? whyAlone(stats)) : unlisted;
   return why ? [`the agent ${why}`, ...missing] : missing;
 }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -54,6 +54,34 @@ test("an agent that was in a cluster is in the joining state after a restart wit
   await start("b", { startJoin: [formatEndpoint(a.bound)] });
   await a.shutdown();
   expect((await start("a", { dataDir })).joinStatus.state).toBe("joining");
+});
+
+/** Starts an agent whose snapshot has a member that is down. */
+async function startBeforeMember(seedsOf: (own: string, other: string) => readonly string[]) {
+  const [bind, other] = [`127.0.0.1:${await sandbox.port()}`, `127.0.0.1:${await sandbox.port()}`];
+  const snapshotPath = join(await sandbox.folder(), "snapshot");
+  writeFileSync(snapshotPath, `alive: b ${other}\n`);
+  const agent = await start("a", { bind, snapshotPath, retryJoin: seedsOf(bind, other) });
+  await agent.joined;
+  return agent;
+}
+
+test("serf wait -joined succeeds on an only seed that starts before its members, which it still looks for", async () => {
+  const a = await startBeforeMember((own) => [own]);
+  expect(await wait(a, "-timeout=0", "-joined")).toEqual({ code: 0, stdout: "", stderr: "" });
+  expect(a.joinStatus.state).toBe("searching");
+  for (const command of ["run", "services"]) {
+    const { code, stdout, stderr } = await commandHere([command, `-rpc-addr=${a.rpcAddress}`, "web"]);
+    expect(code).not.toBe(0);
+    expect(`${stdout}${stderr}`.match(/serf wait [^"]*/g)).toEqual(["serf wait -members=2"]);
+  }
+});
+
+test.each([
+  ["one of two seeds", (own: string, other: string) => [own, other]],
+  ["an agent without seeds", () => []],
+])("serf wait -joined fails on %s that starts before its members", async (_, seedsOf) => {
+  expect((await wait(await startBeforeMember(seedsOf), "-timeout=0", "-joined")).code).toBe(1);
 });
 
 test("while its seed is down, an agent carries out requests with a warning", async () => {

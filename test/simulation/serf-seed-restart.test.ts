@@ -226,7 +226,10 @@ test.each([
   const seed = restartWithMemory(cluster, nodes, 0, ["10.0.0.1"]);
   cluster.network.run(3_001);
   expect(seed.serf.joining.isLooking).toBe(state === "searching");
-  cluster.network.run(56_000);
+  expect(seed.serf.joining.isOnlySeedSearching).toBe(false);
+  cluster.network.run(12_000);
+  expect(seed.serf.joining.isOnlySeedSearching).toBe(state === "searching");
+  cluster.network.run(44_000);
   expect(stateOf(seed)).toBe(state);
   cluster.network.run(1_000);
   expect(stateOf(seed)).toBe("first");

@@ -1,5 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
-import { whyNotJoined } from "../../base/join-state.ts";
+import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
 import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
 import type { ListedService, ServiceInstance } from "../../base/service-instance.ts";
@@ -34,7 +34,8 @@ export const servicesCommand = defineCommand({
     if (args.length > 1) return fail("Too many arguments. Usage: serf services [options] [name]", terminal);
     const name = args[0]?.toLowerCase();
     return withAgent(options, terminal, "Error retrieving services", async (client) => {
-      const why = whyNotJoined(await client.stats());
+      const stats = await client.stats();
+      const why = whyNotJoined(stats);
       const all = await client.services();
       const shown = all.filter(
         (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
@@ -42,9 +43,7 @@ export const servicesCommand = defineCommand({
       const report = servicesReport(shown, terminal.screen !== undefined);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
-      const problem = why
-        ? `The list is incomplete: the agent ${why}. Run "serf wait -joined" first.`
-        : problemOf(name, all);
+      const problem = why ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.` : problemOf(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
       return problem === undefined ? 0 : 1;

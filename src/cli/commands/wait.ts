@@ -39,7 +39,7 @@ export const waitCommand = defineCommand({
     joined: {
       type: boolean(),
       default: false,
-      doc: "Wait until the agent has met its cluster, or has none to look for.",
+      doc: "Wait until the agent has met its cluster, has none to look for, or is the only seed and has found no member.",
       flag: "joined",
     },
     members: {

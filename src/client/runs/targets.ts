@@ -1,7 +1,7 @@
 /** Finds the targets of a run. */
 
 import { SerfError } from "../../base/errors.ts";
-import { whyNotJoined } from "../../base/join-state.ts";
+import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
 import { serviceNamesIn } from "../../base/services.ts";
 import { asWhole } from "../../base/whole-expression.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
@@ -93,8 +93,7 @@ async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise
   if (nodes.length === 1 && nodes[0] === name) return name;
   const alone = `or run on this node alone with -node=${name}`;
   const why = whyNotJoined(stats);
-  if (why !== undefined)
-    throw new SerfError("AGENT_ERROR", `the agent ${why}. Run "serf wait -joined" first, ${alone}`);
+  if (why !== undefined) throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`);
   // Members before 0.4.0, and those behind a partition, take longer to find a restarted seed than it waits for them.
   if (stats["join"]?.["state"] === "first")
     throw new SerfError(

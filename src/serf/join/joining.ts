@@ -125,6 +125,11 @@ export class Joining {
     return isLooking(this.current);
   }
 
+  /** @internal It is its own only seed, and its former members have not answered. They may start after it. */
+  get isOnlySeedSearching(): boolean {
+    return this.current === "searching" && this.facts.seeds === "itself, which is all";
+  }
+
   /** True if the node has joined, or has tried and may be the only member that runs. */
   get isSettled(): boolean {
     return this.isStopped || (this.gate.isOpen && judgeJoin(this.facts).isSettled);

@@ -3,6 +3,7 @@ import type { Logger } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { isLoopback } from "../../host/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
+import { startAsRun } from "../../host/process-origin.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -44,11 +45,10 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
   const isReady = new Promise<void>((resolve) => {
     noteReady = resolve;
   });
-  const start: typeof startScript = (script, trigger, self, options) =>
-    startScript(script, trigger, self, {
-      ...options,
-      variables: runVariables(agent.rpcAddress, rpcAuthKey, process.env),
-    });
+  const start: typeof startScript = (script, trigger, self, options) => {
+    const variables = runVariables(agent.rpcAddress, rpcAuthKey, process.env);
+    return startAsRun(() => startScript(script, trigger, self, { ...options, variables }));
+  };
   const given = { scripts: () => config().eventScripts, isInMaintenance: () => tags.maintenance !== undefined };
   const target = new RunTarget({ health, host, records, serf, tags, startScript: start, ...given }, isReady);
   const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;

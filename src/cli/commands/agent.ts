@@ -11,6 +11,7 @@ import { startAgent } from "../../agent/start-agent.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Option, OptionSource } from "../../base/options.ts";
+import { setOrigin } from "../../host/process-origin.ts";
 import { removeRunVariables } from "../../rpc/run-variables.ts";
 import { startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
@@ -59,6 +60,8 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
   let log: AgentLog | undefined;
   let signals: EarlySignals;
   const reportStart = takeReadinessSocket();
+  // systemd sets this variable.
+  if (given.environment["INVOCATION_ID"] !== undefined) setOrigin("agent");
   process.on("exit", () => banner.flush());
   // Set the format first, so that errors in the configuration are printed as JSON too.
   if ((given.flags["logFormat"] ?? given.environment["SERF_LOG_FORMAT"]) === "json") banner.useFormat("json");

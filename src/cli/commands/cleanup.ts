@@ -1,16 +1,18 @@
-import { listProcesses, type ProcessFacts, readOfProcess, signalProcess } from "../../host/processes.ts";
+import { originOf } from "../../host/process-origin.ts";
+import { isRunning, listProcesses, type ProcessFacts, readOfProcess, signalProcess } from "../../host/processes.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 
 /** A program can start another while it is killed. */
 const roundsMax = 10;
 
+/** This can run as root. So it reads only /proc, and only the control group decides which processes it may signal. */
 export const cleanupCommand = defineCommand({
   name: "cleanup",
   usage: "",
   synopsis: "End what a stopped agent has left, for systemd",
   description: [
-    "Kill the processes that are left in the agent's systemd unit, except the scripts of `serf run`.",
+    "Kill the processes that are left in the agent's systemd unit, except those that `serf run` has started.",
     "It works only as ExecStopPost of a unit with KillMode=process, as in the shipped serf-ts.service.",
   ],
   example: "cleanup",
@@ -19,23 +21,35 @@ export const cleanupCommand = defineCommand({
     const group = readOfProcess("self", "cgroup");
     if (terminal.environment["SERVICE_RESULT"] === undefined || !/\.service$/m.test(group))
       return fail("This command works only as ExecStopPost of a systemd service.", terminal);
+    const isInUnit = ({ pid }: ProcessFacts) => readOfProcess(pid, "cgroup") === group;
     const killed = new Set<number>();
     for (let round = 0; round < roundsMax; round++) {
-      const inUnit = listProcesses().filter(({ pid }) => readOfProcess(pid, "cgroup") === group);
-      const left = leftovers(inUnit).filter(({ pid }) => !killed.has(pid));
+      const left = leftovers(listProcesses().filter(isInUnit)).filter(({ pid }) => !killed.has(pid));
       if (left.length === 0) break;
-      for (const { pid } of left) if (signalProcess(pid, "SIGKILL")) killed.add(pid);
+      // Since the listing, another process may have got the id.
+      for (const one of left)
+        if (isRunning(one) && isInUnit(one) && signalProcess(one.pid, "SIGKILL")) killed.add(one.pid);
     }
     return 0;
   },
 });
 
-/** `sudo` and `env -i` drop the variable of a run. Their processes still have its session, or a parent in it. */
+/**
+ * Processes can lack a mark, for example after an upgrade. Those of a run then have its variable, its session or a
+ * parent in it. A daemon that has also lost the unit's variable may be of a run, and stays.
+ */
 function leftovers(processes: readonly ProcessFacts[]): ProcessFacts[] {
-  const isOfRun = ({ pid }: ProcessFacts) => /(^|\0)SERF_RUN_ID=/.test(readOfProcess(pid, "environ"));
-  const spared = new Set(processes.filter((one) => one.pid === process.pid || isOfRun(one)));
+  const has = (pid: number, variable: string) => `\0${readOfProcess(pid, "environ")}`.includes(`\0${variable}=`);
+  const isOfRun = ({ pid }: ProcessFacts) => originOf(pid) === "run" || has(pid, "SERF_RUN_ID");
+  const isOfAgent = ({ pid }: ProcessFacts) => originOf(pid) === "agent" || has(pid, "INVOCATION_ID");
+  const spared = withRelatives(processes, (one) => one.pid === process.pid || isOfRun(one));
+  return [...withRelatives(processes, isOfAgent)].filter((one) => !spared.has(one));
+}
+
+function withRelatives(processes: readonly ProcessFacts[], selects: (one: ProcessFacts) => boolean): Set<ProcessFacts> {
+  const found = new Set(processes.filter(selects));
   // The loop also visits what it adds.
-  for (const kept of spared)
-    for (const one of processes) if (one.session === kept.session || one.parent === kept.pid) spared.add(one);
-  return processes.filter((one) => !spared.has(one));
+  for (const known of found)
+    for (const one of processes) if (one.session === known.session || one.parent === known.pid) found.add(one);
+  return found;
 }

@@ -1,0 +1,46 @@
+/**
+ * Marks processes on Linux as started by an agent or by a run, for `serf cleanup`.
+ *
+ * A daemon loses its parent and its session, and can overwrite its environment. `sudo` also resets resource limits. A
+ * control group would need a unit that delegates it. But every descendant inherits the filter for core dumps: see
+ * core(5). The marks are its two bits for persistent memory (DAX), which change nothing else.
+ */
+
+import { writeFileSync } from "node:fs";
+import { readOfProcess } from "./processes.ts";
+
+const marks = { run: 0x80, agent: 0x100 };
+const allMarks = marks.run | marks.agent;
+
+type Origin = keyof typeof marks;
+
+export function originOf(pid: number): Origin | undefined {
+  const mark = filterOf(pid) & allMarks;
+  return mark === marks.run ? "run" : mark === marks.agent ? "agent" : undefined;
+}
+
+/** Marks this process, and all that it starts from now on. */
+export function setOrigin(origin: Origin): void {
+  const filter = filterOf(process.pid);
+  if (Number.isNaN(filter)) return;
+  try {
+    writeFileSync("/proc/self/coredump_filter", String((filter & ~allMarks) | marks[origin]));
+  } catch {
+    // `serf cleanup` then decides by the environment.
+  }
+}
+
+/** If this process has the agent's mark, the processes that `start` spawns before it returns get that of a run. */
+export function startAsRun<T>(start: () => T): T {
+  if (originOf(process.pid) !== "agent") return start();
+  setOrigin("run");
+  try {
+    return start();
+  } finally {
+    setOrigin("agent");
+  }
+}
+
+function filterOf(pid: number): number {
+  return Number.parseInt(readOfProcess(pid, "coredump_filter"), 16);
+}

@@ -28,13 +28,9 @@ if (!existsSync(join(lower, "usr/bin/node"))) {
   mkdirSync(out, { recursive: true });
   run("mmdebstrap", ["--mode=root", "--variant=apt", `--include=${packages}`, suite, lower]);
 }
-run(
-  process.execPath,
-  [join(root, "node_modules/vitest/vitest.mjs"), "run", "--project=interop", "test/interop/debian-"],
-  {
-    SERF_TS_SPARE_SYSTEM: lower,
-  },
-);
+run(process.execPath, [join(root, "node_modules/vitest/vitest.mjs"), "run", "test/interop/debian-"], {
+  SERF_TS_SPARE_SYSTEM: lower,
+});
 
 function run(command, parameters, environment = {}) {
   const { status } = spawnSync(command, parameters, {

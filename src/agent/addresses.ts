@@ -6,6 +6,7 @@ import { chooseInterfaceAddress } from "../host/interface-address.ts";
 import { chooseFirstAddress } from "../host/machine-addresses.ts";
 import type { AddressSource } from "../host/movable-node.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
+import { type AddressForm, addressFormFor } from "../wire/messages.ts";
 
 /** The addresses of an agent: where it listens, and what it advertises to other members. */
 export interface AgentNetwork {
@@ -43,11 +44,12 @@ export function decideAdvertised(
   { bind, advertise }: AgentNetwork,
   boundPort: number,
   listensOn = bind.address,
-): Endpoint {
+): Endpoint & AddressForm {
   const { address, port } = advertise ?? { address: bind.address, port: 0 };
   return {
     address: chooseFirstAddress(isAnyAddress(address) ? listensOn : address),
     port: port === 0 ? boundPort : port,
+    ...(advertise === undefined && addressFormFor(bind.address)),
   };
 }
 

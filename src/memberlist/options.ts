@@ -12,6 +12,7 @@ import {
   resolveOptions,
   text,
 } from "../base/options.ts";
+import { type AddressForm, addressFormOf } from "../wire/messages.ts";
 import { protocolVersionDefault, protocolVersionMax, protocolVersionMin } from "../wire/versions.ts";
 import { AllowedNetworks } from "./allowed-networks.ts";
 import { fastFailureOptions } from "./crash/fast-failure-options.ts";
@@ -276,7 +277,7 @@ function optionalEndpoint(): OptionType<Endpoint | undefined> {
       const canonical = typeof address === "string" ? canonicalIp(address) : undefined;
       const portFits = typeof port === "number" && Number.isInteger(port) && port >= 0 && port <= 65_535;
       return canonical !== undefined && portFits
-        ? { value: { address: canonical, port } }
+        ? { value: { address: canonical, port, ...addressFormOf(value as AddressForm) } }
         : { problem: `must be an IP address and a port from 0 to 65535, is ${JSON.stringify(value)}` };
     },
   };

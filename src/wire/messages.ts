@@ -105,6 +105,11 @@ export function addressFormOf({ isAddressLong }: AddressForm): AddressForm | und
   return isAddressLong && { isAddressLong };
 }
 
+/** The form that HashiCorp's memberlist announces if it is bound to this address, and given none to advertise. */
+export function addressFormFor(bindAddress: string): AddressForm | undefined {
+  return bindAddress === "0.0.0.0" ? { isAddressLong: true } : undefined;
+}
+
 export interface Alive extends AddressForm {
   readonly kind: "alive";
   readonly incarnation: number;

@@ -1,4 +1,4 @@
-/** A node replaces a HashiCorp Serf agent whose address has 16 bytes. Members ignore its news in the other form. */
+/** An IPv4 address has 4 or 16 bytes. HashiCorp Serf ignores the updates of a member in the other form. */
 
 import { expect, test } from "vitest";
 import type { PacketMessage } from "../../src/wire/messages.ts";
@@ -41,7 +41,34 @@ for (const dissemination of ["eager", "timer"] as const)
     },
   );
 
-test("a member that has joined with the short address keeps it", () => {
+test("a node with the long address takes the short one of its predecessor, and keeps it in later updates", () => {
+  const advertise = { address: own, port: 7946, isAddressLong: true };
+  const cluster = new Cluster({ memberlist: { advertise } });
+  const { memberlist } = cluster.add();
+  expect(memberlist.localMember.isAddressLong).toBe(true);
+  const peer = new Puppet(cluster.network, other);
+  peer.exchange(own, { nodes: [aliveRecord("peer", other), aliveRecord("n1", own, { state: "dead" })] });
+  cluster.run(20);
+  memberlist.updateMeta(1_000, () => {});
+  cluster.run(500);
+  const newest = peer.heardOf("alive").findLast(({ node }) => node === "n1");
+  expect([newest?.incarnation, newest?.isAddressLong]).toEqual([3, undefined]);
+});
+
+test("a member announces itself again in the form of a peer that has ignored its update", () => {
+  const cluster = new Cluster();
+  const { memberlist } = cluster.add();
+  const peer = new Puppet(cluster.network, other);
+  peer.exchange(own, { nodes: [aliveRecord("peer", other)] });
+  cluster.run(20);
+  memberlist.updateMeta(1_000, () => {});
+  peer.exchange(own, { nodes: [aliveRecord("peer", other), aliveRecord("n1", own, { isAddressLong: true })] });
+  cluster.run(500);
+  const newest = peer.heardOf("alive").findLast(({ node }) => node === "n1");
+  expect([newest?.incarnation, newest?.isAddressLong]).toEqual([3, true]);
+});
+
+test("a member that has joined with the short address keeps it if its peer is up to date", () => {
   const cluster = new Cluster();
   const { memberlist } = cluster.add();
   const peer = new Puppet(cluster.network, other);

@@ -116,20 +116,20 @@ export class Membership {
    * a newer one.
    */
   announceSelf(finished?: () => void): void {
-    const { options, table } = this.deps;
-    const row = table.find(options.nodeName);
-    const alive = createOwnAlive(this.deps, incarnationToRefute(row < 0 ? 0 : table.incarnationOf(row), 0));
-    this.judgeAlive(row < 0 ? alive : { ...alive, ...addressFormOf(this.self) }, "bootstrap", finished);
+    const self = this.find(this.deps.options.nodeName);
+    const incarnation = incarnationToRefute(self?.incarnation ?? 0, 0);
+    this.judgeAlive(createOwnAlive(this.deps, incarnation, self ?? this.deps.advertised()), "bootstrap", finished);
   }
 
-  /** This node replaces one whose address the members have in this form. */
-  takeAddressForm(former: NodeStateRecord): void {
+  /** Adopts the form in which a member lists the address of this node. */
+  takeAddressForm(listed: NodeStateRecord): void {
+    const { isAddressLong, ...self } = this.self;
     // After a leave, HashiCorp's memberlist adopts the first address that it hears, and this node has sent its own.
-    if (former.state === "left") return;
-    const { options, table } = this.deps;
-    table.setDescriptor(table.find(options.nodeName), { ...this.self, ...addressFormOf(former) });
+    if (listed.state === "left" || listed.address !== self.address || listed.isAddressLong === isAddressLong) return;
+    const { table } = this.deps;
+    table.setDescriptor(table.find(self.name), { ...self, ...addressFormOf(listed) });
     // This node has refuted already, in the other form. So the merge will not make it refute.
-    if (this.self.incarnation > former.incarnation && !this.left) this.outbid(0);
+    if (self.incarnation > listed.incarnation && !this.left) this.outbid(0);
   }
 
   /** Changes the address of this node here. `OwnName` announces it. */

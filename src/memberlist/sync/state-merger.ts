@@ -92,7 +92,9 @@ export class StateMerger {
     };
     const isNew = membership.size === 1 || !this.hasExchanged;
     this.hasExchanged = true;
-    if (own?.isAddressLong && isNew && own.address === membership.self.address) membership.takeAddressForm(own);
+    // The first listing can mislead, because 0.3.0 relays every address in 4 bytes. HashiCorp Serf then ignores updates.
+    const isBehind = own?.state === "alive" && own.incarnation < membership.self.incarnation;
+    if (own !== undefined && (isNew || isBehind)) membership.takeAddressForm(own);
     this.deps.names.receiveListing(own && this.asMember(own), source);
     this.deps.delegates.userData?.notePeers?.(state.nodes);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";

@@ -30,6 +30,8 @@ export interface AgentOptions {
   readonly host?: Pick<NetworkHost, "exec" | "address">;
   /** How it is told where to listen, such as `-iface=eth0` or nothing at all; `-bind` with its address when left out. */
   readonly listen?: readonly string[];
+  /** Another program of this kind, such as a release. */
+  readonly command?: readonly string[] | undefined;
   /** Variables besides those of this process. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -67,7 +69,13 @@ export class Agent implements Witness {
     ];
     if (options.key !== undefined) args.push(`-encrypt=${options.key}`);
     for (const agent of options.join ?? []) args.push(`-join=${agent.address}`);
-    this.process = startCommand(options.kind, [...args, ...(options.args ?? [])], options.env, this.host?.exec);
+    this.process = startCommand(
+      options.kind,
+      [...args, ...(options.args ?? [])],
+      options.env,
+      this.host?.exec,
+      options.command,
+    );
   }
 
   get address(): string {

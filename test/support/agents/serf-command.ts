@@ -29,9 +29,10 @@ export function startCommand(
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
   place: readonly string[] = [],
+  command: readonly string[] = programOf(kind),
 ): RunningProcess {
   const title = `${kind}: serf ${args.join(" ")}`;
-  const [program = "", ...rest] = [...place, ...programOf(kind), ...args];
+  const [program = "", ...rest] = [...place, ...command, ...args];
   return new RunningProcess(program, rest, { title, env });
 }
 

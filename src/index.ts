@@ -22,6 +22,7 @@ import { chooseName } from "./host/machine-name.ts";
 import { createMachineHost } from "./host/node-host.ts";
 import type { SerfOptions } from "./serf/options.ts";
 import type { Serf } from "./serf/serf.ts";
+import { addressFormFor } from "./wire/messages.ts";
 
 export type { QueryAnswer, ReceivedAnswer } from "./async/answers.ts";
 export type { Payload } from "./async/payload.ts";
@@ -40,6 +41,7 @@ export type {
   MemberStream,
   ReceivedCall,
   ReceivedStream,
+  ServeOptions,
   StreamHandler,
 } from "./embed/calls/types.ts";
 export type { NodeEmitter } from "./embed/node-emitter.ts";
@@ -133,7 +135,7 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
     started: (serf: Serf) => host.watchAddress(serf, { isConfigured: serfOptions.memberlist?.advertise !== undefined }),
   };
   try {
-    const memberlist = withAddress(serfOptions.memberlist, { ...host.transport.bound, address: host.listensOn });
+    const memberlist = withAddress(serfOptions.memberlist, host.transport.bound, host.listensOn);
     return new SerfNode({ nodeName: chosen?.name ?? "", ...serfOptions, memberlist }, host, lifeline, join);
   } catch (error) {
     await lifeline.close();
@@ -142,6 +144,6 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
 }
 
 /** Other members cannot connect to an address that means all addresses, so one is chosen. */
-function withAddress(given: SerfOptions["memberlist"] | undefined, { address, port }: Endpoint) {
-  return { advertise: { address: chooseFirstAddress(address), port }, ...given };
+function withAddress(given: SerfOptions["memberlist"] | undefined, { address, port }: Endpoint, listensOn = address) {
+  return { advertise: { address: chooseFirstAddress(listensOn), port, ...addressFormFor(address) }, ...given };
 }

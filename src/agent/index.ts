@@ -21,6 +21,7 @@ export type {
   MemberStream,
   ReceivedCall,
   ReceivedStream,
+  ServeOptions,
   StreamHandler,
 } from "../embed/calls/types.ts";
 export type { JoinOptions } from "../embed/cluster-node.ts";

@@ -61,10 +61,9 @@ export function expectNumber(name: string, value: number, min: number, max = Num
   throw new SerfError("INVALID_OPTION", `${name} must be a number ${range}, is ${kindOf(value)}`);
 }
 
-/** Checks the number of records that can wait for a slow reader. */
-export function expectWaitingMax(value: number): void {
+export function expectCount(name: string, value: number): void {
   if (!Number.isInteger(value) || value < 1)
-    throw new SerfError("INVALID_OPTION", `waitingMax must be an integer of at least 1, is ${value}`);
+    throw new SerfError("INVALID_OPTION", `${name} must be an integer of at least 1, is ${kindOf(value)}`);
 }
 
 function kindOf(value: unknown): string {

@@ -1,6 +1,6 @@
 /** Options of the client and its calls. */
 
-import { expectNumber, expectWaitingMax } from "../async/arguments.ts";
+import { expectCount, expectNumber } from "../async/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 
 /** The agent to connect to, and its key. */
@@ -108,6 +108,6 @@ const waitingMaxDefault = 1_024;
 
 /** Fills in the defaults of a stream's options. Throws INVALID_OPTION. */
 export function streamBounds({ waitingMax = waitingMaxDefault, signal }: StreamOptions) {
-  expectWaitingMax(waitingMax);
+  expectCount("waitingMax", waitingMax);
   return { waitingMax, signal };
 }

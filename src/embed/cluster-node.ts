@@ -1,5 +1,5 @@
 import { untilAborted } from "../async/abort.ts";
-import { expectList, expectText, expectWaitingMax, keyText, payloadBytes } from "../async/arguments.ts";
+import { expectCount, expectList, expectText, keyText, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { type MissedEvents, Subscription } from "../async/subscription.ts";
 import type { Host, Logger } from "../base/host.ts";
@@ -81,7 +81,7 @@ export abstract class ClusterNode extends CallingNode {
     readonly waitingMax?: number | undefined;
     readonly signal?: AbortSignal | undefined;
   } = {}): Subscription<NodeEvent | MissedEvents> {
-    expectWaitingMax(waitingMax);
+    expectCount("waitingMax", waitingMax);
     signal?.throwIfAborted();
     const stream = new Subscription<NodeEvent | MissedEvents>({
       waitingMax,

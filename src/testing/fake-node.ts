@@ -4,6 +4,7 @@ import { type QueryOptions, QueryResults } from "../embed/query-results.ts";
 import { SerfNode } from "../embed/serf-node.ts";
 import type { Payload } from "../index.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
+import type { Gate } from "../serf/calls/dispatcher.ts";
 import { findPeer, noHandler, toError } from "../serf/calls/failures.ts";
 import type { MemberEventKind, SerfEvent } from "../serf/events/events.ts";
 import type { MemberStatus, SerfMember, Tags } from "../serf/members/member.ts";
@@ -33,6 +34,8 @@ export interface FakeNodeOptions {
   readonly openStream?: (member: string, name: string, stream: MemberStream) => unknown;
 }
 
+type Served = { readonly handler: CallHandler; readonly gate?: Gate | undefined };
+
 /** The event that follows a change to each status. */
 const eventKinds: Readonly<Record<MemberStatus, MemberEventKind | undefined>> = {
   none: undefined,
@@ -56,7 +59,7 @@ export class FakeNode extends SerfNode {
   private readonly host: SimulatedHost;
   private readonly pace: Pace;
   private readonly others = new Map<string, SerfMember>();
-  private readonly callHandlers = new Map<string, CallHandler>();
+  private readonly callHandlers = new Map<string, Served>();
   private standIns = 0;
   private lamportTime = 0;
 
@@ -95,12 +98,13 @@ export class FakeNode extends SerfNode {
     return new QueryResults(send, this.host.logger, options.signal);
   }
 
-  override serve(name: string, handler: CallHandler): () => void {
-    const remove = super.serve(name, handler);
-    this.callHandlers.set(name, handler);
+  /** @internal */
+  protected override addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
+    const remove = super.addHandler(name, handler, gate);
+    this.callHandlers.set(name, { handler, gate });
     return () => {
       remove();
-      if (this.callHandlers.get(name) === handler) this.callHandlers.delete(name);
+      if (this.callHandlers.get(name)?.handler === handler) this.callHandlers.delete(name);
     };
   }
 
@@ -113,7 +117,7 @@ export class FakeNode extends SerfNode {
   ): Promise<Payload> {
     if (!this.others.has(member)) return super.call(member, name, payload, options);
     const answer = this.expectServed(`the call "${name}"`, member, this.options.call);
-    return this.callStandIn(name, (call) => answer(member, name, call.payload), payload, options);
+    return this.callStandIn(name, { handler: (call) => answer(member, name, call.payload) }, payload, options);
   }
 
   /** The other members act as the option `openStream` defines. */
@@ -127,8 +131,12 @@ export class FakeNode extends SerfNode {
 
   /** Delivers a call from another member. Resolves with the answer as a string, and rejects as `call` does. */
   async receiveCall(name: string, payload: Uint8Array | string = "", sourceNode = "other"): Promise<string> {
-    const handler = this.expectServed(`the call "${name}"`, this.localMember.name, this.callHandlers.get(name));
-    return String(await this.callStandIn(name, (call) => handler({ ...call, sourceNode }), payload));
+    const { handler, gate } = this.expectServed(
+      `the call "${name}"`,
+      this.localMember.name,
+      this.callHandlers.get(name),
+    );
+    return String(await this.callStandIn(name, { handler: (call) => handler({ ...call, sourceNode }), gate }, payload));
   }
 
   /**
@@ -181,9 +189,9 @@ export class FakeNode extends SerfNode {
   }
 
   /** Runs `handler` by a real call to this node, so that limits, signals and errors are real. */
-  private callStandIn(name: string, handler: CallHandler, payload?: Uint8Array | string, options?: CallOptions) {
+  private callStandIn(name: string, { handler, gate }: Served, payload?: Uint8Array | string, options?: CallOptions) {
     const standIn = `${name}#${++this.standIns}`;
-    const remove = super.serve(standIn, handler);
+    const remove = super.addHandler(standIn, handler, gate);
     return super.call(this.localMember.name, standIn, payload, options).finally(remove);
   }
 

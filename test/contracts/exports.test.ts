@@ -19,7 +19,7 @@ const promised: Readonly<Record<string, string>> = {
     type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
     type NodeHost, type NodeHostOptions, type Payload, type QueryAnswer, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
     type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
-    SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type ServiceHealth, type StreamHandler, type Subscription, type SuspectedMember, type Tags, type UserEvent,
+    SerfError, type SerfEvent, type SerfMember, type SerfNode, type SerfOptions, type SerfState, type ServeOptions, type ServiceHealth, type StreamHandler, type Subscription, type SuspectedMember, type Tags, type UserEvent,
     type VersionVector, createLogger, createNodeHost, createSerf, distanceSeconds, errorCodes, memberlistProfiles, ownersOf,
   `,
   "./memberlist": `
@@ -34,7 +34,7 @@ const promised: Readonly<Record<string, string>> = {
     type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedService, type LogBuffer,
     type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MemberStream, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
     type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type RespondResult,
-    SerfError, type SerfEvent, type SerfMember, type ServiceHealth, type ServiceOptions, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
+    SerfError, type SerfEvent, type SerfMember, type ServeOptions, type ServiceHealth, type ServiceOptions, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
   `,
   "./client": `
     type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type ClientEvent, type ClientEventOf,

@@ -1,4 +1,4 @@
-/** The tests of releases that fail with today's build for a good reason. Every other failure is a break: mend it. */
+/** The tests of releases that fail with today's build for a known reason. Mend every other failure. */
 
 /**
  * `test` is the beginning of the file and titles, as the report prints them. The failure's message must contain
@@ -8,7 +8,7 @@ export type Failure = readonly [test: string, shows: string | RegExp];
 
 interface Difference {
   readonly versions: readonly string[];
-  readonly reason: "wording" | "an addition" | "a corrected wrong result";
+  readonly reason: "wording" | "an addition" | "a corrected wrong result" | "a released break";
   readonly what: string;
   readonly failures: readonly Failure[];
 }
@@ -24,9 +24,20 @@ const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s
 
 export const differences: readonly Difference[] = [
   {
-    versions: ["0.3.0"],
+    versions: ["0.4.0"],
     reason: "a corrected wrong result",
-    what: "Calls beyond 32 to a member waited, which made nested calls hang. They run at once.",
+    what: "HashiCorp Serf logged one `Conflicting address` about a successor without `-bind`. It logs none.",
+    failures: [
+      [
+        "test/interop/address-forms.test.ts > HashiCorp Serf agents without -bind log no lasting",
+        "expected null to deeply equal [ 'Conflicting address for b' ]",
+      ],
+    ],
+  },
+  {
+    versions: ["0.3.0"],
+    reason: "a released break",
+    what: "Calls beyond 32 to a member waited. Since 0.4.0 they run at once, which can overload a handler. It needs `concurrency` then.",
     failures: [
       [
         "test/simulation/calls.test.ts > the error of a call says whether",

@@ -160,6 +160,28 @@ test.each([1, 128])(
   },
 );
 
+test.each([10, 3_000_000])("a queued upload of %i bytes succeeds after half an hour if there is room", async (size) => {
+  const { cluster, a, b } = await setUp();
+  const queue: MemberStream[] = [];
+  b.serveStream("file", ({ stream }) => void queue.push(stream.end("queued")));
+  const sent = outcome(pipeline([Buffer.alloc(size)], await a.openStream("b", "file")).then(() => "sent"));
+  await cluster.advance(1_800_000);
+  expect([(await buffer(queue[0]!)).length, await sent]).toEqual([size, "sent"]);
+});
+
+test("at the limit, a new stream takes the place of only the oldest queued upload", async () => {
+  const { cluster, a, b } = await setUp();
+  const queue: MemberStream[] = [];
+  b.serveStream("file", ({ stream }) => void queue.push(stream.end("queued").on("error", () => {})));
+  b.serveStream("feed", () => {});
+  while (queue.length < 127) (await a.openStream("b", "file")).on("error", () => {}).write("a part");
+  await cluster.advance(40_000);
+  await a.openStream("b", "feed");
+  await a.openStream("b", "feed");
+  await cluster.advance(100_000);
+  expect(queue.flatMap(({ destroyed }, index) => (destroyed ? [index] : []))).toEqual([0]);
+});
+
 test("small uploads that were acknowledged can be read after minutes, also beyond the limit", async () => {
   const { cluster, a, b } = await setUp();
   const queue: MemberStream[] = [];

@@ -1,10 +1,12 @@
 import { completed } from "../../async/completed.ts";
 import type { Payload } from "../../async/payload.ts";
 import type { Host, Logger } from "../../base/host.ts";
+import type { Gate } from "../../serf/calls/dispatcher.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { NodeEmitter } from "../node-emitter.ts";
 import { Calls } from "./calls.ts";
-import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./types.ts";
+import { createGate } from "./serve-options.ts";
+import type { CallHandler, CallOptions, MemberStream, ServeOptions, StreamHandler } from "./types.ts";
 
 /** The methods with which an embedded node or an agent talks to one member, over TCP on the gossip port. */
 export abstract class CallingNode extends NodeEmitter {
@@ -22,10 +24,10 @@ export abstract class CallingNode extends NodeEmitter {
 
   /**
    * Answers calls with this name with the result of `handler`. Returns a function that removes the handler. Throws
-   * INVALID_OPTION if the name already has one.
+   * INVALID_OPTION if the name already has one, or if an option is invalid.
    */
-  serve(name: string, handler: CallHandler): () => void {
-    return this.calls.serve(name, handler);
+  serve(name: string, handler: CallHandler, options?: ServeOptions): () => void {
+    return this.addHandler(name, handler, createGate(options));
   }
 
   /**
@@ -49,9 +51,9 @@ export abstract class CallingNode extends NodeEmitter {
    * discards them. So does a handler that reads nothing for a minute, unless it has a reader attached or has ended its
    * answer.
    *
-   * If a handler ends its answer, returns, and does not read for 30 seconds, the connection closes. An upload of up to
-   * 256 KiB that has arrived whole can still be read then. At the limit of 128, such an upload loses its connection at
-   * once to a new stream.
+   * A handler can end its answer, return, and read up to an hour later. If the node reaches the limit of 128, such a
+   * stream can lose its connection after 30 seconds. An upload of up to 256 KiB that has arrived whole can lose it at
+   * once, but can still be read.
    */
   serveStream(name: string, handler: StreamHandler): () => void {
     return this.calls.serveStream(name, handler);
@@ -63,6 +65,11 @@ export abstract class CallingNode extends NodeEmitter {
    */
   openStream(member: string, name: string, options: CallOptions = {}): Promise<MemberStream> {
     return this.keepingAlive(this.calls.openStream(member, name, options));
+  }
+
+  /** @internal */
+  protected addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
+    return this.calls.serve(name, handler, gate);
   }
 
   /** Leaves the cluster, and then gives running calls time to finish. */

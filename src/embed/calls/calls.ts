@@ -7,6 +7,7 @@ import { SerfError } from "../../base/errors.ts";
 import type { Channel } from "../../memberlist/channels/channel.ts";
 import { CallClient } from "../../serf/calls/call-client.ts";
 import { CallServer } from "../../serf/calls/call-server.ts";
+import type { Gate } from "../../serf/calls/dispatcher.ts";
 import { type Failure, findPeer, toError } from "../../serf/calls/failures.ts";
 import { callNameBytesMax } from "../../wire/call-messages.ts";
 import { ChannelDuplex } from "./channel-duplex.ts";
@@ -37,7 +38,7 @@ export class Calls {
     this.client = new CallClient(deps);
   }
 
-  serve(name: string, handler: CallHandler): () => void {
+  serve(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
     expectName(name);
     expectFunction("handler", handler);
     this.server ??= new CallServer(this.deps);
@@ -45,7 +46,7 @@ export class Calls {
       deps,
       server: { dispatcher },
     } = this;
-    return dispatcher.add(name, (job) => deps.context(() => void runHandler(handler, job, dispatcher, deps)));
+    return dispatcher.add(name, (job) => deps.context(() => void runHandler(handler, job, dispatcher, deps)), gate);
   }
 
   async call(member: string, name: string, given: Uint8Array | string, options: CallOptions): Promise<Payload> {
@@ -95,6 +96,7 @@ export class Calls {
         released: () => accepted.delete(stream),
       });
       accepted.add(stream);
+      if (accepted.size === acceptedStreamsMax) for (const open of accepted) open.wasCrowded = true;
       deps.context(() => void stream.serve(() => handler({ stream, sourceNode })));
       return ChannelDuplex.handlerOf(() => stream);
     };
@@ -147,7 +149,8 @@ export class Calls {
   /** Returns whether one more stream can be accepted. At the limit, an abandoned one makes room. */
   private makeRoom(): boolean {
     const { acceptedStreams: accepted } = this;
-    return accepted.size < acceptedStreamsMax || [...accepted].some((stream) => stream.yieldChannel());
+    const yields = (kind: "whole" | "overdue") => [...accepted].some((stream) => stream.yieldChannel(kind));
+    return accepted.size < acceptedStreamsMax || yields("whole") || yields("overdue");
   }
 
   private check(member: string, name: string, { signal, ...others }: CallOptions): AbortSignal | undefined {

@@ -14,8 +14,10 @@ const dataBytesMax = 64 * 1024 - 1;
 const highWaterMark = 256 * 1024;
 /** How long the last bytes of a stream that was ended and then destroyed wait for a reader. */
 const lingerMs = 60_000;
-/** A handler that has answered and returned has this time to begin reading. */
+/** A handler that has answered and returned has this time to begin reading, even if its place is needed. */
 const lateReaderMs = 30_000;
+/** A handler that has refused an upload looks like one that has queued it. Its sender must not wait forever. */
+const unreadMsMax = 3_600_000;
 
 /** After a failure, a write fails if the program reads nothing for this time. The reader may be waiting for it. */
 const stuckMs = 1_000;
@@ -38,12 +40,15 @@ export interface StreamEnd {
  * its handler is done or answers, so that an upload does not succeed before it was stored.
  */
 export class ChannelDuplex extends SocketLike {
+  /** The node has reached its limit of streams while this one was open. */
+  wasCrowded = false;
   private readonly own: StreamEnd;
   private receipt: "held" | "due" | "sent";
   private afterDrain: (() => void) | undefined;
   private afterReceipt: (() => void) | undefined;
   private handlerError: unknown;
   private hasHandlerReturned = false;
+  private unreadMs = 0;
   private graceTimer: Timer | undefined;
   private readingTimer: Timer | undefined;
   private hasWritten = false;
@@ -101,9 +106,9 @@ export class ChannelDuplex extends SocketLike {
     this.destroy(reason);
   }
 
-  /** Gives up the channel if the stream is abandoned, and no byte is lost by that. Returns whether it does. */
-  yieldChannel(): boolean {
-    if (!this.isAbandoned || !this.hasPeerEnded) return false;
+  /** Gives up the channel if the stream is abandoned, and has arrived whole or had its time. Returns whether it does. */
+  yieldChannel(kind: "whole" | "overdue"): boolean {
+    if (!this.isAbandoned || !(kind === "whole" ? this.hasPeerEnded : this.unreadMs > 0)) return false;
     this.abandon();
     return true;
   }
@@ -279,7 +284,10 @@ export class ChannelDuplex extends SocketLike {
   private awaitLateReader(): void {
     this.graceTimer ??= this.deps.timers.after(lateReaderMs, () => {
       this.graceTimer = undefined;
-      if (this.isAbandoned) this.abandon();
+      this.unreadMs = this.isAbandoned ? this.unreadMs + lateReaderMs : 0;
+      // After its first period, a stream makes room by `yieldChannel`, one for each new stream.
+      if ((this.wasCrowded && this.unreadMs === lateReaderMs) || this.unreadMs >= unreadMsMax) this.abandon();
+      else this.later(() => this.settle());
     });
   }
 

@@ -15,6 +15,16 @@ export type CallHandler = (call: ReceivedCall) => BytesOr<void> | Promise<BytesO
 
 type BytesOr<Nothing> = Uint8Array | string | Nothing;
 
+/** The options of `serve`. */
+export interface ServeOptions {
+  /**
+   * The most calls that the handler runs at once, for all callers together. Further calls wait in the order of arrival,
+   * and count against `servedCallsMax` and `servedBytesMax`. If its caller gives up, a waiting call is dropped. By
+   * default, there is no limit.
+   */
+  readonly concurrency?: number | undefined;
+}
+
 /** The options of `call` and `openStream`. */
 export interface CallOptions {
   /** Gives up the call, or destroys the stream. For a time limit, use `AbortSignal.timeout(ms)`. */

@@ -40,8 +40,12 @@ export class CallQueue<T> {
     return place;
   }
 
-  take(): T | undefined {
-    if (this.overloadUntilMs > 0) this.passOver();
+  get firstSinceMs(): number {
+    return this.first?.sinceMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  take(keepsOrder = false): T | undefined {
+    if (this.overloadUntilMs > 0 && !keepsOrder) this.passOver();
     const { first } = this;
     if (first !== undefined) this.unlink(first);
     return first?.item;

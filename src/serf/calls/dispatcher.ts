@@ -40,6 +40,12 @@ export interface Lane {
   hasTurn: boolean;
 }
 
+/** Limits the running calls of a handler. Further calls stay in their lanes, and start in the order of arrival. */
+export interface Gate {
+  free: number;
+  readonly lanes: Set<Lane>;
+}
+
 /** A call that this node has admitted. It counts until its handler has returned and its answer has left. */
 export class Job {
   readonly origin: Origin;
@@ -50,6 +56,7 @@ export class Job {
   payload = emptyBytes;
   lane: Lane | undefined;
   place: Place<Job> | undefined;
+  gate: Gate | undefined;
   /** Why the answer can no longer arrive. */
   givenUp: string | undefined;
   onGivenUp: (() => void) | undefined;
@@ -70,6 +77,7 @@ export class Dispatcher {
   private readonly deps: CallDeps;
   private readonly allowance: Allowance;
   private readonly handlers = new Map<string, JobHandler>();
+  private readonly gates = new Map<string, Gate>();
   private readonly turns: CallQueue<Lane>;
   private readonly pace: StartPace;
   private timer: Timer | undefined;
@@ -84,12 +92,16 @@ export class Dispatcher {
   }
 
   /** Returns a function that removes the handler. Throws INVALID_OPTION. */
-  add(name: string, handler: JobHandler): () => void {
+  add(name: string, handler: JobHandler, gate?: Gate): () => void {
     if (this.handlers.has(name))
       throw new SerfError("INVALID_OPTION", `the call "${name}" already has a handler. Remove it first`);
     this.handlers.set(name, handler);
+    if (gate !== undefined) this.gates.set(name, gate);
     return () => {
-      if (this.handlers.get(name) === handler) this.handlers.delete(name);
+      if (this.handlers.get(name) !== handler) return;
+      this.handlers.delete(name);
+      this.gates.delete(name);
+      for (const lane of gate?.lanes ?? []) if (lane.name === name) this.offerTurn(lane);
     };
   }
 
@@ -131,6 +143,9 @@ export class Dispatcher {
       const problem = this.whyNoRoom(job.origin.sourceNode, result.length);
       this.answer(job, problem ? failure({ message: problem }) : { status: "ok", payload: copyOf(result) });
     }
+    if (job.gate === undefined) return;
+    job.gate.free += 1;
+    this.offerTurn(job.lane!);
   }
 
   /** The answer can no longer arrive. A running handler is told, and still counts. */
@@ -149,7 +164,7 @@ export class Dispatcher {
     if (state === "waiting") lane.waiting.giveUp(job.place!);
     if (state === "answering") lane.unsentBytes -= job.bytes;
     if (--lane.jobs === 0) origin.lanes.delete(lane.name);
-    else this.offerTurn(lane);
+    this.offerTurn(lane);
   }
 
   stop(): void {
@@ -179,8 +194,12 @@ export class Dispatcher {
     return { name, waiting: new CallQueue(this.deps.clock), jobs: 0, unsentBytes: 0, hasTurn: false };
   }
 
-  private offerTurn(lane: Lane): void {
-    if (lane.hasTurn || lane.waiting.size === 0 || lane.unsentBytes > unsentBytesMax) return;
+  private offerTurn(changed: Lane): void {
+    const gate = this.gates.get(changed.name);
+    if (isReady(changed)) gate?.lanes.add(changed);
+    else gate?.lanes.delete(changed);
+    const lane = gate === undefined ? changed : nextAt(gate);
+    if (lane === undefined || lane.hasTurn || !isReady(lane)) return;
     lane.hasTurn = true;
     this.turns.add(lane);
     this.planGroup();
@@ -197,8 +216,9 @@ export class Dispatcher {
     const endMs = clock.monotonicMs() + groupMsMax;
     for (let count = 0; count < groupCallsMax && this.turns.size > 0 && this.pace.allowsStart(); count++) {
       const lane = this.turns.take()!;
-      const job = lane.waiting.take();
-      if (job !== undefined) this.start(job, this.handlers.get(lane.name));
+      const gate = this.gates.get(lane.name);
+      const job = gate === undefined || nextAt(gate) === lane ? lane.waiting.take(gate !== undefined) : undefined;
+      if (job !== undefined) this.start(job, this.handlers.get(lane.name), gate);
       lane.hasTurn = false;
       this.offerTurn(lane);
       if (clock.monotonicMs() > endMs) break;
@@ -209,8 +229,10 @@ export class Dispatcher {
     this.timer = goesOn ? this.deps.timers.after(0, () => this.startGroup()) : undefined;
   }
 
-  private start(job: Job, handler: JobHandler | undefined): void {
+  private start(job: Job, handler: JobHandler | undefined, gate: Gate | undefined): void {
     job.state = "running";
+    job.gate = gate;
+    if (gate !== undefined) gate.free -= 1;
     if (handler === undefined) this.answer(job, { status: "no-handler", payload: emptyBytes });
     else {
       this.pace.noteStart();
@@ -232,6 +254,19 @@ export class Dispatcher {
     if (bytes !== job.bytes) this.allowance.add(job.origin.sourceNode, 0, bytes - job.bytes);
     job.bytes = bytes;
   }
+}
+
+function isReady(lane: Lane): boolean {
+  return lane.waiting.size > 0 && lane.unsentBytes <= unsentBytesMax;
+}
+
+/** If a call may start, returns the lane with the oldest one. */
+function nextAt({ free, lanes }: Gate): Lane | undefined {
+  if (free === 0) return undefined;
+  let next: Lane | undefined;
+  for (const lane of lanes)
+    if (isReady(lane) && (next === undefined || lane.waiting.firstSinceMs < next.waiting.firstSinceMs)) next = lane;
+  return next;
 }
 
 function copyOf(bytes: Uint8Array): Uint8Array {

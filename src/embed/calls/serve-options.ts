@@ -1,0 +1,15 @@
+import { expectCount } from "../../async/arguments.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { Gate } from "../../serf/calls/dispatcher.ts";
+import type { ServeOptions } from "./types.ts";
+
+/** Throws INVALID_OPTION. */
+export function createGate(options: ServeOptions = {}): Gate | undefined {
+  if (typeof options !== "object" || options === null)
+    throw new SerfError("INVALID_OPTION", "the options of serve must be an object, as in { concurrency: 32 }");
+  const { concurrency = Number.POSITIVE_INFINITY, ...others } = options;
+  for (const other in others) throw new SerfError("INVALID_OPTION", `unknown option "${other}". Use concurrency`);
+  if (concurrency === Number.POSITIVE_INFINITY) return undefined;
+  expectCount("concurrency", concurrency);
+  return { free: concurrency, lanes: new Set() };
+}

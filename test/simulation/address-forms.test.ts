@@ -55,18 +55,21 @@ test("a node with the long address takes the short one of its predecessor, and k
   expect([newest?.incarnation, newest?.isAddressLong]).toEqual([3, undefined]);
 });
 
-test("a member announces itself again in the form of a peer that has ignored its update", () => {
-  const cluster = new Cluster();
-  const { memberlist } = cluster.add();
-  const peer = new Puppet(cluster.network, other);
-  peer.exchange(own, { nodes: [aliveRecord("peer", other)] });
-  cluster.run(20);
-  memberlist.updateMeta(1_000, () => {});
-  peer.exchange(own, { nodes: [aliveRecord("peer", other), aliveRecord("n1", own, { isAddressLong: true })] });
-  cluster.run(500);
-  const newest = peer.heardOf("alive").findLast(({ node }) => node === "n1");
-  expect([newest?.incarnation, newest?.isAddressLong]).toEqual([3, true]);
-});
+test.each(["alive", "suspect", "dead"] as const)(
+  "a member takes the form of a peer that still lists it as %s",
+  (state) => {
+    const cluster = new Cluster();
+    const { memberlist } = cluster.add();
+    const peer = new Puppet(cluster.network, other);
+    peer.exchange(own, { nodes: [aliveRecord("peer", other)] });
+    cluster.run(20);
+    memberlist.updateMeta(1_000, () => {});
+    peer.exchange(own, { nodes: [aliveRecord("peer", other), aliveRecord("n1", own, { isAddressLong: true, state })] });
+    cluster.run(500);
+    const newest = peer.heardOf("alive").findLast(({ node }) => node === "n1");
+    expect([newest?.incarnation, newest?.isAddressLong]).toEqual([3, true]);
+  },
+);
 
 test("a member that has joined with the short address keeps it if its peer is up to date", () => {
   const cluster = new Cluster();

@@ -93,8 +93,7 @@ export class StateMerger {
     const isNew = membership.size === 1 || !this.hasExchanged;
     this.hasExchanged = true;
     // The first listing can mislead, because 0.3.0 relays every address in 4 bytes. HashiCorp Serf then ignores updates.
-    const isBehind = own?.state === "alive" && own.incarnation < membership.self.incarnation;
-    if (own !== undefined && (isNew || isBehind)) membership.takeAddressForm(own);
+    if (own !== undefined && (isNew || own.incarnation < membership.self.incarnation)) membership.takeAddressForm(own);
     this.deps.names.receiveListing(own && this.asMember(own), source);
     this.deps.delegates.userData?.notePeers?.(state.nodes);
     this.isIntroduction = state.join && membership.size === 1 && options.dissemination === "eager";

@@ -63,11 +63,13 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
     await expectDaemons();
   });
 
-  test("the daemons of a run outlive a restart and a stop, and those of a later handler do not", async () => {
+  test("the daemons of a run outlive a restart and a stop, and a handler's sudo only the restart", async () => {
     startAnew();
     run("serf run start; serf event start");
     await expectDaemons(...ofHandler, ...ofRun);
-    run("systemctl restart serf; systemctl stop serf");
+    run("systemctl restart serf");
+    await expectDaemons("handler-root", ...ofRun);
+    run("systemctl stop serf");
     await expectDaemons(...ofRun);
   });
 

@@ -106,7 +106,6 @@ export class Haproxy implements BalancerProgram {
     await this.roster.reload(binds && readConfig(running, base), readConfig(text, base), async () => {
       await process.load().catch(async (error: unknown) => {
         if (!(error instanceof NotApplied) || binds === undefined) throw error;
-        this.usesMaster = await this.needsMaster();
         const reason = await noteRefusal(context, binds);
         throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
       });

@@ -166,6 +166,15 @@ describe("a service", () => {
     expect(machine.loaded).toBe("new new:3");
   });
 
+  test("is reloaded after another program has changed its file", async () => {
+    const machine = machineWith({});
+    await machine.update("old");
+    machine.file = "edited edited:1";
+    machine.load();
+    await machine.update("old");
+    expect([machine.loaded, machine.file]).toEqual(["old old:2", "old old:2"]);
+  });
+
   test("gets its former file back if nothing is known about its inputs", async () => {
     const machine = machineWith({ note: {} });
     expect(await machine.update("busy")).toEqual({ isInFile: false, follows: false });

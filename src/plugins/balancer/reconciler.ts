@@ -87,11 +87,12 @@ export class Reconciler<O> {
     const { program, read } = this.world;
     this.file = await read().catch(() => undefined);
     const { pending, digest } = this.state;
+    const isOwn = digestOf(this.file ?? "") === digest;
+    if (digest !== undefined && !isOwn) this.whyReload = "another program has changed the file";
     if (pending === undefined || !program.process.runs) return;
     const worker = pending.worker && (await program.findWorker?.());
     if (worker && worker === pending.worker) return;
-    if (worker && this.file !== undefined && digestOf(this.file) === digest)
-      await this.confirm(pending.inputs, this.file);
+    if (worker && isOwn) await this.confirm(pending.inputs, this.file ?? "");
     else this.whyReload = "the last change was not confirmed";
   }
 

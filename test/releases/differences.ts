@@ -24,6 +24,32 @@ const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s
 
 export const differences: readonly Difference[] = [
   {
+    versions: ["0.1.0", "0.2.0", "0.3.0"],
+    reason: "a corrected wrong result",
+    what: "A mistake in a balancer's template froze its servers. They follow the members.",
+    failures: [["test/e2e/haproxy.test.ts > the plugin haproxy > says in HAProxy's words", /\n\+ +server web2 /]],
+  },
+  {
+    versions: ["0.4.0"],
+    reason: "a corrected wrong result",
+    what: "A mistake in a balancer's template froze its servers. They follow the members.",
+    failures: [
+      [
+        "test/interop/haproxy.test.ts > the haproxy plugin > the haproxy plugin reports HAProxy's",
+        /\n\+ +server web2 /,
+      ],
+      ["test/interop/plugin-restarts.test.ts", "expected '2 servers in 2 pools' to be ''"],
+      // This test stops the disk for good as soon as the file has the new server.
+      ["test/interop/balancer-problems.test.ts > the problem of the haproxy plugin", "in vain for the problem"],
+    ],
+  },
+  {
+    versions: ["0.4.0"],
+    reason: "a corrected wrong result",
+    what: "The plugin `nginx` wrote a file that clashed with others, and nginx could not start. It refuses that file.",
+    failures: [["test/interop/nginx.test.ts > the nginx plugin > a file that clashes", /duplicate upstream \\?"shop/]],
+  },
+  {
     versions: ["0.4.0"],
     reason: "a corrected wrong result",
     what: "HashiCorp Serf logged one `Conflicting address` about a successor without `-bind`. It logs none.",

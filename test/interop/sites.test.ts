@@ -167,9 +167,12 @@ function describeSites(plugin: string, program: string, run: "child" | "service"
       expect(answers).toEqual(["shop"]);
     });
 
-  test("sites follow maintenance", async () => {
+  test("sites follow maintenance, and the status names the empty ones", async () => {
     await machine.command("maint", "-enable");
     await expectRoutes({ "shop.example/": plugin === "nginx" ? 502 : 503 });
+    await machine.until("the status", async () =>
+      expect(await machine.command("plugin", "list")).toContain("none in shop, api, blog"),
+    );
     await machine.command("maint", "-disable");
     await expectRoutes({ "shop.example/": "shop" });
   });
@@ -264,6 +267,24 @@ for (const plugin of ["haproxy", "nginx"] as const) {
     test("the instance is not running while the program is stopped", async () => {
       machine.service!.process.signal("SIGTERM");
       await shows(/^waiting/);
+    });
+
+    test("a stopped program gets a corrected file, even if the agent cannot check its keys", async () => {
+      await machine.command("plugin", "remove", plugin);
+      // nginx is known to be stopped only if the reload command is a local one.
+      const reload = plugin === "nginx" ? [`reload=nginx -p ${machine.folder} -c nginx.conf -s reload`] : [];
+      await machine.install("service=shop", `bind=${bind}`, ...reload);
+      const certificate = `${machine.certify("new")}.pem`;
+      expect(await machine.command("plugin", "configure", plugin, `certificate=${certificate}`)).toMatch(
+        /^0 .*waiting/,
+      );
+      await machine.restartWith(String);
+      await shows(/^waiting: ./);
+      await machine.command("maint", "-enable");
+      await machine.until("the empty pool", () => !/server lb |# lb/.test(machine.file()));
+      await machine.restartWith(String);
+      await shows(/^waiting: ./);
+      expect(machine.file()).toContain(certificate);
     });
   });
 }

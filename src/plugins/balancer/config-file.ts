@@ -2,7 +2,7 @@
 
 import { readFile } from "node:fs/promises";
 import { writeFileChecked } from "../shared/checked-file.ts";
-import type { BalancerKind } from "./program.ts";
+import type { BalancerKind, Verdict } from "./program.ts";
 
 type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "mode">;
 
@@ -15,14 +15,20 @@ export async function writeConfigFile(
   { program, config, mode }: ConfigFile,
   content: string,
   hasWorked: boolean,
-  prepare: (isChecked: boolean) => Promise<void>,
+  prepare: (verdict: Verdict) => Promise<void>,
 ): Promise<void> {
   const check = async (path: string): Promise<string | undefined> => {
-    const { problem, isComplete } = await program.check(path);
+    const { problem, ...verdict } = await program.check(path);
     if (problem !== undefined && !(hasWorked && problem === (await program.check(config)).problem)) return problem;
-    await prepare(isComplete === true);
+    await prepare(verdict);
     return undefined;
   };
-  const outcome = await writeFileChecked({ path: config, content, check, ...(mode && { mode }) });
+  const outcome = await writeFileChecked({ path: config, content, check, ...(mode && { mode }) }).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (error.syscall !== undefined)
+        error.message = `cannot write ${config}: ${error.message}. The agent needs room and rights in its folder`;
+      throw error;
+    },
+  );
   if (outcome.kind === "refused") throw new Error(`${program.title} refuses the new configuration: ${outcome.problem}`);
 }

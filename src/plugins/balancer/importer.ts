@@ -45,7 +45,7 @@ export async function importNotes<O>(
   const note = {
     applied: inputs && (await renders(source, inputs, loaded)) ? inputs : undefined,
     digest: digestOf(text),
-    pending: unconfirmed && { isChecked: true, before: loaded, worker: unconfirmed.worker },
+    pending: unconfirmed && { mayStay: true, before: loaded, worker: unconfirmed.worker },
     retired: retired?.text === loaded ? (retired.options as O) : undefined,
   };
   await saveOwnNote(folder, source.config, note);

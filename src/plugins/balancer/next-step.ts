@@ -17,6 +17,8 @@ export interface Inputs<O = object> {
 /** The facts that one update has learnt about a candidate. */
 export interface Candidate<O = object> {
   readonly inputs?: Inputs<O> | undefined;
+  /** An operator has just asked for it, and waits for the result. */
+  readonly isOrdered?: boolean;
   text?: string;
   /** "stopped": it has not reached the file. "refused": the program keeps what it had. "unheard": a reload has failed. */
   outcome?: "loaded" | "stopped" | "refused" | "unheard" | undefined;
@@ -29,7 +31,7 @@ export interface Facts<O = object> {
   readonly runs: boolean;
   readonly file: string | undefined;
   /** The file has a text that is not known to work, from other inputs than the applied ones. */
-  readonly trial: { readonly isChecked: boolean } | undefined;
+  readonly trial: { readonly mayStay: boolean } | undefined;
   readonly wanted: Candidate<O>;
   /** The same object as `wanted` if their inputs are equal. */
   readonly applied: Candidate<O> | undefined;
@@ -54,8 +56,8 @@ export function nextStep<O>({ runs, file, trial, wanted, applied, former }: Fact
   };
   // Servers come first, because a change of configuration can take long to fail.
   if (runs && trial === undefined) return advance(applied) ?? setServers() ?? advance(wanted);
-  // A service that is not running yet reads a checked file when it starts.
-  if (runs && trial?.isChecked && wanted.outcome === "unheard") return setServers();
+  // A service that is not running yet reads the file when it starts.
+  if (runs && trial?.mayStay && wanted.outcome === "unheard") return setServers();
   const lastResort = applied === undefined || applied.outcome === "stopped" ? former : undefined;
   return advance(wanted) ?? advance(applied) ?? advance(lastResort) ?? setServers();
 }

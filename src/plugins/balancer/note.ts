@@ -31,7 +31,7 @@ export async function readOwnNote<O>(
 ): Promise<Note<O> | undefined> {
   const options = savedOptions(declarations);
   const inputs = v.optional(v.object({ options, template: v.string(), certificates: v.string() }));
-  const pending = v.object({ inputs, isChecked: v.boolean(), before: v.string(), worker: v.optional(v.number()) });
+  const pending = v.object({ inputs, mayStay: v.boolean(), before: v.string(), worker: v.optional(v.number()) });
   const schema = v.object({
     format: v.literal(2),
     config: v.literal(config),

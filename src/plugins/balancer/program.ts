@@ -32,10 +32,12 @@ export interface BalancerKind<O> {
   remove(): Promise<void>;
 }
 
-/** The result of a check. With neither field, the agent lacks the rights to check everything. */
+/** The result of a check. Without `problem` and `isComplete`, the agent lacks the rights to check everything. */
 export interface Verdict {
   readonly problem?: string | undefined;
   readonly isComplete?: boolean;
+  /** No running program is in sight that could judge the rest. */
+  readonly isStopped?: boolean;
 }
 
 /** The process of a load balancer: a child of the plugin, or a service that another program manages. */

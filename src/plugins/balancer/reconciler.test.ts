@@ -89,7 +89,7 @@ class Machine {
       read: () => this.step(() => this.file),
       write: async (text, _, prepare) => {
         await this.step(() => (this.isDiskFull || this.refused.includes(templateOf(text))) && fail("not written"));
-        await prepare(this.isChecked);
+        await prepare({ isComplete: this.isChecked, isStopped: !this.hearsReloads });
         await this.step(() => (this.file = text));
       },
       save: (state) =>

@@ -2,7 +2,7 @@
 
 import { digestOf } from "../shared/known-members.ts";
 import { type Candidate, type Inputs, nextStep, type Step } from "./next-step.ts";
-import { type BalancerProgram, NotApplied } from "./program.ts";
+import { type BalancerProgram, NotApplied, type Verdict } from "./program.ts";
 
 /** Drains wait during a reload. So a failed change pauses for this multiple of the time that it took. */
 const pauseFactor = 10;
@@ -18,7 +18,8 @@ export interface State<O = object> {
 
 interface Pending<O> {
   readonly inputs?: Inputs<O> | undefined;
-  readonly isChecked: boolean;
+  /** Whether the text stays in the file if the program does not hear of it. */
+  readonly mayStay: boolean;
   /** The last text that the program has loaded. */
   readonly before: string;
   /** The worker before the write. Any later one has read the new file. */
@@ -32,7 +33,7 @@ export interface Surroundings<O> {
   render(inputs: Inputs<O>): Promise<string>;
   read(): Promise<string | undefined>;
   /** Checks the text, calls `prepare`, and replaces the file. If it rejects, the file is unchanged. */
-  write(text: string, hasWorked: boolean, prepare: (isChecked: boolean) => Promise<void>): Promise<void>;
+  write(text: string, hasWorked: boolean, prepare: (verdict: Verdict) => Promise<void>): Promise<void>;
   /** Never rejects. */
   save(state: State<O>): Promise<void>;
   nowMs(): number;
@@ -114,9 +115,12 @@ export class Reconciler<O> {
     const hasWorked = one === applied || inputs === undefined;
     if (!hasWorked && this.trial === undefined) await this.expectChance(one);
     let next = state;
-    await world.write(text, hasWorked, async (isChecked) => {
+    await world.write(text, hasWorked, async ({ isComplete = false, isStopped = false }) => {
+      // A stopped program may need this very change to start. But only an operator may risk a file that lets it start.
+      const isOrdered = one.isOrdered || (isSame(state.pending?.inputs, inputs) && state.pending!.mayStay);
+      const mayStay = isComplete || (isStopped && isOrdered);
       const before = state.pending?.before ?? this.file ?? "";
-      const pending = { inputs, isChecked, before, worker: await world.program.findWorker?.() };
+      const pending = { inputs, mayStay, before, worker: await world.program.findWorker?.() };
       next = { ...state, digest: digestOf(text), pending };
       await world.save(next);
     });

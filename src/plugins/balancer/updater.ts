@@ -127,9 +127,8 @@ export class Updater<O extends CommonOptions> {
     this.models.clear();
     const { options, instance } = this.parts.context;
     const hasPools = poolsOf(options, instance).every(({ name }) => model?.pools.some((pool) => pool.name === name));
-    const counts = model && `${plural(model.servers.size, "server")} in ${plural(model.pools.length, "pool")}`;
     return {
-      status: [counts, renderer.note].filter(Boolean).join(", "),
+      status: [model && countServers(model), renderer.note].filter(Boolean).join(", "),
       failure: follows || reconciler.running === "" ? failure : `${failure}. Its servers do not follow the members`,
       serving: isAlone && hasPools ? (isSame(applied, options) ? "current" : "former") : "none",
       model,
@@ -156,13 +155,18 @@ export class Updater<O extends CommonOptions> {
       const clash = rival ?? findPoolsClash(context) ?? (await kind.program.findClash?.(text));
       const isSaved = !isCommand && (applied ? isSame(applied, inputs.options) : rival === undefined);
       if (clash !== undefined && !isSaved) throw new Error(clash);
-      return { wanted: { inputs, text }, clash };
+      return { wanted: { inputs, text, isOrdered: isCommand }, clash };
     } catch (error) {
       return { wanted: { outcome: "stopped", error } };
     } finally {
       await renderer.useApplied(reconciler.state.applied?.options);
     }
   }
+}
+
+function countServers({ servers, pools }: PoolsModel): string {
+  const empty = pools.flatMap((pool) => (pools.length > 1 && pool.servers.length === 0 ? pool.name : [])).join(", ");
+  return `${plural(servers.size, "server")} in ${plural(pools.length, "pool")}${empty && ` (none in ${empty})`}`;
 }
 
 /** An installation stays if the check has passed: the plugin then waits for the program. */

@@ -70,8 +70,9 @@ export class Haproxy implements BalancerProgram {
     return this.process.runs && (this.process.socket !== "" || this.usesMaster);
   }
 
-  check(path: string): Promise<Verdict> {
-    return checkConfig(this.context, path);
+  async check(path: string): Promise<Verdict> {
+    const verdict = await checkConfig(this.context, path);
+    return verdict.isComplete ? verdict : { ...verdict, isStopped: (await this.whyNotServing("")) !== undefined };
   }
 
   async findClash(text: string): Promise<string | undefined> {

@@ -16,6 +16,7 @@ import { ownAmong, readMasters } from "./own-master.ts";
 import { confirmReload, explain, workersOf } from "./workers.ts";
 
 const lookAgainMs = 10_000;
+const localReload = /^(\S*(sudo|doas) (-n )?)?(\S*\/)?(systemctl|service|rc-service|nginx) /;
 
 interface Look {
   /** The last ones that were seen. */
@@ -72,7 +73,8 @@ export class NginxService implements NginxProcess {
     if (verdict.problem !== undefined || verdict.isComplete) return verdict;
     // Only a running nginx can judge the rest. Another one may need the file to start.
     const hasKeys = poolsOf(this.options, "").some(({ certificate }) => certificate !== "");
-    return { isComplete: !hasKeys && ownAmong(await this.readMasters()).length === 0 };
+    const isStopped = ownAmong(await this.readMasters()).length === 0;
+    return { isStopped, isComplete: isStopped && !hasKeys };
   }
 
   async whyNotServing(running: string): Promise<string | undefined> {
@@ -84,7 +86,10 @@ export class NginxService implements NginxProcess {
     // A reload command can copy the file to its place.
     const mayRead = (tree: ConfigTree | undefined) =>
       tree?.hasOwn !== false || [...tree.files.values()].some(({ text }) => text === running);
-    const isUnread = all.length + before.length > 0 && !all.some(({ tree }) => mayRead(tree));
+    // An nginx in another container, or behind `hidepid`, runs unseen.
+    const isInSight =
+      all.length + before.length > 0 || (localReload.test(this.options.reload) && existsSync("/proc/1/cmdline"));
+    const isUnread = isInSight && !all.some(({ tree }) => mayRead(tree));
     const why = isUnread
       ? `no running nginx includes ${this.options.config}. Start nginx, or include the file within http`
       : this.findRivalServer(own[0]?.tree);

@@ -59,6 +59,16 @@ test("the waiting calls of a caller that shuts down are dropped", async () => {
   expect(seen.started).toEqual(["0", "own"]);
 });
 
+test("a node that leaves finishes its running calls, and refuses the waiting ones as not sent", async () => {
+  const { cluster, b, seen, call } = await setUpWork(2);
+  const calls = times(100, call);
+  await cluster.advance(100);
+  await b.leave();
+  const answers = await calls;
+  expect(answers).toEqual(answers.map((_, index) => (index < seen.started.length ? "done" : "CALL_NOT_SENT")));
+  expect(answers.at(-1)).toBe("CALL_NOT_SENT");
+});
+
 test("waiting calls count against servedCallsMax", async () => {
   const { seen, call } = await setUpWork(1, { servedCallsMax: 3 });
   expect([await times(4, call), seen.runningMax]).toEqual([["done", "done", "done", "CALL_NOT_SENT"], 1]);

@@ -37,7 +37,7 @@ export class CallServer {
 
   /** Admits no more calls. */
   drain(): void {
-    this.dispatcher.isDraining = true;
+    this.dispatcher.drain();
     for (const caller of [...this.links, ...this.lines]) caller.retire();
   }
 

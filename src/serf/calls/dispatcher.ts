@@ -167,6 +167,13 @@ export class Dispatcher {
     this.offerTurn(lane);
   }
 
+  /** Admits no more calls. It refuses those that wait at a gate, so that their callers can safely ask another member. */
+  drain(): void {
+    this.isDraining = true;
+    for (const lane of [...this.gates.values()].flatMap(({ lanes }) => [...lanes]))
+      while (lane.waiting.size > 0) this.answer(lane.waiting.take(true)!, refusal("the member has left"));
+  }
+
   stop(): void {
     this.timer?.cancel();
     this.pace.stop();

@@ -60,13 +60,16 @@ export function isRestarting({ tags }: Pick<ServiceProvider, "tags">): boolean {
   return Object.hasOwn(tags, restartTag);
 }
 
-/** Returns whether the tags differ in more than agents set themselves: health, maintenance and restarts. */
+/**
+ * Returns whether a tag is new or changed, apart from health, maintenance and restarts. A missing tag does not count,
+ * because checks and plugins set theirs only after the start.
+ */
 export function differInSettings(before: Tags, after: Tags): boolean {
   const hidesWeight = [before, after].some((tags) => maintenanceOf({ tags }) !== undefined);
   const ignored = [healthTag, maintenanceTag, unreachableTag, restartTag, ...(hidesWeight ? ["weight"] : [])];
   const setting = (tags: Tags, key: string) =>
     key.startsWith(serviceTagPrefix) ? tags[key]?.split(":")[0] : tags[key];
-  const keys = Object.keys({ ...before, ...after }).filter((key) => !ignored.includes(key));
+  const keys = Object.keys(after).filter((key) => !ignored.includes(key));
   return keys.some((key) => setting(before, key) !== setting(after, key));
 }
 

@@ -28,7 +28,6 @@ function lastReport(...batches: readonly (readonly MemberEvent[])[]): MemberEven
 test.each<[string, Tags, Tags]>([
   ["another role", spare, web],
   ["a new tag", {}, web],
-  ["a tag less", web, {}],
   ["another weight", { weight: "0" }, { weight: "5" }],
   ["another port of a service", { "svc.api": "80:up" }, { "svc.api": "81:starting" }],
   ["another role in maintenance", { ...spare, ...maintenance }, { ...web, ...maintenance }],
@@ -39,6 +38,7 @@ test.each<[string, Tags, Tags]>([
 
 test.each<[string, Tags, Tags]>([
   ["the same tags", web, web],
+  ["a tag missing that a check may still set", web, {}],
   ["checks that have no result yet", { "svc.api": "80:up", check: "up" }, { "svc.api": "80:starting" }],
   ["its maintenance ended", maintenance, { weight: "5" }],
   ["a reachable address", { "serf.unreachable": "", check: "down" }, {}],

@@ -73,6 +73,16 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
     await expectDaemons(...ofRun);
   });
 
+  test("a handler that stops its own agent outlives that stop, and other handlers do not", async () => {
+    run(`echo 'setsid -w -f systemctl stop serf && /srv/daemon finished' >/srv/stop
+      echo 'serf ALL=(root) NOPASSWD: /bin/sh /srv/stop' >/etc/sudoers.d/stop`);
+    startAnew('Environment="SERF_EVENT_HANDLERS=query:stop=sudo /bin/sh /srv/stop"');
+    run("serf event start");
+    await expectDaemons(...ofHandler);
+    run("serf query -timeout=1s stop || true");
+    await expectDaemons("finished-root");
+  });
+
   test("a unit that cleans up as the user serf ends that user's daemons, except those of runs", async () => {
     startAnew("ExecStopPost=", "ExecStopPost=-/usr/bin/serf cleanup");
     run("serf run start; serf event start");

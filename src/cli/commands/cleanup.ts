@@ -42,8 +42,18 @@ function leftovers(processes: readonly ProcessFacts[]): ProcessFacts[] {
   const has = (pid: number, variable: string) => `\0${readOfProcess(pid, "environ")}`.includes(`\0${variable}=`);
   const isOfRun = ({ pid }: ProcessFacts) => originOf(pid) === "run" || has(pid, "SERF_RUN_ID");
   const isOfAgent = ({ pid }: ProcessFacts) => originOf(pid) === "agent" || has(pid, "INVOCATION_ID");
-  const spared = withRelatives(processes, (one) => one.pid === process.pid || isOfRun(one));
+  const askers = findAskers(processes);
+  const spared = withRelatives(processes, (one) => one.pid === process.pid || isOfRun(one) || askers.has(one));
   return [...withRelatives(processes, isOfAgent)].filter((one) => !spared.has(one));
+}
+
+/** A handler that waits for this very stop may be halfway through an upgrade. Returns its `systemctl` and the ancestors. */
+function findAskers(processes: readonly ProcessFacts[]): Set<ProcessFacts> {
+  const asks = ([program = "", ...words]: string[]) =>
+    /(^|\/)systemctl$/.test(program) && words.some((word) => word.startsWith("serf"));
+  const found = new Set(processes.filter(({ pid }) => asks(readOfProcess(pid, "cmdline").split("\0"))));
+  for (const known of found) for (const one of processes) if (one.pid === known.parent) found.add(one);
+  return found;
 }
 
 function withRelatives(processes: readonly ProcessFacts[], selects: (one: ProcessFacts) => boolean): Set<ProcessFacts> {

@@ -142,6 +142,7 @@ export interface PluginContext<O = unknown> {
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
     /** Names the failed members that stay in its pools, for the doctor and the metrics. */
     reportKept(names: readonly string[]): void;
+    /** Reports whether a load balancer serves the pools of this instance. */
     reportServing(serving: Serving): void;
     /** Returns the other instances of this plugin that have the older right to their files and addresses. */
     rivals(): Promise<readonly { readonly name: string; readonly options: object }[]>;

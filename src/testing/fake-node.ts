@@ -98,7 +98,7 @@ export class FakeNode extends SerfNode {
     return new QueryResults(send, this.host.logger, options.signal);
   }
 
-  /** @internal */
+  /** @internal Registers a handler whose options are checked. */
   protected override addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
     const remove = super.addHandler(name, handler, gate);
     this.callHandlers.set(name, { handler, gate });

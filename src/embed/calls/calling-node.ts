@@ -67,7 +67,7 @@ export abstract class CallingNode extends NodeEmitter {
     return this.keepingAlive(this.calls.openStream(member, name, options));
   }
 
-  /** @internal */
+  /** @internal Registers a handler whose options are checked. */
   protected addHandler(name: string, handler: CallHandler, gate: Gate | undefined): () => void {
     return this.calls.serve(name, handler, gate);
   }

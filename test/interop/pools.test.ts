@@ -37,7 +37,7 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
     await expect.poll(() => readFileSync(file, "utf8").match(/server web-/g), { timeout: 20_000 }).toHaveLength(2);
     // So that the plugin has to write at its start, however soon the agent joins.
     appendFileSync(file, "# edited\n");
-    // After that edit, the plugin would delete this note, and so make room on the disk.
+    // Without this note, the plugin must recognize its own file.
     const paths = readdirSync(site.balancer.server.outside(""), { recursive: true, encoding: "utf8" });
     rmSync(site.balancer.server.outside(paths.find((path) => path.endsWith("/pools.json"))!));
     site.balancer.server.fillDisk();
@@ -45,7 +45,9 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
     await expectPool(two);
     await site.balancer.restart();
     await site.balancer.serf("wait", "-members=3");
-    await expect.poll(() => site.balancer.serf("plugin", "list"), { timeout: 20_000 }).toMatch(/running +ENOSPC/);
+    await expect
+      .poll(() => site.balancer.serf("plugin", "list"), { timeout: 20_000 })
+      .toMatch(/running +1 server in 1 pool.*ENOSPC/);
     await one.serf("maint", "-disable");
     await two.serf("maint", "-enable");
     await expectPool(one);

@@ -72,8 +72,8 @@ export async function guessInputs<O extends PoolsOptions>(
   return (await renders(source, moved, text)) ? moved : undefined;
 }
 
-/** Whether the inputs give that text, apart from its servers. */
+/** Whether the inputs give that text, apart from servers and comments. The first line names the instance, and counts. */
 async function renders<O>(source: Source<O>, inputs: Inputs<O>, text: string): Promise<boolean> {
-  const withoutServers = (whole: string) => whole.replace(/^[ \t]*server [^{].*\n/gm, "");
+  const withoutServers = (whole: string) => whole.replace(/\n[ \t]*(server [^{].*|#.*)?$/gm, "");
   return withoutServers(await source.render(inputs).catch(() => "\0")) === withoutServers(text);
 }

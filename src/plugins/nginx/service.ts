@@ -50,7 +50,7 @@ export class NginxService implements NginxProcess {
     const logs = await Promise.all(masters.map(followErrorLog));
     const problem = await runOn(this.options.config, this.options.reload, this.processes);
     if (problem !== undefined) throw new Error(`nginx does not reload: ${problem}`);
-    this.lastLook = undefined;
+    this.lastLook &&= { ...this.lastLook, sign: "reloaded" };
     this.note =
       before === undefined
         ? "reload not confirmed: the processes of nginx cannot be seen, or none is known to include the file"
@@ -125,8 +125,14 @@ export class NginxService implements NginxProcess {
       : verdict;
   }
 
+  /** If the main file of `reload` includes the plugin's, an nginx with another, unreadable one is a stranger. */
   private async readMasters() {
-    return readMasters(this.options.config, await this.findDefaultConfig());
+    const { config, reload } = this.options;
+    const defaultConfig = await this.findDefaultConfig();
+    const masters = await readMasters(config, defaultConfig);
+    const main = placeIn(reload, defaultConfig)?.main;
+    if (main === undefined || !(await readTree(main, config)).hasOwn) return masters;
+    return masters.filter(({ tree }) => tree === undefined || tree.hasOwn !== undefined || tree.main === main);
   }
 
   private findDefaultConfig(): Promise<string | undefined> {

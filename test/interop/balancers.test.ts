@@ -7,6 +7,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { quoteForHaproxy, quoteForNginx } from "../../src/plugins/balancer/quote.ts";
+import { defaultTemplate } from "../../src/plugins/haproxy/default-template.ts";
 import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { askSocket, readProcesses } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
@@ -163,6 +164,18 @@ describeBalancer("haproxy", ({ program }) => {
     await waitFor(() => expect(ask(port)).rejects.toThrow("503"), { what: "the drain" });
     bench.setMember({ ...member, status: "alive" });
     expect(await waitFor(() => ask(port), { what: "the server", deadlineMs: 15_000 })).toBe("web1");
+  });
+
+  test("an edited template that opens an address twice is refused, and the pool follows the members", async () => {
+    const [port, folder] = [await sandbox.port(), await sandbox.folder()];
+    const [path, config, bind] = [join(folder, "own.hbs"), join(folder, "own.cfg"), `127.0.0.1:${port}`];
+    await writeFile(path, defaultTemplate);
+    const bench = await startBench(haproxy, { program, config, template: path, bind: [bind] });
+    await writeFile(path, `${defaultTemplate}frontend twin\n    bind ${bind}\n`);
+    bench.setMember(await startWeb("web1"));
+    await waitFor(() => expect(bench.problem).toContain("two frontends open"), { what: "the problem" });
+    expect(await readFile(config, "utf8")).not.toContain("twin");
+    expect(await ask(port)).toBe("web1");
   });
 
   test.each(["pid_file", "master_socket"])(

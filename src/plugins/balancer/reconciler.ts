@@ -116,7 +116,7 @@ export class Reconciler<O> {
     if (!hasWorked && this.trial === undefined) await this.expectChance(one);
     let next = state;
     await world.write(text, hasWorked, async ({ isComplete = false, isStopped = false }) => {
-      // A stopped program may need this very change to start. But only an operator may risk a file that lets it start.
+      // A stopped program may need this change to start. It can also be wrong, so only a command leaves it there.
       const isOrdered = one.isOrdered || (isSame(state.pending?.inputs, inputs) && state.pending!.mayStay);
       const mayStay = isComplete || (isStopped && isOrdered);
       const before = state.pending?.before ?? this.file ?? "";

@@ -112,12 +112,13 @@ export class Updater<O extends CommonOptions> {
   private async reconcile(wanted: Candidate<O>, waits: boolean, isCommand: boolean) {
     const { reconciler, retired } = this;
     const { kind, context } = this.parts;
+    const fallback = waits ? "former" : "all";
     const isOfRemoved = retired !== undefined && !isSame(retired, context.options);
     if (!kind.program.process.isChild || !(isCommand || isOfRemoved) || (waits && !wanted.error))
-      return reconciler.update(wanted, waits ? "former" : "all");
+      return reconciler.update(wanted, fallback);
     // A child must not open the ports of a removed instance, or those of a start that is about to fail.
     const result = await reconciler.update(wanted, "none");
-    return isDiskFull(wanted.error) && !isOfRemoved ? reconciler.update(wanted) : result;
+    return isDiskFull(wanted.error) && !isOfRemoved ? reconciler.update(wanted, fallback) : result;
   }
 
   private report(failure: string | undefined, follows: boolean, isAlone: boolean): Report {
@@ -149,11 +150,12 @@ export class Updater<O extends CommonOptions> {
       const inputs = await renderer.readInputs();
       if (reconciler.state.applied === undefined && reconciler.running !== "")
         reconciler.state = { ...reconciler.state, applied: await guessInputs(parts, reconciler.running, inputs) };
-      const applied = reconciler.state.applied?.options;
+      const { applied } = reconciler.state;
       const text = await this.render(inputs);
       const rival = await findRivalClash(kind, context);
       const clash = rival ?? findPoolsClash(context) ?? (await kind.program.findClash?.(text));
-      const isSaved = !isCommand && (applied ? isSame(applied, inputs.options) : rival === undefined);
+      const isApplied = isSame(applied?.options, inputs.options) && applied?.template === inputs.template;
+      const isSaved = !isCommand && (applied ? isApplied : rival === undefined);
       if (clash !== undefined && !isSaved) throw new Error(clash);
       return { wanted: { inputs, text, isOrdered: isCommand }, clash };
     } catch (error) {

@@ -125,14 +125,16 @@ export class NginxService implements NginxProcess {
       : verdict;
   }
 
-  /** If the main file of `reload` includes the plugin's, an nginx with another, unreadable one is a stranger. */
+  /** If the main file of `reload` includes the plugin's, an nginx with another or a hidden one is a stranger. */
   private async readMasters() {
     const { config, reload } = this.options;
     const defaultConfig = await this.findDefaultConfig();
     const masters = await readMasters(config, defaultConfig);
     const main = placeIn(reload, defaultConfig)?.main;
     if (main === undefined || !(await readTree(main, config)).hasOwn) return masters;
-    return masters.filter(({ tree }) => tree === undefined || tree.hasOwn !== undefined || tree.main === main);
+    return masters.filter(({ tree }) =>
+      tree ? tree.hasOwn !== undefined || tree.main === main : !localReload.test(reload),
+    );
   }
 
   private findDefaultConfig(): Promise<string | undefined> {

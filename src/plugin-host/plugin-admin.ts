@@ -86,9 +86,10 @@ export class PluginAdmin {
   configure(name: string, texts: Texts): Promise<PluginInstance> {
     return this.inTurn(async () => {
       const instance = this.find(name);
-      this.expectWholeFile(instance);
-      const { options } = await this.inspect(instance.config, texts);
-      await this.replace(instance, { ...instance.config, options }, true);
+      const saved = this.savedConfigOf(instance);
+      const { options } = await this.inspect(saved, texts);
+      await this.replace(instance, { ...saved, options }, true);
+      this.setFileProblem(instance, "");
       return instance;
     });
   }
@@ -99,8 +100,7 @@ export class PluginAdmin {
   enable(name: string): Promise<PluginInstance> {
     return this.inTurn(async () => {
       const instance = this.find(name);
-      this.expectWholeFile(instance);
-      this.save({ ...instance.config, enabled: true });
+      this.save({ ...this.savedConfigOf(instance), enabled: true });
       const cause = instance.config.enabled ? instance.cause : "addition";
       instance.config = { ...instance.config, enabled: true };
       instance.begin(cause);
@@ -113,9 +113,10 @@ export class PluginAdmin {
   disable(name: string): Promise<PluginInstance> {
     return this.inTurn(async () => {
       const instance = this.findUnused(name);
-      this.expectWholeFile(instance);
-      this.save({ ...instance.config, enabled: false });
-      instance.config = { ...instance.config, enabled: false };
+      const config = { ...this.savedConfigOf(instance), enabled: false };
+      this.save(config);
+      instance.config = config;
+      this.setFileProblem(instance, "");
       await this.retire(instance);
       return instance;
     });
@@ -175,7 +176,7 @@ export class PluginAdmin {
     if (JSON.stringify(served) === JSON.stringify(config)) return;
     instance.config = served;
     instance.begin();
-    this.setFileProblem(instance, `the changed file is not applied: ${problem}`);
+    this.setFileProblem(instance, `the changed file is not applied: ${problem}`, config.enabled ? config : undefined);
   }
 
   private async takeOver(config: InstanceConfig): Promise<void> {
@@ -185,7 +186,7 @@ export class PluginAdmin {
       if (config.enabled) added.begin("addition");
       return;
     }
-    instance.fileProblem = "";
+    this.setFileProblem(instance, "");
     if (!instance.automatic && JSON.stringify(instance.config) === JSON.stringify(config)) return;
     try {
       await this.inspect(config);
@@ -195,9 +196,10 @@ export class PluginAdmin {
     }
   }
 
-  private setFileProblem(instance: PluginInstance, problem: string): void {
+  private setFileProblem(instance: PluginInstance, problem: string, refused?: InstanceConfig): void {
     instance.fileProblem = problem;
-    instance.log("ERR", problem);
+    instance.refused = refused;
+    if (problem !== "") instance.log("ERR", problem);
   }
 
   private addBroken(name: string, problem: string): void {
@@ -333,8 +335,9 @@ export class PluginAdmin {
     return instance;
   }
 
-  private expectWholeFile({ fileProblem }: PluginInstance): void {
-    if (fileProblem === "") return;
+  /** Returns what the instance's file has. Throws if a command would overwrite an operator's edit. */
+  private savedConfigOf({ fileProblem, refused, config }: PluginInstance): InstanceConfig {
+    if (fileProblem === "" || refused !== undefined) return refused ?? config;
     throw new SerfError(
       "PLUGIN_FILE_FAILED",
       `${fileProblem}. Correct the file and send SIGHUP to the agent, or remove the plugin`,

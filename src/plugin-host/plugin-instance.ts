@@ -50,6 +50,8 @@ export class PluginInstance {
   cause: StartCause = "restart";
   /** The problem with the instance's file, or an empty string. */
   fileProblem = "";
+  /** What the file had at the agent's start, if `served` runs in its place. Commands can still correct it. */
+  refused: InstanceConfig | undefined;
   readonly logs = new LogBuffer(512, 4096);
   session: PluginSession | undefined;
 

@@ -1,7 +1,7 @@
 /** Several sites at one address of a real HAProxy or nginx. The tests of a group continue each other. */
 
 import { once } from "node:events";
-import { copyFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, renameSync, rmdirSync } from "node:fs";
 import { get as getPlain } from "node:http";
 import { get } from "node:https";
 import { text } from "node:stream/consumers";
@@ -263,6 +263,27 @@ for (const plugin of ["haproxy", "nginx"] as const) {
       await shows(/^running: the changed file is not applied/);
       await expectFollowing();
     });
+
+    test("configure corrects a wrong value that the plugin's file had at the start", async () => {
+      const saved = readFileSync(`${machine.folder}/own/p/data/${plugin}/served.json`, "utf8");
+      await machine.restartWith(() => saved.replace('"shop"', '"no name"'));
+      await shows(/^running: the changed file is not applied/);
+      expect(await machine.command("plugin", "configure", plugin, "service=shop")).toMatch(/^0 /);
+      await shows(/^running: $/);
+    });
+
+    if (plugin === "haproxy")
+      test("the pool follows the members if the agent starts and can neither read nor write the file", async () => {
+        const file = `${machine.folder}/own/sites.cfg`;
+        await machine.restartWith((saved) => {
+          renameSync(file, `${file}.old`);
+          mkdirSync(file);
+          return saved;
+        });
+        await expectFollowing();
+        rmdirSync(file);
+        renameSync(`${file}.old`, file);
+      });
 
     test("the instance is not running while the program is stopped", async () => {
       machine.service!.process.signal("SIGTERM");

@@ -130,7 +130,8 @@ export class Updater<O extends CommonOptions> {
     const hasPools = poolsOf(options, instance).every(({ name }) => model?.pools.some((pool) => pool.name === name));
     return {
       status: [model && countServers(model), renderer.note].filter(Boolean).join(", "),
-      failure: follows || reconciler.running === "" ? failure : `${failure}. Its servers do not follow the members`,
+      failure:
+        follows || !(applied ?? reconciler.running) ? failure : `${failure}. Its servers do not follow the members`,
       serving: isAlone && hasPools ? (isSame(applied, options) ? "current" : "former") : "none",
       model,
     };

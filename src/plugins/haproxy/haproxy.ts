@@ -84,7 +84,9 @@ export class Haproxy implements BalancerProgram {
 
   async setServers(text: string, running: string, isUrgent: boolean): Promise<string | undefined> {
     const base = await this.readBase();
-    const [wanted, loaded] = [readConfig(text, base), readConfig(running, base)];
+    // If the file could not be read at the start, only the socket knows the servers.
+    const known = running === "" && isUrgent && this.hasSocket ? text : running;
+    const [wanted, loaded] = [readConfig(text, base), readConfig(known, base)];
     await this.noteWorker(base);
     if (loaded.rest !== wanted.rest) return "more than servers has changed";
     if (isUrgent) this.usesMaster = await this.needsMaster();

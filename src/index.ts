@@ -32,7 +32,7 @@ export { type ErrorCode, errorCodes, SerfError } from "./base/errors.ts";
 export type { Host, Logger, LogLevel, Metrics } from "./base/host.ts";
 export type { JoinState, JoinStatus } from "./base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "./base/key-report.ts";
-export type { ListedService, ServiceHealth } from "./base/service-instance.ts";
+export type { InstanceStanding, ListedInstance, ListedService, ServiceHealth } from "./base/service-instance.ts";
 export { type Coordinate, distanceSeconds } from "./coordinate/coordinate.ts";
 export type { Answer, Answerer } from "./embed/answerers.ts";
 export type {

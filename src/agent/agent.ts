@@ -82,13 +82,14 @@ export class Agent extends ClusterNode implements ServedAgent {
     const host = withSeedCommands(deps.host, () => this.config.retryJoin);
     super(logs, host);
     this.config = config;
-    this.ownTags = new OwnTags(config, restored.tags, { serf: () => this.serf, log: this.log.bind(this) });
+    this.ownTags = new OwnTags(config, restored.tags, { host, serf: () => this.serf, log: this.log.bind(this) });
     this.host = host;
     this.telemetry = telemetry;
     this.shared = shared;
     this.logs = logs.buffer;
     const runRecords = restoreRuns(config, this.ownTags, logs);
-    const options = createSerfOptions(config, { ...restored, tags: this.ownTags.announced }, advertised);
+    const tags = this.ownTags.instances.firstTags(advertised.address);
+    const options = createSerfOptions(config, { ...restored, tags }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
     this.health = new AgentHealth(this, this.ownTags);
@@ -128,8 +129,8 @@ export class Agent extends ClusterNode implements ServedAgent {
       await this.rpc?.close();
       throw error;
     }
+    this.ownTags.start(this.catalog);
     this.serf.start();
-    this.ownTags.start();
     const { dataDir, retryJoin } = this.config;
     if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
@@ -278,6 +279,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       heldEvents: this.serf.heldEvents.count,
       scripts: this.config.eventScripts,
       maintenance: this.ownTags.maintenance,
+      instanceMaintenance: this.ownTags.instanceMaintenance,
       plugins: this.plugins?.summary() ?? {},
     });
   }
@@ -342,7 +344,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.isClosing = true;
     this.watch.stop();
     this.stopGauges?.();
-    this.ownTags.stop();
+    this.ownTags.instances.stop();
     const runsSaved = this.runs.stop();
     this.formerCluster?.stop();
     this.log("INFO", "requesting serf shutdown");

@@ -1,5 +1,6 @@
 import { hostname } from "node:os";
 import { SerfError } from "../base/errors.ts";
+import type { ServiceOptions } from "../base/service-instance.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import type { DirectoryLock } from "../host/directory-lock.ts";
 import { describeFailures } from "../serf/join/join-failures.ts";
@@ -13,15 +14,7 @@ import type { AgentOptions } from "./options/agent-options.ts";
 import { asText } from "./options/events.ts";
 import { startAgent } from "./start-agent.ts";
 
-/** A service of an agent, as in the configuration file. */
-export interface ServiceOptions {
-  /** Letters and digits, with "-" or "_" between them. */
-  readonly name: string;
-  /** Where it listens. */
-  readonly port: number;
-  /** For example `{ http: "/health", interval: "2s" }`. */
-  readonly check?: Readonly<Record<string, unknown>> | undefined;
-}
+export type { ServiceOptions };
 
 /** The options of `serf agent`. */
 export interface CreateAgentOptions extends Partial<Omit<AgentOptions, "services">> {

@@ -14,7 +14,7 @@ export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type { JoinState, JoinStatus } from "../base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
-export type { ListedService, ServiceHealth } from "../base/service-instance.ts";
+export type { InstanceStanding, ListedInstance, ListedService, ServiceHealth } from "../base/service-instance.ts";
 export type {
   CallHandler,
   CallOptions,

@@ -14,6 +14,7 @@ export interface AgentStatsSource {
   readonly scripts: readonly EventScript[];
   /** Only while the node is in maintenance. */
   readonly maintenance?: Readonly<Record<string, string>> | undefined;
+  readonly instanceMaintenance: Readonly<Record<string, string>>;
   /** One line for each plugin instance. Empty without plugins. */
   readonly plugins: Readonly<Record<string, string>>;
 }
@@ -27,6 +28,7 @@ export function collectAgentStats({
   heldEvents,
   scripts,
   maintenance,
+  instanceMaintenance,
   plugins,
 }: AgentStatsSource): AgentStats {
   return {
@@ -41,6 +43,7 @@ export function collectAgentStats({
     tags: self.tags,
     event_handlers: Object.fromEntries(scripts.map(({ filter, script }) => [`${filter.event}:${filter.name}`, script])),
     ...(maintenance && { maintenance }),
+    ...(Object.keys(instanceMaintenance).length > 0 && { instance_maintenance: instanceMaintenance }),
     ...(Object.keys(plugins).length > 0 && { plugins }),
   };
 }

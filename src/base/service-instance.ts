@@ -17,6 +17,66 @@ export interface ServiceInstance {
 export interface ListedService extends ServiceInstance {
   /** Whether it belongs in pools and DNS. */
   readonly available: boolean;
-  /** The reason of its member's maintenance. Empty otherwise. */
+  /** The reason of its own or its member's maintenance. Empty otherwise. */
   readonly reason: string;
+}
+
+/** Why an instance gets requests or not. Pools keep it while its agent is "restarting", or its member is "silent". */
+export type InstanceStanding = ServiceHealth | "restarting" | "silent" | "weight 0";
+
+/** One of the instances of a service. A member can have several. */
+export interface ListedInstance extends ListedService {
+  /** Distinguishes the instances of a service on one member. By default, it is the name of the service. */
+  readonly id: string;
+  /** Its share of the requests, from 0 to 256. By default, it is the member's tag `weight`, or 1. */
+  readonly weight: number;
+  /** Its own tags, without those of its member. */
+  readonly tags: Readonly<Record<string, string>>;
+  /** Whether load balancers send requests to it. */
+  readonly serving: boolean;
+  /** The cause of `serving`. */
+  readonly why: InstanceStanding;
+  /** Present if its member has a newer list of instances than this node. */
+  readonly outdated?: true;
+}
+
+/** The declaration of an instance, as in the configuration file. */
+export interface ServiceOptions {
+  /** Letters and digits, with "-" or "_" between them. */
+  readonly name: string;
+  /** Where it listens. */
+  readonly port: number;
+  /** For example `{ http: "/health", interval: "2s" }`. */
+  readonly check?: Readonly<Record<string, unknown>> | undefined;
+  /** Distinguishes the instances of a service on one node. Default: the name of the service. */
+  readonly id?: string | undefined;
+  /** An IP address. Default: that of the node. */
+  readonly address?: string | undefined;
+  /** Its share of the requests, from 0 to 256. Default: that of the node. */
+  readonly weight?: number | undefined;
+  /** Pools and templates can select by them. */
+  readonly tags?: Readonly<Record<string, string>> | undefined;
+}
+
+/** An instance as its member announces it. Without an address or a weight, it has that of the member. */
+export interface AnnouncedInstance {
+  readonly service: string;
+  readonly id: string;
+  readonly port: number;
+  readonly verdict: ServiceVerdict;
+  readonly address?: string | undefined;
+  readonly weight?: number | undefined;
+  readonly tags?: Readonly<Record<string, string>> | undefined;
+  /** The reason of its own maintenance. */
+  readonly maintenance?: string | undefined;
+  /** Set by the reader: it is not available, but stays in pools. */
+  readonly kept?: "restarting" | "silent" | undefined;
+}
+
+/** What a node knows about the instances of a member, beyond its tags. */
+export interface KnownInstances {
+  /** @internal If absent, the tags have the instances. */
+  readonly instances?: readonly AnnouncedInstance[] | undefined;
+  /** @internal Present if the member has a newer list: why the last fetch has failed, or an empty string. */
+  readonly outdated?: string | undefined;
 }

@@ -1,10 +1,10 @@
 /**
- * Services, their health and maintenance, as members carry them in tags. Commands, plugins and the dashboard all read
- * them here, so that a name means the same everywhere.
+ * Services, their health and maintenance, as members carry them in tags. `src/services` builds on them.
  *
  * ```
  * svc.api=9000             the service api at port 9000, without a check
  * svc.api=9000:up          with a check: starting, up or down
+ * serf.instances=HASH      the member has a list of instances, of which the tags show only a part
  * check=down               a check of the whole node fails, so all its services are down
  * serf.maint=REASON        the node is in maintenance
  * serf.unreachable=        no member can connect to the node. It also shows check=down
@@ -12,15 +12,11 @@
  * ```
  */
 
-import type { ListedService, ServiceHealth, ServiceInstance, ServiceVerdict } from "./service-instance.ts";
+import type { AnnouncedInstance, ServiceVerdict } from "./service-instance.ts";
 
 type Tags = Readonly<Record<string, string>>;
 
-/** The properties of a member that its services depend on. */
-export interface ServiceProvider {
-  readonly name: string;
-  readonly address: string;
-  readonly status: string;
+interface Tagged {
   readonly tags: Tags;
 }
 
@@ -34,6 +30,8 @@ export const drainReason = "serf run -drain";
 export const unreachableTag = "serf.unreachable";
 /** The tag of an agent that ends without leaving, because its supervisor restarts it. */
 export const restartTag = "serf.restarting";
+/** The tag with the hash of a member's list of instances. */
+export const listTag = "serf.instances";
 const serviceTagPrefix = "svc.";
 
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
@@ -47,16 +45,16 @@ export function serviceTag(name: string, port: number, verdict: ServiceVerdict):
 }
 
 /** Returns the reason of a member's maintenance, or undefined if it is not in maintenance. */
-export function maintenanceOf({ tags }: Pick<ServiceProvider, "tags">): string | undefined {
+export function maintenanceOf({ tags }: Tagged): string | undefined {
   return Object.hasOwn(tags, maintenanceTag) ? tags[maintenanceTag] : undefined;
 }
 
 /** Returns whether a member has found out that no other can connect to it. */
-export function isCutOff({ tags }: Pick<ServiceProvider, "tags">): boolean {
+export function isCutOff({ tags }: Tagged): boolean {
   return Object.hasOwn(tags, unreachableTag);
 }
 
-export function isRestarting({ tags }: Pick<ServiceProvider, "tags">): boolean {
+export function isRestarting({ tags }: Tagged): boolean {
   return Object.hasOwn(tags, restartTag);
 }
 
@@ -66,7 +64,7 @@ export function isRestarting({ tags }: Pick<ServiceProvider, "tags">): boolean {
  */
 export function differInSettings(before: Tags, after: Tags): boolean {
   const hidesWeight = [before, after].some((tags) => maintenanceOf({ tags }) !== undefined);
-  const ignored = [healthTag, maintenanceTag, unreachableTag, restartTag, ...(hidesWeight ? ["weight"] : [])];
+  const ignored = [healthTag, maintenanceTag, unreachableTag, restartTag, listTag, ...(hidesWeight ? ["weight"] : [])];
   const setting = (tags: Tags, key: string) =>
     key.startsWith(serviceTagPrefix) ? tags[key]?.split(":")[0] : tags[key];
   const keys = Object.keys(after).filter((key) => !ignored.includes(key));
@@ -74,29 +72,14 @@ export function differInSettings(before: Tags, after: Tags): boolean {
 }
 
 /** Returns false for a member in maintenance, or if a check of the whole node fails. */
-export function isServing(member: Pick<ServiceProvider, "tags">): boolean {
+export function isServing(member: Tagged): boolean {
   const isDown = Object.hasOwn(member.tags, healthTag) && member.tags[healthTag] === "down";
   return !isDown && maintenanceOf(member) === undefined;
 }
 
 /** Returns whether a check of the whole node fails. Maintenance and an unreachable address show the same tag. */
-export function hasFailedCheck(member: Pick<ServiceProvider, "tags">): boolean {
+export function hasFailedCheck(member: Tagged): boolean {
   return member.tags[healthTag] === "down" && maintenanceOf(member) === undefined && !isCutOff(member);
-}
-
-/** Returns whether an instance belongs in pools and DNS. */
-export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolean {
-  return health === "up" || health === "unchecked";
-}
-
-/** Returns one service of a member. A member that has left has none, and a tag without a valid port is not a service. */
-export function serviceOf(member: ServiceProvider, service: string): ServiceInstance | undefined {
-  const { name: node, address, status, tags } = member;
-  const key = `${serviceTagPrefix}${service}`;
-  if (status === "left" || !Object.hasOwn(tags, key) || !isServiceName(service)) return undefined;
-  const [, digits, verdict] = /^(\d{1,5})(?::(.*))?$/s.exec(tags[key]!) ?? [];
-  const port = Number(digits);
-  return port >= 1 && port <= 65_535 ? { service, node, address, port, health: healthOf(member, verdict) } : undefined;
 }
 
 /** Returns the names of the services that the tags announce. */
@@ -105,35 +88,13 @@ export function serviceNamesIn(tags: Tags): string[] {
   return keys.map((key) => key.slice(serviceTagPrefix.length)).filter(isServiceName);
 }
 
-/** Returns all services of a member. */
-export function servicesOf(member: ServiceProvider): ServiceInstance[] {
-  return serviceNamesIn(member.tags).flatMap((service) => serviceOf(member, service) ?? []);
-}
-
-/** Returns the services of all members, sorted by service and node. */
-export function listServices(members: readonly ServiceProvider[]): ServiceInstance[] {
-  return sorted(members.flatMap(servicesOf));
-}
-
-/** Returns the instances of one service, whose name can have any case, or of all. */
-export function describeServices(members: readonly ServiceProvider[], name?: string): ListedService[] {
-  const reasons = new Map(members.map((member) => [member.name, maintenanceOf(member)]));
-  const service = name?.toLowerCase();
-  const instances =
-    service === undefined ? listServices(members) : sorted(members.flatMap((one) => serviceOf(one, service) ?? []));
-  return instances.map((one) => ({ ...one, available: isAvailable(one), reason: reasons.get(one.node) ?? "" }));
-}
-
-function sorted(instances: ServiceInstance[]): ServiceInstance[] {
-  const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
-  return instances.sort((a, b) => compare(a.service, b.service) || compare(a.node, b.node));
-}
-
-function healthOf(member: ServiceProvider, verdict: string | undefined): ServiceHealth {
-  if (member.status !== "alive") return member.status === "leaving" ? "leaving" : "failed";
-  if (maintenanceOf(member) !== undefined) return "maintenance";
-  if (!isServing(member)) return "down";
-  if (verdict === undefined) return "unchecked";
-  // A verdict of a later version must not count as healthy.
-  return verdict === "up" || verdict === "starting" ? verdict : "down";
+/** Returns one instance for each service in the tags. A tag without a valid port is not a service. */
+export function instancesInTags(tags: Tags): AnnouncedInstance[] {
+  return serviceNamesIn(tags).flatMap((service) => {
+    const [, digits, word] = /^(\d{1,5})(?::(.*))?$/s.exec(tags[serviceTagPrefix + service]!) ?? [];
+    const port = Number(digits);
+    // A verdict of a later version must not count as healthy.
+    const verdict = word === undefined ? "unchecked" : word === "up" || word === "starting" ? word : "down";
+    return port >= 1 && port <= 65_535 ? { service, id: service, port, verdict } : [];
+  });
 }

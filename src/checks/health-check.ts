@@ -10,6 +10,8 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   readonly options: O;
   /** Undefined until the first result, which counts at once. */
   isUp: boolean | undefined;
+  /** If its owner sets this, the first passed check counts at once, even after failures. That check clears it. */
+  isNew = false;
   state: CheckState | undefined;
   /** The time of the last change of state, in milliseconds since 1970, and the result that caused it. */
   sinceMs = 0;
@@ -47,7 +49,8 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
 
   private weigh(passes: boolean): void {
     this.contradictions = passes === this.isUp ? 0 : this.contradictions + 1;
-    const needed = passes ? this.options.rise : this.options.fall;
+    const needed = passes ? (this.isNew ? 1 : this.options.rise) : this.options.fall;
+    this.isNew &&= !passes;
     if (this.isUp !== undefined && this.contradictions < needed) return;
     this.isUp = passes;
     this.contradictions = 0;

@@ -1,8 +1,8 @@
 import { isOnlySeedSearching, notJoinedText, whyNotJoined } from "../base/join-state.ts";
-import { isAvailable, servicesOf } from "../base/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { AgentStats } from "../rpc/views.ts";
+import { isAvailable, servicesOf } from "../services/instances.ts";
 import { findMembers } from "./commands/members.ts";
 import { separateTags } from "./tags.ts";
 
@@ -22,7 +22,7 @@ export async function findMissing(client: SerfClient, conditions: WaitConditions
   const wanted = Math.max(members, Math.min(1, filters.length));
   const missing: string[] = [];
   if (wanted > 0) {
-    const found = await findMembers(client, { name, status: "alive" }, separateTags(tags));
+    const found = await findMembers(client, { name, status: "alive", instances: service !== "" }, separateTags(tags));
     const serves = (member: AgentMember) =>
       servicesOf(member).some((one) => one.service === service && isAvailable(one));
     const { length } = service === "" ? found : found.filter(serves);

@@ -8,8 +8,6 @@ import { SerfError } from "../base/errors.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport, keyCommands } from "../base/key-report.ts";
 import type { MemberFailure } from "../base/member-failure.ts";
 import { orList } from "../base/or-list.ts";
-import type { ListedService } from "../base/service-instance.ts";
-import { describeServices } from "../base/services.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { CheckView } from "../rpc/checks.ts";
@@ -27,6 +25,7 @@ import { iterableAtOnce, toAnswer } from "./answers.ts";
 import type { AgentLink, ConnectionEnd } from "./connection.ts";
 import { EventReader } from "./event-reader.ts";
 import type { AgentEvent, ClientEvent, ClientEventOf } from "./events.ts";
+import { InstanceCalls } from "./instances.ts";
 import {
   type EventsOptions,
   type MemberFilter,
@@ -51,16 +50,15 @@ const queryAnswersMax = 65_536;
  * A connection to an agent. Calls can be made at any time and are answered in order. They reject with AGENT_ERROR,
  * which has the agent's message, or with CONNECTION_CLOSED.
  */
-export class SerfClient {
+export class SerfClient extends InstanceCalls {
   /** Resolves with the reason when the client has no connection and will not reconnect. Never rejects. */
   readonly ended: Promise<ConnectionEnd>;
-  private readonly link: AgentLink;
   private readonly eventReader: EventReader;
   private readonly runs: Runs;
 
   constructor(link: AgentLink, connect: Connect) {
+    super(link);
     this.runs = new Runs(connect);
-    this.link = link;
     this.ended = link.ended;
     this.eventReader = new EventReader(link, (id, payload) => this.respond(id, payload));
   }
@@ -74,15 +72,9 @@ export class SerfClient {
     expectText("name", name);
     expectText("status", status);
     expectTexts("tags", tags);
-    const request = { Name: name, Status: status, Tags: { ...tags } };
+    const request = { ...(filter.instances && { Instances: true }), Name: name, Status: status, Tags: { ...tags } };
     const { Members } = await this.link.call("members-filtered", request);
     return Members.map(decodeMember);
-  }
-
-  /** Returns the instances of a service, or of all, with their health. As with `members`, the agent must have joined. */
-  async services(name?: string): Promise<readonly ListedService[]> {
-    if (name !== undefined) expectText("name", name);
-    return describeServices(await this.members(), name);
   }
 
   /**

@@ -5,7 +5,13 @@ export type { Payload } from "../async/payload.ts";
 export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
-export type { ListedService, ServiceHealth } from "../base/service-instance.ts";
+export type {
+  InstanceStanding,
+  ListedInstance,
+  ListedService,
+  ServiceHealth,
+  ServiceOptions,
+} from "../base/service-instance.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
 export type { AgentMember } from "../rpc/agent-member.ts";
 export type { CheckView } from "../rpc/checks.ts";
@@ -27,6 +33,7 @@ export type { SerfClient } from "./client.ts";
 export { connectSerf } from "./connect.ts";
 export type { ConnectionEnd } from "./connection.ts";
 export type { AgentEvent, ClientEvent, ClientEventOf, ReceivedQuery } from "./events.ts";
+export type { InstanceChange } from "./instances.ts";
 export type {
   ConnectOptions,
   EventsOptions,

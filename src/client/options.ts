@@ -63,6 +63,8 @@ export interface MemberFilter {
   readonly name?: string;
   readonly status?: string;
   readonly tags?: Readonly<Record<string, string>>;
+  /** @internal Adds the members' instances. The agent waits up to 3 seconds for their lists. */
+  readonly instances?: boolean;
 }
 
 /** How a client reconnects after its agent was restarted. */

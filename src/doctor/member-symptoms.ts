@@ -1,6 +1,7 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { isCutOff, isServing, maintenanceOf, servicesOf } from "../base/services.ts";
+import { isCutOff, isServing, maintenanceOf } from "../base/services.ts";
+import { servicesOf } from "../services/instances.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";

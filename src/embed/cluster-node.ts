@@ -5,14 +5,15 @@ import { type MissedEvents, Subscription } from "../async/subscription.ts";
 import type { Host, Logger } from "../base/host.ts";
 import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
-import type { ListedService } from "../base/service-instance.ts";
-import { describeServices } from "../base/services.ts";
+import type { ListedInstance } from "../base/service-instance.ts";
 import { commandRefusal, isSeedCommand } from "../memberlist/sync/join-address.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
+import { Catalog } from "../services/catalog.ts";
+import { listServices } from "../services/instances.ts";
 import { type Answerer, Answerers } from "./answerers.ts";
 import { expectQueryParams } from "./arguments.ts";
 import { CallingNode } from "./calls/calling-node.ts";
@@ -32,11 +33,15 @@ export interface JoinOptions {
 /** `Serf` with promises, for an embedded node and an agent. They differ in their logs and in how they report failure. */
 export abstract class ClusterNode extends CallingNode {
   private readonly answerers: Answerers;
+  private readonly viewHost: Host;
+  private view: Catalog | undefined;
+  private stopFollowing: (() => void) | undefined;
   private settled: Promise<void> | undefined;
   private readonly streams = new Set<Subscription<NodeEvent | MissedEvents>>();
 
   constructor(logger: Logger, host: Host) {
     super(logger, host);
+    this.viewHost = host;
     this.answerers = new Answerers(logger);
   }
 
@@ -61,10 +66,27 @@ export abstract class ClusterNode extends CallingNode {
     return this.serf.joining.status;
   }
 
-  /** Returns the instances of a service, or of all, with their health. The list is complete when the node has joined. */
-  services(name?: string): readonly ListedService[] {
+  /** @internal The view of the cluster's instances. */
+  get catalog(): Catalog {
+    this.view ??= new Catalog(this.serf, this.viewHost);
+    return this.view;
+  }
+
+  /**
+   * Returns the instances of a service, or of all, as far as the node knows them now. From the first call on, it fetches
+   * those that members cannot show in their tags. To wait for them, use `fetchServices`.
+   */
+  services(name?: string): readonly ListedInstance[] {
     if (name !== undefined) expectText("the name of a service", name);
-    return describeServices(this.knownMembers(), name);
+    this.stopFollowing ??= this.catalog.follow();
+    const members = this.knownMembers().map((member) => this.catalog.describe(member));
+    return listServices(members, name);
+  }
+
+  /** Like `services`, but waits up to 3 seconds for all members. If one does not answer, its instances are `outdated`. */
+  async fetchServices(name?: string): Promise<readonly ListedInstance[]> {
+    await new Promise<void>((resolve) => this.catalog.whenComplete(resolve));
+    return this.services(name);
   }
 
   /**
@@ -208,6 +230,7 @@ export abstract class ClusterNode extends CallingNode {
   /** Ends all loops over `events`, and all calls. */
   protected endStreams(): void {
     this.stopCalls();
+    this.view?.stop();
     for (const stream of this.streams) stream.end(undefined);
     this.streams.clear();
   }

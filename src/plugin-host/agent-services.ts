@@ -17,6 +17,7 @@ type AgentRequest = Extract<ThreadRequest, { name: "send-event" | "ask-query" | 
 export class AgentServices {
   private readonly agent: HostedAgent;
   private readonly open = new Set<SentQuery>();
+  private stopFollowing: (() => void) | undefined;
 
   constructor(agent: HostedAgent) {
     this.agent = agent;
@@ -38,6 +39,12 @@ export class AgentServices {
       default:
         return unreachable(request);
     }
+  }
+
+  /** Resolves when the lists of instances have arrived. They stay current until `stop`. */
+  followInstances(): Promise<void> {
+    this.stopFollowing ??= this.agent.catalog.follow();
+    return new Promise((resolve) => this.agent.catalog.whenComplete(resolve));
   }
 
   private connect({ address, port, timeoutMs }: RequestInput<"connect">): Promise<RequestOutput<"connect">> {
@@ -76,6 +83,7 @@ export class AgentServices {
   }
 
   stop(): void {
+    this.stopFollowing?.();
     for (const sent of this.open) sent.stop();
   }
 }

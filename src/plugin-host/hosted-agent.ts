@@ -5,18 +5,17 @@ import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
+import type { Catalog, CatalogMember } from "../services/catalog.ts";
 
 export interface HostedAgent {
   readonly serf: {
     readonly localMember: SerfMember;
     members(): readonly SerfMember[];
     readonly joining: { readonly isLooking: boolean; watch(listener: () => void): () => void };
-    readonly membership: {
-      member(name: string): SerfMember | undefined;
-      /** Reports every change at once. Events arrive later, because they are coalesced. */
-      onChange(listener: (name: string) => void): void;
-    };
+    readonly membership: { member(name: string): SerfMember | undefined };
   };
+  /** It reports every change at once. Events arrive later, because they are coalesced. */
+  readonly catalog: Pick<Catalog, "onChange" | "inPools" | "follow" | "whenComplete" | "isKept">;
   onEvent(listener: (event: SerfEvent) => void): () => void;
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void>;
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery;
@@ -25,6 +24,8 @@ export interface HostedAgent {
 }
 
 /** Converts a member to plain data for another thread. Returns undefined for a node that is not yet a member. */
-export function toPluginMember({ name, address, port, status, tags }: SerfMember): PluginMember | undefined {
-  return status === "none" ? undefined : { name, address, port, status, tags };
+export function toPluginMember(member: CatalogMember): PluginMember | undefined {
+  const { name, address, port, status, tags, instances, outdated } = member;
+  const known = { ...(instances && { instances }), ...(outdated !== undefined && { outdated }) };
+  return status === "none" ? undefined : { name, address, port, status, tags, ...known };
 }

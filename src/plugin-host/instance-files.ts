@@ -93,7 +93,7 @@ export class InstanceFiles {
 
   /** Creates and returns the data folder of an instance. Throws PLUGIN_FILE_FAILED. */
   dataFolder(name: string): string {
-    const folder = join(this.folderWith(join("data", name)), "data", name);
+    const folder = this.dataFolderOf(name);
     try {
       makePrivateDirectory(folder);
     } catch (error) {
@@ -111,8 +111,12 @@ export class InstanceFiles {
     return join(this.folderOf(name), `${name}.json`);
   }
 
+  dataFolderOf(name: string): string {
+    return join(this.folderWith(join("data", name)), "data", name);
+  }
+
   private servedPathOf(name: string): string {
-    return join(this.folderWith(join("data", name)), "data", name, "served.json");
+    return join(this.dataFolderOf(name), "served.json");
   }
 
   private folderOf(name: string): string {

@@ -1,6 +1,6 @@
 /** Decides who may perform a plugin action. docs/SECURITY.md has the same table. */
 
-import type { PluginCaller } from "../agent/rpc/served-agent.ts";
+import { ownerRefusal, type PluginCaller } from "../agent/rpc/served-agent.ts";
 import type { PluginActionName, PluginOptionView } from "../rpc/plugin-actions.ts";
 
 /** The values of the option `plugin_access`. */
@@ -39,10 +39,7 @@ export async function findRefusal(
   if (rule.changes && access === "files")
     return `"${what}" is turned off by plugin_access=files. Change the plugin's file, and send SIGHUP to the agent`;
   const why = rule.needsOwner ? await whyRestricted(access, caller) : undefined;
-  return (
-    why &&
-    `Only the agent's owner may use "${what}". This client is not, because ${why}. Run the command on the agent's machine as root or as the agent's user, or set rpc_auth on the agent and pass it with -rpc-auth`
-  );
+  return why && ownerRefusal(`use "${what}"`, why);
 }
 
 /** Resolves to undefined if the caller has the owner's rights. */

@@ -220,6 +220,7 @@ export class PluginAdmin {
     } catch (error) {
       await instance.halt();
       this.host.instances.delete(config.name);
+      this.host.options.services.set(config.name, []);
       throw error;
     }
   }

@@ -7,6 +7,7 @@ import type { InstanceConfig } from "./instance-config.ts";
 import { PluginAdmin } from "./plugin-admin.ts";
 import { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";
+import { PluginServices } from "./plugin-services.ts";
 import type { ThreadListener } from "./worker-thread.ts";
 
 /** A simulated thread. The test sends its messages, and it records the messages that it receives. */
@@ -76,9 +77,12 @@ function world() {
       joining: { isLooking: false, watch: () => () => undefined },
       membership: {
         member: (name: string) => members.get(name),
-        onChange: (tell: (name: string) => void) => void changes.push(tell),
       },
     },
+    catalog: {
+      onChange: (tell: (name: string) => void) => void changes.push(tell),
+      inPools: (member: SerfMember) => member,
+    } as never,
     onEvent: (listener: (event: SerfEvent) => void) => {
       listeners.push(listener);
       return () => undefined;
@@ -91,6 +95,7 @@ function world() {
   const log: string[] = [];
   const host = new PluginHost({
     agent,
+    services: new PluginServices(() => [], undefined),
     rpcAccess: { address: "127.0.0.1:7373", authKey: "" },
     spawn: (setup, listener) => {
       const thread = new SimulatedThread(setup, listener);

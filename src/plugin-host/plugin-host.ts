@@ -13,6 +13,7 @@ import { type HostedAgent, toPluginMember } from "./hosted-agent.ts";
 import { builtInConfig, describeOrigin, type InstanceConfig } from "./instance-config.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 import { PluginInstance } from "./plugin-instance.ts";
+import type { PluginServices } from "./plugin-services.ts";
 import { PluginSession, type SessionListener } from "./plugin-session.ts";
 import { sourceOf } from "./sources.ts";
 import type { SpawnThread } from "./worker-thread.ts";
@@ -21,6 +22,7 @@ export interface PluginHostOptions {
   readonly agent: HostedAgent;
   /** For plugins that connect to the agent as a client. */
   readonly rpcAccess: RpcAccess;
+  readonly services: PluginServices;
   readonly spawn: SpawnThread;
   readonly timers: TimerSource;
   readonly logger: Logger;
@@ -41,7 +43,8 @@ export class PluginHost {
   constructor(options: PluginHostOptions) {
     this.options = options;
     const { agent } = options;
-    agent.serf.membership.onChange((name) => this.eachSession((session) => session.memberChanged(name)));
+    agent.catalog.isKept = (endpoint) => [...this.instances.values()].some((one) => one.keptEndpoints.has(endpoint));
+    agent.catalog.onChange((name) => this.eachSession((session) => session.memberChanged(name)));
     this.ends.push(this.followJoining());
     this.ends.push(agent.onEvent((event) => this.receiveEvent(event)));
   }
@@ -52,6 +55,7 @@ export class PluginHost {
       timers: this.options.timers,
       createSession: (current, listener, cause) => this.createSession(current, listener, cause),
       changed: () => this.review(),
+      removeServices: () => void this.options.services.set(config.name, []),
       saveServed: (served) => this.options.files?.writeServed(config.name, served),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });
@@ -67,6 +71,7 @@ export class PluginHost {
   /** Stops all instances, dependants first. No instance can start afterwards. */
   async stop(): Promise<void> {
     this.stopping = true;
+    this.options.services.handOver();
     for (const end of this.ends.splice(0)) end();
     const begun = new Set<PluginInstance>();
     const stopped = new Map<PluginInstance, Promise<void>>();
@@ -147,6 +152,8 @@ export class PluginHost {
       rpcAccess,
       programs: new Programs(),
       findMember: (name: string) => this.findMember(name),
+      members: () => this.members(),
+      setInstances: (input: RequestInput<"set-instances">) => this.options.services.set(config.name, input),
       dataDirectory: async () => {
         if (files !== undefined) return files.dataFolder(config.name);
         throw new SerfError("PLUGIN_FILE_FAILED", "This agent has no directory for plugins. Start it with -plugin-dir");
@@ -176,11 +183,21 @@ export class PluginHost {
     });
   }
 
+  private members(): readonly PluginMember[] {
+    return this.options.agent.serf.members().flatMap(({ name }) => this.findMember(name) ?? []);
+  }
+
   private findMember(name: string): PluginMember | undefined {
-    const { joining, localMember, membership } = this.options.agent.serf;
-    const found = membership.member(name);
+    const { serf, catalog } = this.options.agent;
+    const found = serf.membership.member(name);
     const member = found && toPluginMember(found);
-    return member && joining.isLooking && name === localMember.name ? { ...member, isJoining: true } : member;
+    if (found === undefined || member === undefined) return undefined;
+    const pooled = catalog.inPools(found);
+    return {
+      ...member,
+      ...(serf.joining.isLooking && name === serf.localMember.name && { isJoining: true }),
+      ...(pooled !== found && { inPools: toPluginMember(pooled) }),
+    };
   }
 
   private use({ plugin, method, args }: RequestInput<"use">): Promise<unknown> {
@@ -206,7 +223,7 @@ export class PluginHost {
     const { state, description, automatic } = instance;
     if (automatic && this.dependantsOf(instance).length === 0) {
       this.instances.delete(instance.name);
-      void instance.halt();
+      void instance.halt().then(() => this.options.services.set(instance.name, []));
       return;
     }
     const bases = description?.buildsOn ?? [];
@@ -230,9 +247,7 @@ export class PluginHost {
       if (base.state === "failed") instance.reportBlocked(`${base.name}, which it needs, failed: ${base.problem}`);
     }
     if (!plugins.every((plugin) => this.baseFor(plugin)?.state === "running")) return;
-    const { serf } = this.options.agent;
-    const members = serf.members().flatMap(({ name }) => this.findMember(name) ?? []);
-    instance.proceed(serf.localMember.name, members);
+    instance.proceed(this.options.agent.serf.localMember.name, this.members());
   }
 
   /** Returns whether an instance needs another one, directly or indirectly. */

@@ -25,6 +25,7 @@ export interface InstanceDeps {
   createSession(config: InstanceConfig, listener: SessionListener, cause: StartCause): PluginSession;
   /** Called after each change of state. */
   changed(): void;
+  removeServices(): void;
   saveServed(config: InstanceConfig | undefined): void;
   log(level: LogLevel, line: string): void;
 }
@@ -40,6 +41,7 @@ export class PluginInstance {
   status = "";
   /** The failed members that it keeps in its pools. */
   kept: readonly string[] = [];
+  keptEndpoints: ReadonlySet<string> = new Set();
   /** False while a load balancer does not serve the pools of `config`. */
   isServing = true;
   /** The last configuration that a load balancer has served, also in an earlier run of the agent. */
@@ -101,12 +103,9 @@ export class PluginInstance {
     this.wanted = false;
     if (ending === "removed") this.setServed(undefined);
     this.cancelRetry?.();
-    if (this.session === undefined) {
-      this.enter("disabled");
-      return;
-    }
-    this.enter("stopping");
-    await this.session.stop(undefined, ending);
+    this.enter(this.session === undefined ? "disabled" : "stopping");
+    await this.session?.stop(undefined, ending);
+    if (ending === "removed") this.deps.removeServices();
   }
 
   /** Restarts the plugin without counting a failure. */
@@ -169,6 +168,7 @@ export class PluginInstance {
   private receiveNotice(notice: Exclude<PluginNotice, { kind: "failed" }>): void {
     if (notice.kind === "log") this.log(notice.level, notice.line);
     if (notice.kind === "kept") this.kept = notice.names.map(String);
+    if (notice.kind === "kept") this.keptEndpoints = new Set(notice.endpoints);
     if (notice.kind === "serving") this.isServing = notice.serving !== "none";
     if (notice.kind === "serving" && notice.serving === "current" && this.wanted) this.setServed(this.config);
     if (notice.kind === "status") this.status = escapeUnprintable(notice.text);
@@ -184,6 +184,7 @@ export class PluginInstance {
     this.runningSinceMs = undefined;
     this.status = "";
     this.kept = [];
+    this.keptEndpoints = new Set();
     if (!this.wanted) {
       this.enter("disabled");
       return;

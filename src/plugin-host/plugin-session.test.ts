@@ -20,6 +20,8 @@ function startSession() {
   const session = new PluginSession(
     { source: { kind: "built-in", name: "web" }, instance: "web", options: {} },
     {
+      members: () => [],
+      setInstances: () => [],
       timers: new BenchTimers(),
       services: services as unknown as AgentServices,
       programs: programs as unknown as Programs,

@@ -34,6 +34,8 @@ export interface SessionDeps {
   readonly programs: Programs;
   /** Returns the current state of a member. */
   findMember(name: string): PluginMember | undefined;
+  members(): readonly PluginMember[];
+  setInstances(input: RequestInput<"set-instances">): readonly string[];
   dataDirectory(): Promise<string>;
   readonly rpcAccess: RpcAccess;
   rivals(): RequestOutput<"rivals">;
@@ -245,6 +247,11 @@ export class PluginSession {
         return this.startProgram(request.input);
       case "signal-process":
         return programs.signal(request.input.id, request.input.signal);
+      case "set-instances":
+        return this.deps.setInstances(request.input);
+      case "read-instances":
+        await services.followInstances();
+        return this.deps.members().filter(({ inPools }) => inPools !== undefined);
       case "rivals":
         return this.deps.rivals();
       case "use":

@@ -54,6 +54,8 @@ export {
   type PluginQueryOptions,
   type PluginQueryResult,
   type PluginScheduler,
+  type PluginServiceOptions,
+  type PluginServices,
   type PluginSignal,
   type PluginTags,
   type PluginUserEvent,

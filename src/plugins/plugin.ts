@@ -22,6 +22,7 @@
 
 import type { OptionDeclarations, ResolvedOptions } from "../base/options.ts";
 import type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
+import type { KnownInstances, ServiceOptions } from "../base/service-instance.ts";
 
 export type { ProcessResult, RunOptions, StartOptions };
 
@@ -126,6 +127,8 @@ export interface PluginContext<O = unknown> {
   readonly events: PluginEvents;
   readonly queries: PluginQueries;
   readonly tags: PluginTags;
+  /** Agents before 0.5.0 do not have it. */
+  readonly services?: PluginServices;
   readonly agent: PluginAgent;
   readonly logger: PluginLogger;
   /**
@@ -140,8 +143,10 @@ export interface PluginContext<O = unknown> {
     readonly cause: StartCause;
     /** Opens a TCP connection, and closes it. Never rejects. */
     connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
-    /** Names the failed members that stay in its pools, for the doctor and the metrics. */
-    reportKept(names: readonly string[]): void;
+    /** Makes the agent fetch lists of instances while the plugin runs. Resolves when the members have them. */
+    readInstances(): Promise<void>;
+    /** Names the failed members that stay in its pools, and their endpoints, for listings, the doctor and the metrics. */
+    reportKept(names: readonly string[], endpoints: readonly string[]): void;
     /** Reports whether a load balancer serves the pools of this instance. */
     reportServing(serving: Serving): void;
     /** Returns the other instances of this plugin that have the older right to their files and addresses. */
@@ -163,7 +168,7 @@ export interface PluginContext<O = unknown> {
 }
 
 /** A member as this node sees it. */
-export interface PluginMember {
+export interface PluginMember extends KnownInstances {
   readonly name: string;
   /** The IP address. */
   readonly address: string;
@@ -173,6 +178,23 @@ export interface PluginMember {
   readonly tags: Readonly<Record<string, string>>;
   /** Only for this node: true while it still looks for its cluster. The list then lacks members that may be alive. */
   readonly isJoining?: boolean;
+  /** @internal The member as pools see it, if that differs: with its instances, and as before during a restart. */
+  readonly inPools?: PluginMember | undefined;
+}
+
+/** An instance of a service that a plugin declares. */
+export interface PluginServiceOptions extends ServiceOptions {
+  /** The plugin's own verdict, if it has one. With "up", `check` must pass too. */
+  readonly health?: "starting" | "up" | "down" | undefined;
+}
+
+/** The instances of services that a plugin adds to this node. */
+export interface PluginServices {
+  /**
+   * Replaces them all. Resolves to a problem for each, which is empty if the agent has accepted it. They stay while the
+   * plugin or the agent restarts, and go when the plugin is disabled or removed.
+   */
+  set(instances: readonly PluginServiceOptions[]): Promise<readonly string[]>;
 }
 
 /** The member list. */

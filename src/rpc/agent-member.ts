@@ -1,5 +1,7 @@
+import type { KnownInstances } from "../base/service-instance.ts";
+
 /** A member, as the agent sees it. */
-export interface AgentMember {
+export interface AgentMember extends KnownInstances {
   readonly name: string;
   /** An IP address. Empty if the agent sent none. */
   readonly address: string;

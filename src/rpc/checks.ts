@@ -7,6 +7,8 @@ export interface CheckView {
   readonly name: string;
   /** The service that it belongs to. Empty for a check of the plugin `check`. */
   readonly service: string;
+  /** The instance of the service, if it has an ID of its own. */
+  readonly id?: string;
   /** "starting" if it has no verdict yet. A check with a warning has passed. */
   readonly state: "starting" | "up" | "warning" | "down";
   /** The last result, such as "HTTP 503". */
@@ -24,6 +26,7 @@ export function readChecks(json: string): readonly CheckView[] | undefined {
   const check = v.object({
     name: v.string(),
     service: v.string(),
+    id: v.exactOptional(v.string()),
     state: v.picklist(["starting", "up", "warning", "down"]),
     result: v.string(),
     output: v.exactOptional(v.string()),

@@ -110,6 +110,8 @@ const memberRecord = v.object({
   DelegateCur: byte,
   DelegateMax: byte,
   DelegateMin: byte,
+  /** Only serf-ts sends it, on request, and only if the tags do not say everything. It is JSON: see `KnownInstances`. */
+  Instances: v.exactOptional(v.string()),
   Name: text,
   Port: integer(0, 65_535),
   ProtocolCur: byte,
@@ -168,6 +170,7 @@ const runFactsRecord = v.object({
   User: text,
 });
 
+const instanceChange = body(v.object({ Saved: flag }));
 const memberList = body(v.object({ Members: v.nullish(v.array(memberRecord), () => []) }));
 
 /**
@@ -206,6 +209,8 @@ export const commands = {
   auth: { request: body(v.object({ AuthKey: text })) },
   /** Only in serf-ts. `Checks` is JSON: see checks.ts. */
   checks: { request: body(v.object({ Node: text })), response: body(v.object({ Checks: text })) },
+  /** Only serf-ts has this command, `register` and `maintenance`. */
+  deregister: { request: body(v.object({ ID: text, Service: text })), response: instanceChange },
   event: { request: body(v.object({ Coalesce: flag, Name: text, Payload: bytes })) },
   /** Only serf-ts has this command. `Output` is JSON: see `rpc/examination`. */
   examine: { request: body(v.object({ Nodes: textList })), response: body(v.object({ Output: text })) },
@@ -229,8 +234,15 @@ export const commands = {
   "install-key": keyChange,
   leave: {},
   "list-keys": { response: readKeyList },
+  maintenance: {
+    request: body(v.object({ Enable: flag, ID: text, Reason: text, Service: text })),
+    response: instanceChange,
+  },
   members: { response: memberList },
-  "members-filtered": { request: body(v.object({ Name: text, Status: text, Tags: textMap })), response: memberList },
+  "members-filtered": {
+    request: body(v.object({ Instances: v.exactOptional(v.boolean()), Name: text, Status: text, Tags: textMap })),
+    response: memberList,
+  },
   monitor: { request: body(v.object({ LogLevel: text })), record: body(v.object({ Log: text })) },
   /**
    * Only serf-ts has this command. Input and output are JSON, because a plugin's answer has no schema.
@@ -255,6 +267,7 @@ export const commands = {
     /** `Type` is "ack", "response", or "done" at the end of the query. */
     record: body(v.object({ From: text, Payload: bytes, Type: text })),
   },
+  register: { request: body(v.object({ Services: textList })), response: instanceChange },
   respond: { request: body(v.object({ ID: unsigned, Payload: bytes })) },
   "remove-key": keyChange,
   /** Only serf-ts has this command and the next. docs/reference/RPC.md explains the fields. */

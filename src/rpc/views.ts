@@ -26,12 +26,13 @@ export interface AgentMetric {
 
 /** Uses the key order of HashiCorp Serf. */
 export function encodeMember(member: AgentMember): MemberRecord {
-  const { suspicion, versions } = member;
+  const { instances, outdated, suspicion, versions } = member;
   return {
     Addr: ipToBytes(member.address) ?? emptyBytes,
     DelegateCur: versions.delegateCurrent,
     DelegateMax: versions.delegateMax,
     DelegateMin: versions.delegateMin,
+    ...((instances ?? outdated) !== undefined && { Instances: JSON.stringify({ instances, outdated }) }),
     Name: member.name,
     Port: member.port,
     ProtocolCur: versions.protocolCurrent,
@@ -56,6 +57,7 @@ function decodeSuspicion({ Suspicion: record }: MemberRecord): Pick<AgentMember,
 export function decodeMember(record: MemberRecord): AgentMember {
   return {
     ...decodeSuspicion(record),
+    ...(record.Instances && JSON.parse(record.Instances)),
     name: record.Name,
     address: bytesToIp(record.Addr) ?? "",
     port: record.Port,

@@ -1,7 +1,7 @@
 /** A member that others cannot connect to, while its own streams keep it alive. */
 
 import { expect, test } from "vitest";
-import { isAvailable, listServices } from "../../src/base/services.ts";
+import { isAvailable, listServices } from "../../src/services/instances.ts";
 import { countOf, SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
 
 const tags = { "svc.web": "80" };

@@ -14,13 +14,15 @@ import { checkMulticastInterface } from "../../host/interface-address.ts";
 import { commandRefusal, isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
 import { checkNodeName } from "../../serf/members/node-names.ts";
 import { memberlistOptionsOf, serfOptions } from "../../serf/options.ts";
+import { checkRoom } from "../../services/announced-tags.ts";
+import { toAnnounced } from "../../services/declaration.ts";
+import { declaredIn } from "../../services/sources.ts";
 import { type AgentNetwork, decideAdvertised, resolveNetwork } from "../addresses.ts";
+import { readSources } from "../data-dir/instances-file.ts";
 import { readMaintenance } from "../data-dir/maintenance-file.ts";
 import { checkHandlerFiles } from "../doctor/handler-faults.ts";
 import { addressToListen } from "../rpc/rpc-listener.ts";
 import { createSerfOptions } from "../serf-options.ts";
-import { checkRoom } from "../services/announced-tags.ts";
-import { readServices } from "../services/declaration.ts";
 import { type RestoredState, restoreState } from "../state-files.ts";
 import { readCollectorAddress } from "../telemetry/stats-lines.ts";
 import type { AgentConfig } from "./config.ts";
@@ -84,7 +86,8 @@ async function reviewFiles({ dataDir, eventScripts }: AgentConfig): Promise<stri
 function checkTags(config: AgentConfig, restored: RestoredState | undefined): void {
   const reason = config.dataDir === "" ? undefined : readMaintenance(config);
   const tags = { ...(restored ?? config).tags, ...(reason !== undefined && { [maintenanceTag]: reason }) };
-  checkRoom(tags, readServices(config.services), config.protocolVersion);
+  const instances = declaredIn(readSources(config)).map((one) => toAnnounced(one));
+  checkRoom(tags, instances, config.protocolVersion);
 }
 
 function checkNode(config: AgentConfig, restored: RestoredState, network: AgentNetwork): void {

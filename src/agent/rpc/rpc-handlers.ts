@@ -12,6 +12,7 @@ import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } fr
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
 import { parseEventFilters } from "../scripts/event-filter.ts";
+import { instanceHandlers } from "./instance-handlers.ts";
 import type { PendingQueries } from "./pending-queries.ts";
 import { createQueryStream } from "./query-stream.ts";
 import { coordinateBody, keyReportBody, type MemberListEncoder, membersBody, metricsBody } from "./rpc-records.ts";
@@ -57,6 +58,8 @@ const nanosecondsPerMs = 1_000_000;
 const success: Answer = { error: "" };
 
 export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C>> } = {
+  ...instanceHandlers,
+
   handshake(client, { Version }) {
     if (Version !== rpcVersion) return { error: rpcErrors.unsupportedVersion };
     if (client.version !== 0) return { error: rpcErrors.duplicateHandshake };
@@ -126,11 +129,16 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return { error: "", body: memberList.encode(agent.serf.members(), agent.serf.memberlist.suspects()) };
   },
 
-  "members-filtered"({ agent }, { Name, Status, Tags }) {
+  "members-filtered"({ agent }, { Instances, Name, Status, Tags }) {
     const filter = compileMemberFilter({ name: Name, status: Status, tags: Tags }, "anchored");
     if ("problem" in filter) return { error: `Failed to compile regex: ${filter.problem}`, body: membersBody([]) };
-    const members = agent.serf.members().filter((member) => filter.matches(member));
-    return { error: "", body: membersBody(members, agent.serf.memberlist.suspects()) };
+    const catalog = Instances ? agent.catalog : undefined;
+    const list = (): Answer => {
+      const found = agent.serf.members().filter((member) => filter.matches(member));
+      const members = catalog ? found.map((member) => catalog.describe(member)) : found;
+      return { error: "", body: membersBody(members, agent.serf.memberlist.suspects()) };
+    };
+    return catalog ? new Promise<void>((resolve) => catalog.whenComplete(resolve)).then(list) : list();
   },
 
   monitor(client, { LogLevel }, sequence) {

@@ -11,8 +11,10 @@ import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember, Tags } from "../../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../../serf/queries/open-queries.ts";
 import type { QueryListener } from "../../serf/queries/open-query.ts";
+import type { Catalog } from "../../services/catalog.ts";
 import type { LogBuffer } from "../log/log-buffer.ts";
 import type { AgentRuns } from "../runs/run-caller.ts";
+import type { OwnTags } from "../services/own-tags.ts";
 
 /** The RPC client that asks for an action. */
 export interface PluginCaller {
@@ -20,6 +22,11 @@ export interface PluginCaller {
   whyNotOwner(): Promise<string | undefined>;
   /** Logs that the caller was refused. */
   refused(message: string): void;
+}
+
+/** Returns the message for a client that may not do `what`. */
+export function ownerRefusal(what: string, why: string): string {
+  return `Only the agent's owner may ${what}. This client is not, because ${why}. Run the command on the agent's machine as root or as the agent's user, or set rpc_auth on the agent and pass it with -rpc-auth`;
 }
 
 /** The plugins of an agent, as RPC clients use them. `rpc/plugin-actions` defines the actions. */
@@ -42,6 +49,10 @@ export interface ServedAgent {
     };
   };
   readonly logs: LogBuffer;
+  /** @internal */
+  readonly catalog?: Catalog;
+  /** @internal */
+  readonly ownTags?: OwnTags;
   /** @internal */
   readonly runs?: AgentRuns;
   /** @internal */

@@ -34,7 +34,7 @@ export function askForChecks({ memberlist }: Serf, node: string): Promise<readon
       fail("no answer in time");
     }, answerMsMax);
     const channel = memberlist.channels.open(member, service, {
-      messageBytesMax: 1024 * 1024,
+      messageBytesMax: 8 * 1024 * 1024,
       received: (message) => {
         const checks = readChecks(utf8Decode(message));
         if (checks !== undefined) resolve(checks);

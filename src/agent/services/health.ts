@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isAvailable, isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
 import { type CheckStatus, explainResult, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { askForChecks, serveChecks } from "./check-channel.ts";
 import type { OwnTags } from "./own-tags.ts";
@@ -75,7 +76,7 @@ export class AgentHealth {
 
   /** Does not wait for the results. An instance that does not answer shows that in `collect`. */
   private runNow(checks: readonly Check[]): void {
-    for (const { service } of checks) this.tags.runCheck(service);
+    for (const { service, id = service } of checks) this.tags.instances.runCheck(instanceKey({ service, id }));
     for (const name of new Set(checks.flatMap(({ instance }) => instance ?? [])))
       this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
   }
@@ -86,14 +87,20 @@ export class AgentHealth {
     if (maintenanceOf(self) !== undefined) return allowsMaintenance ? "" : "the node is in maintenance";
     if (isCutOff(self)) return "no member can connect to the node";
     if (!isServing(self)) return "the node has the tag check=down";
-    const missing = servicesOf(self).filter((instance) => !isAvailable(instance));
-    return missing.map(({ service, health }) => `${service} is ${health}`).join("; ");
+    const missing = servicesOf({ ...self, instances: this.tags.instances.list }).filter(
+      (one) => !isAvailable(one) && one.health !== "maintenance",
+    );
+    return missing.map((one) => `${instanceKey(one)} is ${one.health}`).join("; ");
   }
 
   private async collect(): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined ? [] : await pluginChecks(plugins);
-    const ofServices = this.tags.checks.map(([service, check]) => ({ ...toCheck(statusOf(check)), service }));
+    const ofServices = this.tags.instances.checks.map(([{ service, id }, check]) => ({
+      ...toCheck(statusOf(check)),
+      service,
+      ...(id !== service && { id }),
+    }));
     return [...ofServices, ...ofPlugins].map((check) => ({
       ...check,
       name: cut(check.name),

@@ -1,39 +1,49 @@
 import { isDeepStrictEqual } from "node:util";
 import { completed } from "../../async/completed.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import type { LogLevel } from "../../base/host.ts";
-import type { ServiceVerdict } from "../../base/service-instance.ts";
-import { drainReason, maintenanceOf, maintenanceTag, restartTag, serviceNamesIn } from "../../base/services.ts";
-import type { HealthCheck } from "../../checks/health-check.ts";
-import { explainResult } from "../../checks/status.ts";
+import type { Host, LogLevel } from "../../base/host.ts";
+import {
+  drainReason,
+  listTag,
+  maintenanceOf,
+  maintenanceTag,
+  restartTag,
+  serviceNamesIn,
+} from "../../base/services.ts";
 import type { Tags } from "../../serf/members/member.ts";
-import { checkTags, sameTags } from "../../serf/members/tags.ts";
+import { checkTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { checkRoom, needsList } from "../../services/announced-tags.ts";
+import type { Catalog } from "../../services/catalog.ts";
+import { type Declaration, readServices, toAnnounced } from "../../services/declaration.ts";
+import { OwnInstances } from "../../services/own-instances.ts";
+import { probeInstance } from "../../services/probe.ts";
+import { declaredIn, type Sources, withPlugin } from "../../services/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { readSources, saveSources } from "../data-dir/instances-file.ts";
 import { copyMaintenance, readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";
 import { writeTagsFile } from "../state-files.ts";
-import { announcedTags, checkRoom } from "./announced-tags.ts";
-import { readServices, type ServiceDeclaration } from "./declaration.ts";
-import { ServiceWatch } from "./service-watch.ts";
 
 export interface OwnTagsDeps {
+  readonly host: Pick<Host, "timers" | "logger">;
   /** Not called before `start`. */
-  serf(): Pick<Serf, "localMember" | "setTags" | "state">;
+  serf(): Serf;
   log(level: LogLevel, message: string): void;
 }
 
-/** The only writer of an agent's tags: those that were set, its services with their verdicts, and maintenance. */
+/** Every change of an agent's tags, instances and maintenance is checked here, then saved, and then announced. */
 export class OwnTags {
+  /** @internal */
+  readonly instances: OwnInstances;
   /** The agent writes its tags as at its start, even if a later configuration differs. */
   private readonly config: AgentConfig;
   private readonly deps: OwnTagsDeps;
   private configured: Tags;
   private tags: Tags;
-  private services: readonly ServiceDeclaration[];
+  private sources: Sources;
   private isRestarting = false;
   /** The runs that keep this node out of its pools. Their records save that. */
   private readonly drains = new Set<string>();
-  private readonly watches = new Map<string, ServiceWatch>();
 
   /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
   constructor(config: AgentConfig, restored: Tags, deps: OwnTagsDeps) {
@@ -42,25 +52,20 @@ export class OwnTags {
     this.deps = deps;
     this.configured = config.tags;
     this.tags = reason === undefined ? restored : { ...restored, [maintenanceTag]: reason };
-    this.services = readServices(config.services);
-    checkRoom(this.tags, this.services, config.protocolVersion);
+    this.sources = readSources(config);
+    this.checkRoom(this.tags);
     if (reason === undefined) copyMaintenance(config, maintenanceOf({ tags: restored }));
+    this.instances = new OwnInstances(declaredIn(this.sources), {
+      timers: deps.host.timers,
+      logger: deps.host.logger,
+      tags: () => this.withDrain(this.isRestarting ? { ...this.tags, [restartTag]: "" } : this.tags),
+      probe: (one, signal) => probeInstance(one, signal, () => deps.serf().localMember.address),
+    });
   }
 
-  /** The tags that other members see. */
-  get announced(): Tags {
-    const tags = this.isRestarting ? { ...this.tags, [restartTag]: "" } : this.tags;
-    return announcedTags(this.withDrain(tags), this.services, (name) => this.watches.get(name)?.verdict ?? "starting");
-  }
-
-  /** The checks of the services, by service. */
-  get checks(): readonly (readonly [service: string, check: HealthCheck])[] {
-    return [...this.watches].map(([service, { check }]) => [service, check]);
-  }
-
-  /** Asks the check of a service to run now. */
-  runCheck(service: string): void {
-    void this.watches.get(service)?.loop.runNow();
+  /** The reasons for `serf info`, by "SERVICE/ID". The ID "*" stands for all. */
+  get instanceMaintenance(): Readonly<Record<string, string>> {
+    return Object.fromEntries(this.sources.maintenance.map((one) => [`${one.service}/${one.id || "*"}`, one.reason]));
   }
 
   /** The section of `serf info`, or undefined if the node is not in maintenance. */
@@ -70,27 +75,23 @@ export class OwnTags {
     return reason === undefined ? undefined : { reason, saved };
   }
 
-  start(): void {
+  /** @internal */
+  start(catalog: Catalog): void {
     if (this.maintenance !== undefined)
       this.deps.log("WARN", 'This node is in maintenance. To end it, run "serf maint -disable"');
-    this.watch([]);
-  }
-
-  stop(): void {
-    for (const watch of this.watches.values()) watch.stop();
-    this.watches.clear();
+    this.instances.start(this.deps.serf(), catalog);
   }
 
   /** The tag is not saved, so the next process begins without it. Rejects with TAGS_TOO_LARGE or TIMEOUT. */
   async announceRestart(): Promise<void> {
-    checkTags({ ...this.announced, [restartTag]: "" }, this.config.protocolVersion);
+    checkTags({ ...this.deps.serf().localMember.tags, [restartTag]: "" }, this.config.protocolVersion);
     this.isRestarting = true;
     await this.announce();
   }
 
   /** Shows the node in maintenance, besides any of the operator. Throws TAGS_TOO_LARGE. `announce` sends the change. */
   beginDrain(runId: string): void {
-    checkRoom({ [maintenanceTag]: "", ...this.tags }, this.services, this.config.protocolVersion);
+    this.checkRoom({ [maintenanceTag]: "", ...this.tags });
     this.drains.add(runId);
   }
 
@@ -100,45 +101,81 @@ export class OwnTags {
 
   /** Begins the checks of the services anew, because a drained node has replaced them. */
   forgetVerdicts(): void {
-    this.stop();
-    this.watch([]);
+    this.instances.forgetVerdicts();
   }
 
   /** Rejects with TIMEOUT or NOT_RUNNING. */
   async announce(): Promise<void> {
-    await completed((done) => this.deps.serf().setTags(this.announced, done));
+    await completed((done) => this.instances.publish(this.deps.serf(), done));
   }
 
   /** Removes tags, then sets others. */
   async update(set: Tags, remove: readonly string[]): Promise<void> {
-    const touched = serviceNamesIn({ ...set, ...Object.fromEntries(remove.map((key) => [key, ""])) });
-    const owned = this.services.find(({ name }) => touched.includes(name));
-    if (owned !== undefined)
+    const touched = { ...set, ...Object.fromEntries(remove.map((key) => [key, ""])) };
+    const [names, ownNames] = [serviceNamesIn(touched), serviceNamesIn(this.tags)];
+    const owned = declaredIn(this.sources).find(
+      ({ service, id }) => names.includes(service) && (id === service || !ownNames.includes(service)),
+    );
+    if (owned !== undefined) {
+      const origin = this.sources.configured.some((one) => one.service === owned.service)
+        ? "the configuration"
+        : "its instances";
       throw new SerfError(
         "INVALID_OPTION",
-        `The tag of the service ${owned.name} follows the configuration. Change it there`,
+        `The tag of the service ${owned.service} follows ${origin}. Change it there`,
       );
-    this.change(set, remove, this.services);
+    }
+    if (Object.hasOwn(touched, listTag))
+      throw new SerfError("INVALID_OPTION", `Only the agent sets the tag ${listTag}`);
+    this.change(this.edited(set, remove), this.sources);
     await this.announce();
   }
 
   /** Only tags that changed in the configuration are set or removed, so that tags set at run time stay. */
   async reload({ tags, services }: AgentConfig): Promise<void> {
-    const { configured, announced } = this;
+    const { configured, sources } = this;
     const changed = Object.entries(tags).filter(([name, value]) => configured[name] !== value);
     const removed = Object.keys(configured).filter((name) => !Object.hasOwn(tags, name));
     const wanted = readServices(services);
-    if (changed.length + removed.length === 0 && isDeepStrictEqual(wanted, this.services)) return;
-    this.change(Object.fromEntries(changed), removed, wanted);
+    const hasSameServices = isDeepStrictEqual(wanted, sources.configured);
+    if (changed.length + removed.length === 0 && hasSameServices) return;
+    const edited = this.edited(Object.fromEntries(changed), removed);
+    this.change(edited, hasSameServices ? sources : { ...sources, configured: wanted });
     this.configured = tags;
-    if (!sameTags(announced, this.announced)) await this.announce();
+    await this.announce();
+  }
+
+  /** @internal Resolves to whether the change survives a restart. Rejects as `update` does. */
+  async changeInstances(edit: (sources: Sources) => Sources): Promise<boolean> {
+    this.change(this.tags, edit(this.sources));
+    await this.announce();
+    return this.config.dataDir !== "";
+  }
+
+  /** @internal See `withPlugin`. Throws TAGS_TOO_LARGE. */
+  setPluginInstances(plugin: string, given: readonly Pick<Declaration, "health">[]): readonly string[] {
+    const { sources, problems } = withPlugin(this.sources, plugin, given);
+    this.change(this.tags, sources);
+    if (this.deps.serf().state === "alive") this.instances.publish(this.deps.serf());
+    return problems;
+  }
+
+  private edited(set: Tags, remove: readonly string[]): Tags {
+    return { ...Object.fromEntries(Object.entries(this.tags).filter(([name]) => !remove.includes(name))), ...set };
+  }
+
+  /** Only a change of instances can begin a list. A longer tag must not hide services from readers that know no lists. */
+  private checkRoom(tags: Tags, sources = this.sources): void {
+    const instances = declaredIn(sources).map((one) => toAnnounced(one));
+    const hasList = needsList(tags, instances) && (sources !== this.sources || needsList(this.tags, instances));
+    checkRoom(tags, instances, this.config.protocolVersion, hasList);
   }
 
   private withDrain(tags: Tags): Tags {
     if (this.drains.size === 0) return tags;
     try {
       const drained = { [maintenanceTag]: drainReason, ...tags };
-      checkRoom(drained, this.services, this.config.protocolVersion);
+      this.checkRoom(drained);
       return drained;
     } catch {
       return { [maintenanceTag]: "", ...tags };
@@ -146,18 +183,17 @@ export class OwnTags {
   }
 
   /** Changes nothing if it throws. */
-  private change(set: Tags, remove: readonly string[], services: readonly ServiceDeclaration[]): void {
-    const kept = Object.entries(this.tags).filter(([name]) => !remove.includes(name));
-    const tags = { ...Object.fromEntries(kept), ...set };
-    checkRoom(this.drains.size > 0 ? { [maintenanceTag]: "", ...tags } : tags, services, this.config.protocolVersion);
-    this.save(tags);
-    // Maintenance is the time to replace a service, so the verdicts from before its end do not count.
+  private change(tags: Tags, sources: Sources): void {
+    this.checkRoom(this.drains.size > 0 ? { [maintenanceTag]: "", ...tags } : tags, sources);
+    if (tags !== this.tags) this.save(tags);
+    const isSaved = sources.registered === this.sources.registered && sources.maintenance === this.sources.maintenance;
+    if (!isSaved && this.config.dataDir !== "") saveSources(this.config.dataDir, sources);
     const returns = this.maintenance !== undefined && maintenanceOf({ tags }) === undefined;
-    if (returns) this.stop();
-    const before = returns ? [] : this.services;
     this.tags = tags;
-    this.services = services;
-    if (this.deps.serf().state !== "shutdown") this.watch(before);
+    this.sources = sources;
+    // Maintenance is the time to replace a service, so the verdicts from before its end do not count.
+    if (returns) this.instances.set([]);
+    this.instances.set(declaredIn(sources));
   }
 
   /** Saves before sending, so that a restart does not revert what other members have seen. */
@@ -173,38 +209,5 @@ export class OwnTags {
       this.deps.log(isSaved ? "WARN" : "ERR", messageOf(error));
       if (!isSaved) throw error;
     }
-  }
-
-  /** A service whose check changes keeps its verdict until the first result, so that a reload empties no pool. */
-  private watch(before: readonly ServiceDeclaration[]): void {
-    const former = new Map(this.watches);
-    const verdictOf = ({ name, port }: ServiceDeclaration): ServiceVerdict =>
-      before.some((one) => one.name === name && one.port === port)
-        ? (former.get(name)?.verdict ?? "unchecked")
-        : "starting";
-    for (const [name, watch] of former) {
-      if (this.services.some((service) => isDeepStrictEqual(service, watch.declaration))) continue;
-      watch.stop();
-      this.watches.delete(name);
-    }
-    for (const service of this.services) {
-      if (service.check === undefined || this.watches.has(service.name)) continue;
-      const watch = new ServiceWatch(service, service.check, {
-        firstVerdict: verdictOf(service),
-        address: () => this.deps.serf().localMember.address,
-        changed: (check) => this.announceVerdict(service.name, check),
-      });
-      this.watches.set(service.name, watch);
-    }
-  }
-
-  private announceVerdict(service: string, check: HealthCheck): void {
-    const { state } = check;
-    const serf = this.deps.serf();
-    const what = state === "warning" ? "has a warning" : `is ${state}`;
-    this.deps.log(state === "up" ? "INFO" : "WARN", `Service ${service} ${what}: ${explainResult(check)}`);
-    // After a timeout, the node has the tags and continues to send them.
-    if (serf.state === "alive" && !sameTags(serf.localMember.tags, this.announced))
-      serf.setTags(this.announced, () => undefined);
   }
 }

@@ -11,6 +11,7 @@ import { PluginAdmin } from "../../plugin-host/plugin-admin.ts";
 import { PluginCommands } from "../../plugin-host/plugin-commands.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../plugin-host/plugin-folders.ts";
 import { PluginHost } from "../../plugin-host/plugin-host.ts";
+import { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { type SpawnThread, workerThreads } from "../../plugin-host/worker-thread.ts";
 import { builtInPlugins } from "../../plugins/built-in.ts";
 import { realTimers } from "../../plugins/runtime/scheduler.ts";
@@ -32,16 +33,30 @@ export function pluginThreads(): SpawnThread {
   return workerThreads(join(import.meta.dirname, "serf-plugin-thread.cjs"));
 }
 
+/** Restores the instances that plugins had before a restart, so that no member sees the node without them. */
+export function restorePluginServices({ ownTags }: Agent, config: AgentConfig): PluginServices {
+  const folders = choosePluginFolders(config);
+  const services = new PluginServices(ownTags.setPluginInstances.bind(ownTags), folders && new InstanceFiles(folders));
+  services.takeOver();
+  return services;
+}
+
 /**
  * Starts the plugins of the plugin directory. An invalid file only affects its own instance, whose state shows the
  * problem.
  */
-export function startPlugins(agent: Agent, config: AgentConfig, logger: Logger): AgentPluginsHandle {
+export function startPlugins(
+  agent: Agent,
+  config: AgentConfig,
+  logger: Logger,
+  services: PluginServices,
+): AgentPluginsHandle {
   const folders = choosePluginFolders(config);
   const unused = folders && findUnusedPlugins(config, folders);
   if (unused !== undefined) logger.log("WARN", `plugins: ${unused}`);
   const host = new PluginHost({
     agent,
+    services,
     rpcAccess: { address: agent.rpcAddress, authKey: config.rpcAuthKey },
     spawn: pluginThreads(),
     timers: realTimers,

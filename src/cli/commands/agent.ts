@@ -12,8 +12,9 @@ import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Option, OptionSource } from "../../base/options.ts";
 import { setOrigin } from "../../host/process-origin.ts";
+import type { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { removeRunVariables } from "../../rpc/run-variables.ts";
-import { startPlugins } from "../agent/agent-plugins.ts";
+import { restorePluginServices, startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
 import { takeReadinessSocket } from "../agent/readiness.ts";
@@ -92,12 +93,13 @@ async function runAgent(given: Given, banner: Banner): Promise<number> {
   process.exitCode = 1;
   process.on("SIGUSR1", () => process.stderr.write(agent.renderTelemetry()));
   writeRpcAddress(config.dataDir, agent.rpcAddress, log);
+  const services = restorePluginServices(agent, config);
   describeAgent(agent, config, banner);
   // A join can take long and needs no cleanup, so let a signal end the process.
   if (config.startJoin.length > 0) signals.release();
   const hasStarted = await joinAtStart(agent, config, banner);
   if (hasStarted) reportStart(log);
-  const exitCode = hasStarted ? await runUntilEnd(agent, config, log, given, banner, signals) : 1;
+  const exitCode = hasStarted ? await runUntilEnd(agent, config, log, given, banner, signals, services) : 1;
   await agent.shutdown();
   await log.close();
   return endProcess(exitCode, banner);
@@ -155,6 +157,7 @@ async function runUntilEnd(
   given: Given,
   banner: Banner,
   signals: EarlySignals,
+  services: PluginServices,
 ) {
   banner.detail("");
   banner.announce("Log data will now stream in as it occurs:\n");
@@ -164,7 +167,7 @@ async function runUntilEnd(
     giveUp = resolve;
   });
   agent.seeds.keep(retryJoinPlan(config, log, giveUp));
-  const plugins = startPlugins(agent, config, log);
+  const plugins = startPlugins(agent, config, log, services);
   agent.runs.noteReady();
   const exitCode = await superviseAgent({
     agent,

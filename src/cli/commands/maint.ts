@@ -5,6 +5,7 @@ import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
+import { awaitChange } from "../instance-change.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -12,9 +13,10 @@ import { withAgent } from "../with-agent.ts";
 export const maintCommand = defineCommand({
   name: "maint",
   usage: "[options]",
-  synopsis: "Take a node out of pools and DNS, or put it back",
+  synopsis: "Take a node or an instance out of pools and DNS, or put it back",
   description: [
-    "Begin or end the maintenance of the agent's own node. It stays a member. Without options, show whether it is in maintenance.",
+    "Begin or end the maintenance of the agent's own node. It stays a member. Without options, show what is in maintenance.",
+    "With -service, only the instances of that service on this node are meant.",
   ],
   example: 'maint -enable -reason "new disk"',
   wordAdvice: () => "Use -enable or -disable, and quote the text of -reason.",
@@ -28,14 +30,31 @@ export const maintCommand = defineCommand({
       flag: "reason",
       valueName: "text",
     },
+    service: {
+      type: text(),
+      default: "",
+      doc: "Only the instances of this service.",
+      flag: "service",
+      valueName: "name",
+    },
+    id: { type: text(), default: "", doc: "With -service: only this instance.", flag: "id", valueName: "id" },
     // A wrong format is refused before anything changes.
     format: { ...formatOption("Output format: text or json."), type: choice("text", "json") },
     ...rpcOptions,
   },
   async run({ options }, terminal) {
-    const { enable, disable, reason } = options;
+    const { enable, disable, reason, id } = options;
+    const service = options.service.toLowerCase();
     if (enable && disable) return fail("Use either -enable or -disable.", terminal);
     if (reason !== "" && !enable) return fail("Use -reason only with -enable.", terminal);
+    if (id !== "" && service === "") return fail("Use -id only with -service.", terminal);
+    if (service !== "")
+      return withAgent(options, terminal, "Error setting maintenance", async (client) => {
+        const change = enable !== disable && client.setMaintenance(service, enable, { id, reason });
+        const isKnown = !change || (await awaitChange(change, client, terminal, enable));
+        printReport(maintenanceReport(await client.stats(), service, id), options.format, terminal);
+        return isKnown ? 0 : 1;
+      });
     return withAgent(options, terminal, "Error setting maintenance", async (client) => {
       // All agents that know maintenance report their join state.
       if ((await client.stats())["join"] === undefined) return fail(notSupported, terminal);
@@ -56,12 +75,25 @@ export const maintCommand = defineCommand({
 const notSupported =
   'This agent is HashiCorp Serf or serf-ts before 0.3.0, and has no maintenance. Use "serf tags -set check=down", and later "serf tags -delete check".';
 
-function maintenanceReport(stats: AgentStats): Report {
+/** Shows the node, a service or an instance, and then its parts that are in maintenance of their own. */
+function maintenanceReport(stats: AgentStats, service = "", id = ""): Report {
   const node = stats["agent"]?.["name"] ?? "";
-  const reason = stats["maintenance"]?.["reason"];
-  const state = reason === undefined ? "not in maintenance" : `in maintenance${reason && `: ${reason}`}`;
+  const reasons = stats["instance_maintenance"] ?? {};
+  const subject = service === "" ? node : `${service}/${id || "*"}`;
+  const reason = reasons[`${service}/${id}`] ?? reasons[`${service}/*`] ?? stats["maintenance"]?.["reason"];
+  const parts = Object.entries(reasons).filter(
+    ([key]) => !id && key !== subject && key.startsWith(service && `${service}/`),
+  );
+  const line = (what: string, why: string | undefined) =>
+    escapeUnprintable(`${what} is ${why === undefined ? "not in maintenance" : `in maintenance${why && `: ${why}`}`}`);
   return {
-    text: () => escapeUnprintable(`${node} is ${state}`),
-    json: () => ({ node, maintenance: reason !== undefined, reason: reason ?? "" }),
+    text: () => [line(subject, reason), ...parts.map((part) => line(...part))].join("\n"),
+    json: () => ({
+      node,
+      ...(service && { service, id }),
+      maintenance: reason !== undefined,
+      reason: reason ?? "",
+      ...(parts.length > 0 && { instances: Object.fromEntries(parts) }),
+    }),
   };
 }

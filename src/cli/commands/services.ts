@@ -2,9 +2,9 @@ import { formatEndpoint } from "../../base/address.ts";
 import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
 import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
-import type { ListedService, ServiceInstance } from "../../base/service-instance.ts";
-import { isAvailable } from "../../base/services.ts";
+import type { ListedInstance, ServiceInstance } from "../../base/service-instance.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
+import { isAvailable, listServices } from "../../services/instances.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { formatOption, padColumns, printReport, type Report } from "../output.ts";
@@ -16,7 +16,7 @@ export const servicesCommand = defineCommand({
   usage: "[options] [name]",
   synopsis: "List the services of the cluster",
   description: [
-    "List the services that members declare with -service, with node, address, port and health.",
+    "List the instances of all services, with node, address, port and health. ID, weight and tags follow if they are set.",
     "With a name, the exit code is 1 if no instance of that service is available. It is also 1 while the agent has not met its cluster.",
   ],
   example: "services -format=json api",
@@ -24,7 +24,7 @@ export const servicesCommand = defineCommand({
     available: {
       type: boolean(),
       default: false,
-      doc: "Show only the instances that are in pools and DNS.",
+      doc: "Show only the instances whose health is up or unchecked.",
       flag: "available",
     },
     format: formatOption("Output format: text or json."),
@@ -36,13 +36,18 @@ export const servicesCommand = defineCommand({
     return withAgent(options, terminal, "Error retrieving services", async (client) => {
       const stats = await client.stats();
       const why = whyNotJoined(stats);
-      const all = await client.services();
+      const members = await client.members({ instances: true });
+      const all = listServices(members);
       const shown = all.filter(
         (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
       );
       const report = servicesReport(shown, terminal.screen !== undefined);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
+      for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
+        terminal.printError(
+          escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
+        );
       const problem = why ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.` : problemOf(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
@@ -61,12 +66,25 @@ function problemOf(name: string | undefined, all: readonly ServiceInstance[]): s
   return `No member has the service ${JSON.stringify(name)}. ${advice}`;
 }
 
-function servicesReport(services: readonly ListedService[], hasHeader: boolean): Report {
+const standingNotes: Readonly<Record<string, string>> = {
+  "weight 0": "(gets no requests)",
+  restarting: "(stays in pools while its agent restarts)",
+  silent: "(stays in pools, because it answers)",
+};
+
+/** A node in maintenance shows the weight 0, which is no setting. */
+function detailsOf({ service, id, weight, tags, health, reason, why }: ListedInstance): string {
+  const settings = { ...(id !== service && { id }), ...(weight !== 1 && health !== "maintenance" && { weight }) };
+  const words = [...Object.entries(settings), ...Object.entries(tags)].map(([key, value]) => `${key}=${value}`);
+  return [reason, words.join(" "), standingNotes[why]].filter(Boolean).join("  ");
+}
+
+function servicesReport(services: readonly ListedInstance[], hasHeader: boolean): Report {
   return {
     json: () => ({ services }),
     text: () => {
       const rows = services.map((one) =>
-        [one.service, one.node, formatEndpoint(one), one.health, one.reason].map(escapeUnprintable),
+        [one.service, one.node, formatEndpoint(one), one.health, detailsOf(one)].map(escapeUnprintable),
       );
       const header = hasHeader ? [["SERVICE", "NODE", "ADDRESS", "HEALTH", ""]] : [];
       return padColumns([...header, ...rows])

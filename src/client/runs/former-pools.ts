@@ -1,6 +1,7 @@
 /** Remembers which pools members were in during a run, so that a pool that loses one does not pass for a single server. */
 
-import { drainReason, maintenanceOf, type ServiceProvider, serviceNamesIn } from "../../base/services.ts";
+import { drainReason, maintenanceOf, serviceNamesIn } from "../../base/services.ts";
+import type { ServiceProvider } from "../../services/instances.ts";
 
 export class FormerPools {
   private members: Map<string, ServiceProvider> | undefined;

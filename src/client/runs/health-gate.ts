@@ -8,8 +8,8 @@ import {
   isServiceName,
   maintenanceOf,
   maintenanceTag,
-  type ServiceProvider,
 } from "../../base/services.ts";
+import type { ServiceProvider } from "../../services/instances.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { FormerPools } from "./former-pools.ts";
 import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";

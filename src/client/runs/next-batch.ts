@@ -1,16 +1,8 @@
 /** Which targets of a rolling run can go next without taking a service down. Pure. */
 
 import type { ServiceInstance } from "../../base/service-instance.ts";
-import {
-  drainReason,
-  healthTag,
-  isAvailable,
-  isServing,
-  maintenanceOf,
-  type ServiceProvider,
-  serviceOf,
-  servicesOf,
-} from "../../base/services.ts";
+import { drainReason, healthTag, isServing, maintenanceOf } from "../../base/services.ts";
+import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
 
 export interface Situation {
   /** All members, because instances that are no targets serve too. */
@@ -103,7 +95,7 @@ export function chooseBatch(situation: Situation): NextBatch {
 /** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
 export function whyNotHealthy(member: ServiceProvider | undefined, selected: string | undefined): string | undefined {
   if (member?.status !== "alive") return member === undefined ? "not a member" : `marked as ${member.status}`;
-  if (selected !== undefined && serviceOf(member, selected) === undefined) return `it has no service ${selected}`;
+  if (selected !== undefined && instancesOf(member, selected)[0] === undefined) return `it has no service ${selected}`;
   if (maintenanceOf(member) !== undefined) return undefined;
   const lacking = servicesOf(member).find((instance) => !isAvailable(instance));
   return lacking

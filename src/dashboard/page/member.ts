@@ -1,5 +1,6 @@
-import { isCutOff, isServing, maintenanceOf, servicesOf } from "../../base/services.ts";
+import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
+import { servicesOf } from "../../services/instances.ts";
 
 /** A member as the API sends it. */
 export interface Member extends AgentMember {

@@ -1,5 +1,5 @@
 import type { ServiceHealth, ServiceInstance } from "../../base/service-instance.ts";
-import { isAvailable, listServices, servicesOf } from "../../base/services.ts";
+import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */

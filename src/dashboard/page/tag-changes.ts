@@ -10,9 +10,9 @@ import {
   maintenanceTag,
   restartTag,
   serviceNamesIn,
-  serviceOf,
   unreachableTag,
 } from "../../base/services.ts";
+import { instancesOf } from "../../services/instances.ts";
 import type { Member } from "./member.ts";
 
 type Tags = Member["tags"];
@@ -111,7 +111,7 @@ function instanceIn({ tag }: TagChange, value: string | undefined): ServiceInsta
   if (value === undefined) return undefined;
   const tags = { [tag]: value };
   const [service] = serviceNamesIn(tags);
-  return service === undefined ? undefined : serviceOf({ name: "", address: "", status: "alive", tags }, service);
+  return service === undefined ? undefined : instancesOf({ name: "", address: "", status: "alive", tags }, service)[0];
 }
 
 /** Empty if the tag announced no service, before or after. */

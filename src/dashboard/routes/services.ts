@@ -1,8 +1,8 @@
 import * as v from "valibot";
 import { formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
-import { memberLabels } from "../../base/prometheus-labels.ts";
-import { isAvailable, servicesOf, listServices as servicesOfAll } from "../../base/services.ts";
+import { isAvailable, servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
+import { memberLabels } from "../../services/prometheus-labels.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";

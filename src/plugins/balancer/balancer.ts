@@ -5,7 +5,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { KnownMembers } from "../shared/known-members.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
-import { serverName } from "./pools.ts";
+import { ownerOf, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures } from "./program.ts";
 import { type Report, Updater } from "./updater.ts";
 
@@ -152,12 +152,14 @@ export class Balancer<O extends CommonOptions> {
     const connect = (address: string, port: number) => this.context.pools!.connect(address, port, connectMsMax);
     return {
       statusOf: (server) => {
-        const status = members.get(server)?.status ?? "failed";
+        const status = ownerOf(server, members)?.status ?? "failed";
         return status === "leaving" ? "left" : status;
       },
       answers: async (address, port) => (await connect(address, port)) !== "silent",
-      mayBeBack: async (server) =>
-        (await connect(members.get(server)!.address, members.get(server)!.port)) !== "refused",
+      mayBeBack: async (server) => {
+        const { address, port } = ownerOf(server, members)!;
+        return (await connect(address, port)) !== "refused";
+      },
     };
   }
 

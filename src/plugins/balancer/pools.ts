@@ -6,14 +6,14 @@
 import { createHash } from "node:crypto";
 import { formatEndpoint } from "../../base/address.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { isAvailable, isServing, serviceOf } from "../../base/services.ts";
+import { isServing } from "../../base/services.ts";
+import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest, serviceOption } from "../shared/member-choice.ts";
 import { isSite, siteOptions } from "./site-options.ts";
 import { sitesProblem } from "./sites.ts";
 
 const portMax = 65_535;
-const weightMax = 256;
 
 /** The options of a pool, for every load balancer. */
 export const poolOptions = {
@@ -30,7 +30,7 @@ export const poolOptions = {
   tag: option(
     text(),
     "",
-    "Tags that select the members: `role=web`, `role=web,zone=eu-*`. Patterns have `*` and `?`. Default: all members.",
+    "Tags that select the members, or with `service` the instances: `role=web`, `role=web,zone=eu-*`. Patterns have `*` and `?`. Default: all members.",
   ),
   port: option(integer(1, portMax), 80, "Port of the service on members without the tag `port_tag`."),
   portTag: option(text(128), "port", "Tag with the port of a member. Empty: use `port` for all members."),
@@ -58,15 +58,18 @@ export type PoolsOptions = PoolChoice & { readonly pools: readonly PoolChoice[] 
 /** The options of a single pool that cannot stand beside `pools`. A command that sets `pools` removes them. */
 export const replacedByPools = ["name", "bind", "service", "tag", ...Object.keys(siteOptions)];
 
-/** A member as a server of a pool. */
+/** A member or one of its instances as a server of a pool. */
 export interface PoolServer {
-  /** The member's name, or a replacement if it has characters other than letters, digits and `_ . : -`. */
+  /** See `serverName`. An instance with an ID of its own adds ":ID". */
   readonly name: string;
   readonly address: string;
   readonly port: number;
   /** For example "10.0.0.1:80" or "[fd00::1]:80". */
   readonly endpoint: string;
   readonly weight: number;
+  /** Those of the instance, if the pool has a service. */
+  readonly id?: string;
+  readonly tags?: Readonly<Record<string, string>>;
   readonly member: PluginMember;
 }
 
@@ -78,15 +81,17 @@ export interface PoolServers {
 
 /** Returns the servers of a pool, sorted by name: the selected members that are alive and whose checks do not fail. */
 export function serversOf(members: readonly PluginMember[], pool: PoolChoice): PoolServers {
-  const fits = memberTest({ status: "alive", tag: pool.tag });
+  const fits = memberTest({ tag: pool.tag });
   const servers = new Map<string, PoolServer>();
   const problems: string[] = [];
   for (const member of members) {
-    if (!fits(member) || !isServing(member)) continue;
-    const server = toServer(member, pool, problems);
-    if (server === undefined) continue;
-    if (servers.has(server.name)) problems.push(`${member.name} is left out: another member is named like it here`);
-    else servers.set(server.name, server);
+    if (member.status !== "alive" || !isServing(member)) continue;
+    if (member.outdated && pool.service !== "")
+      problems.push(`cannot fetch the instances of ${member.name}: ${member.outdated}`);
+    for (const server of serversOfMember(member, pool, fits, problems)) {
+      if (servers.has(server.name)) problems.push(`${member.name} is left out: another member is named like it here`);
+      else servers.set(server.name, server);
+    }
   }
   return { servers: [...servers.values()].sort(byName), problems };
 }
@@ -157,10 +162,10 @@ export function modelOf<P extends PoolChoice>(
   settingsOf: (server: PoolServer, pool: P) => string,
   { former = new Map(), kept }: FurtherServers = {},
 ): PoolsModel<P> {
-  const names = new Set(former.size === 0 ? [] : members.map(({ name }) => serverName(name)));
+  const met = new Map(former.size === 0 ? [] : members.map((member) => [serverName(member.name), member]));
   const found = pools.map((pool) => {
     const { servers, problems } = serversOf([...members, ...(kept?.(pool.name) ?? [])], pool);
-    const further = (former.get(pool.name) ?? []).filter(({ name }) => !names.has(name));
+    const further = (former.get(pool.name) ?? []).filter(({ name }) => ownerOf(name, met) === undefined);
     return { pool, servers: [...servers, ...further].sort(byName), problems };
   });
   return {
@@ -168,34 +173,40 @@ export function modelOf<P extends PoolChoice>(
       ...pool,
       servers: servers.map((server) => ({ ...server, settings: settingsOf(server, pool) })),
     })),
-    problems: found.flatMap(({ problems }) => problems),
+    problems: [...new Set(found.flatMap(({ problems }) => problems))],
     servers: new Set(found.flatMap(({ pool, servers }) => servers.map(({ name }) => `${pool.name}/${name}`))),
   };
 }
 
-function toServer(member: PluginMember, pool: PoolChoice, problems: string[]): PoolServer | undefined {
-  const { address } = member;
-  const port = portOf(member, pool);
-  if (port === undefined) return undefined;
-  if (port === "wrong") {
-    problems.push(`${member.name} is left out: its tag ${pool.portTag} is no port`);
-    return undefined;
+function serversOfMember(
+  member: PluginMember,
+  pool: PoolChoice,
+  fits: (member: PluginMember) => boolean,
+  problems: string[],
+): PoolServer[] {
+  const tagged = readTag(member, pool.weightTag, 0, weightMax);
+  const weight = typeof tagged === "number" ? tagged : pool.weight;
+  const name = serverName(member.name);
+  const servers: PoolServer[] = [];
+  if (pool.service === "" && fits(member)) {
+    const [address, port] = [member.address, readTag(member, pool.portTag, 1, portMax) ?? pool.port];
+    if (port === "wrong") problems.push(`${member.name} is left out: its tag ${pool.portTag} is no port`);
+    else servers.push({ name, address, port, endpoint: formatEndpoint({ address, port }), weight, member });
   }
-  let weight = readTag(member, pool.weightTag, 0, weightMax) ?? pool.weight;
-  if (weight === "wrong") {
-    problems.push(
-      `${member.name} counts ${pool.weight}: its tag ${pool.weightTag} is no weight from 0 to ${weightMax}`,
-    );
-    weight = pool.weight;
+  for (const one of pool.service === "" ? [] : instancesOf(member, pool.service, weight).filter(isAvailable)) {
+    const { id, address, port, tags } = one;
+    if (pool.tag !== "" && !fits({ ...member, tags: { ...member.tags, ...tags } })) continue;
+    const [own, endpoint] = [id === one.service ? name : `${name}:${id}`, formatEndpoint(one)];
+    servers.push({ name: own, address, port, endpoint, weight: one.weight, id, tags, member });
   }
-  return { name: serverName(member.name), address, port, endpoint: formatEndpoint({ address, port }), weight, member };
+  if (tagged === "wrong" && servers.length > 0)
+    problems.push(`${member.name} counts ${weight}: its tag ${pool.weightTag} is no weight from 0 to ${weightMax}`);
+  return servers;
 }
 
-/** Returns undefined if the member does not offer the pool's service now. */
-function portOf(member: PluginMember, { service, portTag, port }: PoolChoice): number | "wrong" | undefined {
-  if (service === "") return readTag(member, portTag, 1, portMax) ?? port;
-  const instance = serviceOf(member, service);
-  return instance !== undefined && isAvailable(instance) ? instance.port : undefined;
+/** Returns the member of a server. `members` has them by `serverName`. */
+export function ownerOf(server: string, members: ReadonlyMap<string, PluginMember>): PluginMember | undefined {
+  return members.get(server) ?? members.get(server.replace(/:[^:]*$/, ""));
 }
 
 /** Reads a number from a tag. Returns undefined if the member does not have the tag. */

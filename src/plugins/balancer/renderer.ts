@@ -2,10 +2,10 @@
 
 import { stat } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
+import { SilentMembers } from "../../services/silent-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import type { KnownMembers } from "../shared/known-members.ts";
 import { readText } from "../shared/read-text.ts";
-import { SilentMembers } from "../shared/silent-members.ts";
 import type { TemplateApi } from "../template/api.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
@@ -34,7 +34,7 @@ export class Renderer<O extends CommonOptions> {
     const seatsOf = (member: PluginMember, options: O, mark = "") =>
       kind
         .model([member], options)
-        .pools.flatMap(({ name, servers }) => servers.map(({ port }) => [mark + name, port] as const));
+        .pools.flatMap(({ name, servers }) => servers.map((server) => [mark + name, server] as const));
     this.silent = new SilentMembers(context, known, (member) => [
       ...seatsOf(member, context.options),
       ...(this.applied ? seatsOf(member, this.applied, appliedMark) : []),
@@ -73,10 +73,10 @@ export class Renderer<O extends CommonOptions> {
   }
 
   model(options: O): PoolsModel {
-    const { kind, known, written, context } = this;
-    if (written && known.isWaiting) return kind.model(context.members.list(), options, { former: written });
+    const { kind, known, written } = this;
+    if (written && known.isWaiting) return kind.model(known.live(), options, { former: written });
     const mark = options === this.applied ? appliedMark : "";
-    return kind.model(known.list(), options, { kept: (pool) => this.silent.pools.get(mark + pool) });
+    return kind.model(known.list(), options, { kept: (pool) => this.silent.keptIn(mark + pool) });
   }
 
   /** With `isShown`, the text is for operators, and has no secrets. */

@@ -40,6 +40,7 @@ export class Updater<O extends CommonOptions> {
   private retired: O | undefined;
 
   static async load<O extends CommonOptions>(kind: BalancerKind<O>, context: PluginContext<O>, known: KnownMembers) {
+    await known.readInstances();
     const renderer = new Renderer(kind, context, known);
     await renderer.silent.settle();
     const { config, declarations } = kind;
@@ -49,7 +50,7 @@ export class Updater<O extends CommonOptions> {
     const parts: Parts<O> = {
       ...{ kind, context, known, renderer, folder, config, declarations, instance: context.instance },
       render: (inputs) => renderer.render(inputs),
-      liveModel: (options) => kind.model(context.members.list(), options),
+      liveModel: (options) => kind.model(known.live(), options),
     };
     const note =
       (await readOwnNote<O>(folder, config, declarations, text)) ??

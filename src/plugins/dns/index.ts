@@ -5,12 +5,11 @@ import { formatEndpoint } from "../../base/address.ts";
 import { assert } from "../../base/errors.ts";
 import { notJoinedText } from "../../base/join-state.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { availableServices, keepSilentOption, SilentMembers } from "../../services/silent-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding } from "../plugin.ts";
 import { startWaitOption } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";
-import { availableServices, keepSilentOption, SilentMembers } from "../shared/silent-members.ts";
 import { Forwarder } from "./forwarder.ts";
-import { withKept } from "./kept.ts";
 import { listenAt } from "./listeners.ts";
 import { writeMasterFile } from "./master-file.ts";
 import { NameServer } from "./name-server.ts";
@@ -119,6 +118,7 @@ export const plugin = definePlugin({
   checkOptions,
   async start(context) {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
+    await known.readInstances();
     const silent = new SilentMembers(context, known, availableServices);
     await silent.settle();
     const zone = new LiveZone(context, known, silent);
@@ -203,7 +203,13 @@ class LiveZone {
     const { known } = this;
     const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
     this.isJoining = known.self().isJoining === true;
-    return new Zone(withKept(known.list(), this.silent.pools), known.self(), serial, this.zoneOptions, this.placing);
+    return new Zone(
+      [...known.list(), ...this.silent.keptForServices()],
+      known.self(),
+      serial,
+      this.zoneOptions,
+      this.placing,
+    );
   }
 }
 

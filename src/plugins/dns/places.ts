@@ -1,7 +1,8 @@
 /** Determines the names of the zone under which a member is found. */
 
 import { ipToBytes } from "../../base/address.ts";
-import { healthTag, isAvailable, isServing, servicesOf } from "../../base/services.ts";
+import { healthTag, isServing } from "../../base/services.ts";
+import { isAvailable, servicesOf } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, labelsFor, reverseName } from "./names.ts";
 import { encodeData, type RecordData } from "./response.ts";

@@ -1,10 +1,10 @@
 import { records, secret } from "../../base/option-types.ts";
 import { boolean, choice, durationMs, integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { keepSilentOption } from "../../services/silent-members.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { isForwarded, isSite } from "../balancer/site-options.ts";
 import { paceOptions } from "../shared/file-options.ts";
-import { keepSilentOption } from "../shared/silent-members.ts";
 
 const poolFields = {
   ...poolOptions,

@@ -2,8 +2,8 @@
 
 import { records } from "../../base/option-types.ts";
 import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { labelName } from "../../base/prometheus-labels.ts";
-import { serviceOf } from "../../base/services.ts";
+import { instancesOf } from "../../services/instances.ts";
+import { labelName } from "../../services/prometheus-labels.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
 import { FileKeeper, fileProblem } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
@@ -130,7 +130,7 @@ class Listing {
   private members(): readonly PluginMember[] {
     const { service } = this.context.options;
     const chosen = this.known.list().filter(this.counts);
-    return service === "" ? chosen : chosen.filter((member) => serviceOf(member, service) !== undefined);
+    return service === "" ? chosen : chosen.filter((member) => instancesOf(member, service)[0] !== undefined);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { isIP } from "node:net";
-import { serviceOf } from "../../base/services.ts";
+import { instancesOf } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest } from "../shared/member-choice.ts";
 import { plainWord } from "../shared/plain-text.ts";
@@ -52,7 +52,7 @@ export function nagiosFile(
       .flatMap(([host, member]) => {
         const directives = serviceDirectives(host, service);
         if (!service.service) return define("service", directives);
-        const port = serviceOf(member, service.service)?.port;
+        const port = instancesOf(member, service.service)[0]?.port;
         return port === undefined ? [] : define("service", [...directives, ["_SERF_PORT", String(port)]]);
       });
   });

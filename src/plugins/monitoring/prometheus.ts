@@ -1,6 +1,6 @@
 /** Renders targets in the format of Prometheus's file-based service discovery. */
 
-import { labelName, memberLabels } from "../../base/prometheus-labels.ts";
+import { labelName, memberLabels } from "../../services/prometheus-labels.ts";
 import type { PluginMember } from "../plugin.ts";
 import { groupByTag, type PortRule, targetsOf } from "./targets.ts";
 

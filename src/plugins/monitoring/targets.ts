@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { formatEndpoint } from "../../base/address.ts";
-import { serviceOf } from "../../base/services.ts";
+import { instancesOf } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 
 /** The ports for metrics. */
@@ -21,7 +21,7 @@ export function targetsOf(member: PluginMember, { service, port, portTag }: Port
   const { address, tags } = member;
   if (isIP(address) === 0) return undefined;
   if (service) {
-    const instance = serviceOf(member, service);
+    const instance = instancesOf(member, service)[0];
     return instance && [formatEndpoint(instance)];
   }
   const ports = portTag !== "" && Object.hasOwn(tags, portTag) ? readPorts(tags[portTag]!) : [port];

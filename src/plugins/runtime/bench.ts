@@ -10,6 +10,8 @@ import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import { readByKeys } from "../../base/keyed-options.ts";
 import { type OptionDeclarations, type ResolvedOptions, resolveOptions } from "../../base/options.ts";
+import { Restarts } from "../../services/restarts.ts";
+import { noSources, withPlugin } from "../../services/sources.ts";
 import type {
   Plugin,
   PluginApi,
@@ -18,6 +20,7 @@ import type {
   PluginMemberEvent,
   PluginQueryOptions,
   PluginQueryResult,
+  PluginServiceOptions,
   PluginSignal,
   ProcessResult,
   RpcAccess,
@@ -91,6 +94,8 @@ export class PluginBench {
   failure: string | undefined;
   /** Whether the plugin asked the agent to leave. */
   hasLeft = false;
+  /** The instances of services that the plugin has declared, and that an agent would accept. */
+  services: readonly PluginServiceOptions[] = [];
 
   private readonly options: PluginBenchOptions<OptionDeclarations>;
   private readonly members = new Map<string, PluginMember>();
@@ -98,6 +103,7 @@ export class PluginBench {
   private readonly virtual: BenchTimers | undefined;
   private readonly programs = new Programs({ graceMs: 1000 });
   private readonly runtime: PluginRuntime;
+  private readonly restarts: Restarts<PluginMember>;
   private folder: string | undefined;
   private lamportTime = 0;
   private answering: readonly string[] = [];
@@ -117,6 +123,10 @@ export class PluginBench {
       link: this.createLink(),
       timers: this.virtual ?? realTimers,
     });
+    this.restarts = new Restarts(this.runtime.scheduler, (name) =>
+      this.runtime.deliver({ changed: [this.members.get(name)!], removed: [], events: [] }),
+    );
+    for (const member of this.members.values()) this.restarts.follow(member);
   }
 
   /** Starts the plugin. Rejects with its error. */
@@ -145,7 +155,8 @@ export class PluginBench {
     this.members.set(member.name, after);
     const event = eventOf(before, after);
     const events = event === undefined ? [] : [{ kind: "members" as const, event, members: [after] }];
-    this.runtime.deliver({ changed: [after], removed: [], events });
+    const inPools = this.restarts.follow(after);
+    this.runtime.deliver({ changed: [inPools === after ? after : { ...after, inPools }], removed: [], events });
   }
 
   /** Removes a member from the member list. */
@@ -153,6 +164,7 @@ export class PluginBench {
     const member = this.members.get(name);
     if (member === undefined) return;
     this.members.delete(name);
+    this.restarts.end(name);
     this.runtime.deliver({
       changed: [],
       removed: [name],
@@ -275,6 +287,12 @@ export class PluginBench {
         return this.programs.signal(request.input.id, request.input.signal);
       case "connect":
         return this.connect(request.input);
+      case "set-instances": {
+        const { problems } = withPlugin(noSources, "", request.input);
+        this.services = request.input.filter((_, index) => problems[index] === "");
+        return problems;
+      }
+      case "read-instances":
       case "rivals":
         return [];
       case "use":

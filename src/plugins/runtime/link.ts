@@ -5,6 +5,7 @@ import type {
   PluginMemberEvent,
   PluginQueryOptions,
   PluginQueryResult,
+  PluginServiceOptions,
   PluginSignal,
   PluginUserEvent,
   ProcessResult,
@@ -27,6 +28,8 @@ export interface PluginRequests {
     readonly input: { readonly set: Readonly<Record<string, string>>; readonly remove: readonly string[] };
     readonly output: undefined;
   };
+  readonly "set-instances": { readonly input: readonly PluginServiceOptions[]; readonly output: readonly string[] };
+  readonly "read-instances": { readonly input: undefined; readonly output: readonly PluginMember[] };
   readonly "data-directory": { readonly input: undefined; readonly output: string };
   readonly leave: { readonly input: undefined; readonly output: undefined };
   readonly "rpc-access": { readonly input: undefined; readonly output: RpcAccess };
@@ -69,7 +72,7 @@ export type PluginNotice =
   | { readonly kind: "status"; readonly text: string }
   | { readonly kind: "problem"; readonly text: string | undefined }
   /** The failed members that the plugin keeps in its pools. */
-  | { readonly kind: "kept"; readonly names: readonly string[] }
+  | { readonly kind: "kept"; readonly names: readonly string[]; readonly endpoints: readonly string[] }
   | { readonly kind: "serving"; readonly serving: "current" | "former" | "none" }
   /** The plugin has failed and must be stopped. */
   | { readonly kind: "failed"; readonly reason: string }

@@ -3,11 +3,11 @@
 import { formatDuration } from "../../base/duration.ts";
 import { keyOf } from "../../base/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../base/options.ts";
+import { keepSilentOption } from "../../services/silent-members.ts";
 import { poolOptions } from "../balancer/pools.ts";
 import type { Plugin } from "../plugin.ts";
 import { paceOptions } from "../shared/file-options.ts";
 import { tagOption } from "../shared/member-choice.ts";
-import { keepSilentOption } from "../shared/silent-members.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */
 const sharedOptions: Readonly<Record<string, OptionDeclarations>> = {

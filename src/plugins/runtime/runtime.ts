@@ -153,6 +153,7 @@ export class PluginRuntime {
         ask: (name, payload, options = {}) => link.request("ask-query", { name, payload: bytes(payload), options }),
       },
       tags: { update: (set, remove = []) => link.request("update-tags", { set, remove }) },
+      services: { set: (instances) => link.request("set-instances", instances) },
       agent: {
         leave: () => link.request("leave", undefined),
         onSignal: listeners.onSignal.bind(listeners),
@@ -166,7 +167,9 @@ export class PluginRuntime {
         cause: this.options.cause ?? "addition",
         connect: (address, port, timeoutMs) =>
           link.request("connect", { address, port, timeoutMs }).catch(() => "silent"),
-        reportKept: (names) => link.notify({ kind: "kept", names }),
+        readInstances: async () =>
+          this.deliver({ changed: await link.request("read-instances", undefined), removed: [], events: [] }),
+        reportKept: (names, endpoints) => link.notify({ kind: "kept", names, endpoints }),
         reportServing: (serving) => link.notify({ kind: "serving", serving }),
         rivals: () => link.request("rivals", undefined),
       },

@@ -7,6 +7,7 @@ import { readFile, stat } from "node:fs/promises";
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/plural.ts";
+import type { SilentMembers } from "../../services/silent-members.ts";
 import type { PluginContext } from "../plugin.ts";
 import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
@@ -14,7 +15,6 @@ import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
 import type { KnownMembers } from "./known-members.ts";
 import { OwedReloads } from "./owed-reloads.ts";
-import type { SilentMembers } from "./silent-members.ts";
 import { system } from "./system.ts";
 
 /** A file and how to write it. An empty string counts as absent. */

@@ -11,15 +11,20 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { messageOf } from "../../base/errors.ts";
 import { notJoinedText } from "../../base/join-state.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
 import { isRestarting } from "../../base/services.ts";
+import { readList } from "../../services/instance-list.ts";
+import { announcedBy } from "../../services/instances.ts";
+import { Restarts, restartMsMax } from "../../services/restarts.ts";
 import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
 import { writeFileChecked } from "./checked-file.ts";
-import { Restarts, restartMsMax } from "./restarts.ts";
 
-type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory">;
+type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory" | "pools">;
 
 /** Without `start_wait`, the time that an agent waits to be joined if it has no cluster to look for. */
 const aloneWaitMs = 10_000;
+/** A member that this node does not meet after its own restart may have left meanwhile. */
+const unmetMsMax = 15_000;
 
 /** `v.record` would drop tags such as "constructor". */
 const stringsSchema = v.custom<Readonly<Record<string, string>>>(
@@ -36,6 +41,7 @@ const memberSchema = v.object({
   port: v.number(),
   status: v.picklist(["alive", "leaving", "left", "failed"]),
   tags: stringsSchema,
+  instances: v.optional(v.custom<readonly AnnouncedInstance[]>((json) => "value" in readList(json))),
 });
 
 const savedSchema = v.object({
@@ -58,7 +64,12 @@ export class KnownMembers {
   private readonly saved: Saved;
   private readonly startWaitMs: number | undefined;
   private readonly digests = new Map<string, string>();
-  private readonly restarts: Restarts;
+  /** After this node's own restart: the members from before. They may all restart with it. */
+  private readonly restarts: Restarts<PluginMember>;
+  private readonly expected = new Map<string, PluginMember>();
+  /** The saved members whose current instances have not arrived since the start. */
+  private readonly unfetched: Map<string, PluginMember>;
+  private reading: Promise<void> | undefined;
   private readonly listeners: (() => void)[] = [];
   private readonly hadFormer: boolean;
   private isTimeUp: boolean;
@@ -81,9 +92,11 @@ export class KnownMembers {
     this.isTimeUp = startWaitMs === 0;
     const { members = [], restart } = saved;
     const isRestart = restart !== undefined && Math.abs(Date.now() - restart.atMs) < restartMsMax;
-    this.restarts = new Restarts(context.scheduler, isRestart ? [...members, restart.self] : [], () => this.notify());
+    this.unfetched = new Map(members.map((member) => [member.name, member]));
+    this.restarts = new Restarts(context.scheduler, () => this.notify());
+    if (isRestart) this.expect([...members, restart.self].filter(({ status }) => status === "alive"));
     this.hadFormer = this.isWaiting || isRestart;
-    // A restart can begin and end between two uses of the list.
+    // A restart can end between two uses of the list.
     context.members.onChange(() => this.list());
   }
 
@@ -98,13 +111,29 @@ export class KnownMembers {
     return this.context.members.self();
   }
 
+  /** Call it before the first use of services. Without it, the agent fetches no lists of instances. */
+  readInstances(): Promise<void> {
+    this.reading ??= this.context.pools!.readInstances();
+    return this.reading;
+  }
+
+  /** The members that the agent has met. */
+  live(): readonly PluginMember[] {
+    return this.context.members.list().map((given) => {
+      const member = given.inPools ?? given;
+      this.expected.delete(member.name);
+      if (member.outdated === undefined) this.unfetched.delete(member.name);
+      const saved = this.unfetched.get(member.name);
+      const isSaved = saved !== undefined && (saved.instances ?? member.instances) !== undefined;
+      return this.restarts.show(isSaved ? { ...member, instances: announcedBy(saved) } : member);
+    });
+  }
+
   list(): readonly PluginMember[] {
-    const live = this.context.members.list();
-    const shown = this.restarts.apply(live, !this.isCutShort);
-    const added = [...shown.slice(live.length), ...(this.isWaiting ? this.savedBesides(shown) : [])];
-    return added.length === 0
-      ? shown
-      : [...shown.slice(0, live.length), ...added].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const live = this.live();
+    const shown = [...live, ...(this.isCutShort ? [] : this.expected.values())];
+    if (this.isWaiting) shown.push(...this.savedBesides(shown));
+    return shown.length === live.length ? live : shown.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   /** The saved members after the wait, while the agent has met none. Only its gossip may be blocked. */
@@ -179,6 +208,19 @@ export class KnownMembers {
     const { path } = this;
     this.path = undefined;
     if (ending === "removed" && path !== undefined) await rm(path, { force: true });
+  }
+
+  private expect(members: readonly PluginMember[]): void {
+    for (const member of members) {
+      this.restarts.begin(member);
+      this.expected.set(member.name, member);
+    }
+    this.context.scheduler.after(unmetMsMax, () => {
+      if (this.expected.size === 0) return;
+      for (const name of this.expected.keys()) this.restarts.end(name);
+      this.expected.clear();
+      this.notify();
+    });
   }
 
   private notify(): void {

@@ -3,10 +3,10 @@
  * is not causes an error, because it is usually a misspelled name.
  */
 
-import { isAvailable, type ServiceProvider, serviceOf } from "../../base/services.ts";
+import { instancesOf, isAvailable, type ServiceProvider } from "../../services/instances.ts";
 import { memberTest } from "../shared/member-choice.ts";
 import { plainWord } from "../shared/plain-text.ts";
-import { keptOfList, seenInstance } from "./variables.ts";
+import { keptOfList, originOf, seenInstance } from "./variables.ts";
 
 /** Named arguments such as `status="alive"`. */
 export type Named = Readonly<Record<string, unknown>>;
@@ -38,44 +38,32 @@ export const helpers: Readonly<Record<string, Helper>> = {
     const choice = { status: optionalText(status), name: optionalText(name), tag: optionalText(tag) };
     const fits = memberTest(choice);
     const members = listOf("where", list) as readonly ServiceProvider[];
-    const chosen = members.filter(fits);
-    const keptOf = (name: string) => keptOfList.get(members)?.(name).filter(fits) ?? [];
-    keptOfList.set(chosen, keptOf);
-    if (!Object.hasOwn(named, "service")) return chosen;
+    const kept = keptOf(members) as readonly ServiceProvider[];
+    if (!Object.hasOwn(named, "service")) return derive(members, members.filter(fits), kept.filter(fits));
     const wanted = textOf(service).toLowerCase();
-    const kept = keptOf(wanted);
-    const all =
-      kept.length === 0
-        ? chosen
-        : [...chosen, ...kept].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
-    // The list `services` has each member once for each of its services. A kept member replaces its failed entry.
-    return [...new Map(all.map((member) => [member.name, member])).values()].flatMap((member) => {
-      const instance = serviceOf(member, wanted);
-      return instance !== undefined && isAvailable(instance) ? seenInstance(member, instance) : [];
-    });
+    keptOfList.get(members)?.use(wanted);
+    const [live, silent] = [instancesIn(members, wanted).filter(fits), instancesIn(kept, wanted).filter(fits)];
+    return silent.length === 0
+      ? live
+      : [...live, ...silent].sort((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
   },
   sort: ([list, key = ""], { reverse }) => {
     const sorted = listOf("sort", list)
       .map((entry) => [textOf(valueAt(entry, textOf(key))), entry] as const)
       .sort(([a], [b]) => compare(a, b))
       .map(([, entry]) => entry);
-    const keptOf = keptOfList.get(listOf("sort", list));
-    if (keptOf !== undefined) keptOfList.set(sorted, keptOf);
-    return reverse === true ? sorted.reverse() : sorted;
+    return derive(list, reverse === true ? sorted.reverse() : sorted, keptOf(list));
   },
   groupBy: ([list, key]) => {
-    const groups = new Map<string, unknown[]>();
-    for (const entry of listOf("groupBy", list)) {
-      const value = textOf(valueAt(entry, textOf(key)));
-      const group = groups.get(value);
-      if (group !== undefined) group.push(entry);
-      else if (value !== "") groups.set(value, [entry]);
-    }
-    return [...groups].sort(([a], [b]) => compare(a, b)).map(([value, members]) => ({ key: value, members }));
+    const [live, kept] = [groupsOf(listOf("groupBy", list), textOf(key)), groupsOf(keptOf(list), textOf(key))];
+    const values = [...new Set([...live.keys(), ...kept.keys()])].sort(compare);
+    return values.map((value) => ({ key: value, members: derive(list, live.get(value) ?? [], kept.get(value) ?? []) }));
   },
   first: ([list, countMax]) => {
     const entries = listOf("first", list);
-    return countMax === undefined ? entries[0] : entries.slice(0, Math.max(0, Number(countMax)));
+    if (countMax === undefined) return entries[0];
+    const take = (from: readonly unknown[], taken: number) => from.slice(0, Math.max(0, Number(countMax) - taken));
+    return derive(list, take(entries, 0), take(keptOf(list), entries.length));
   },
   count: ([list]) => listOf("count", list).length,
   join: ([list, separator = ", ", key = ""]) =>
@@ -101,6 +89,40 @@ export const helpers: Readonly<Record<string, Helper>> = {
   or: (values) => values.some(Boolean),
   not: ([value]) => !value,
 };
+
+/** An entry that is an instance of the service stands for itself. Any other stands for all that its member has. */
+function instancesIn(entries: readonly ServiceProvider[], service: string): ServiceProvider[] {
+  const origins = entries.map((entry) => originOf.get(entry) ?? { member: entry, instance: undefined });
+  const done = new Set(origins.flatMap(({ member, instance }) => (instance?.service === service ? member.name : [])));
+  return origins.flatMap(({ member, instance }) => {
+    const found =
+      instance?.service === service ? [instance] : done.has(member.name) ? [] : instancesOf(member, service);
+    done.add(member.name);
+    return found.filter(isAvailable).map((one) => seenInstance(member, one));
+  });
+}
+
+function keptOf(list: unknown): readonly unknown[] {
+  return keptOfList.get(list as object)?.entries ?? [];
+}
+
+/** Every list that is made from another must pass on its share of the silent members. */
+function derive(from: unknown, list: readonly unknown[], entries: readonly unknown[]): readonly unknown[] {
+  const kept = keptOfList.get(from as object);
+  if (kept !== undefined) keptOfList.set(list, { ...kept, entries });
+  return list;
+}
+
+function groupsOf(entries: readonly unknown[], key: string): ReadonlyMap<string, readonly unknown[]> {
+  const groups = new Map<string, unknown[]>();
+  for (const entry of entries) {
+    const value = textOf(valueAt(entry, key));
+    const group = groups.get(value);
+    if (group !== undefined) group.push(entry);
+    else if (value !== "") groups.set(value, [entry]);
+  }
+  return groups;
+}
 
 function listOf(helper: string, value: unknown): readonly unknown[] {
   if (Array.isArray(value)) return value;

@@ -5,12 +5,12 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { records } from "../../base/option-types.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
 import { isServiceName } from "../../base/services.ts";
+import { availableServices, keepSilentOption, SilentMembers } from "../../services/silent-members.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";
 import { readText } from "../shared/read-text.ts";
-import { availableServices, keepSilentOption, SilentMembers } from "../shared/silent-members.ts";
 import type { TemplateApi, TemplateFile, TemplateMembers, TemplateText } from "./api.ts";
 import { type CompiledTemplate, compileTemplate } from "./engine.ts";
 import { templateVariables } from "./variables.ts";
@@ -106,13 +106,16 @@ class Templates {
     const template = source === "" ? given : await readText(source);
     try {
       const chosen = members === undefined ? this.known : { list: () => members, self: () => this.known.self() };
-      const keptOf = (service: string) => {
-        if (isServiceName(service)) this.services.add(service);
-        return this.silent.pools.get(service) ?? [];
+      const use = (service: string) => void (isServiceName(service) && this.services.add(service));
+      const hasPools = /\bservice\s*=/.test(template);
+      if (hasPools || /\{\{[^{}]*\bservices\b/.test(template)) await this.known.readInstances();
+      const render = () => {
+        const kept = { members: hasPools ? this.silent.keptForServices() : [], use };
+        return this.compile(template).render(templateVariables(chosen, this.context.options.env, data, kept));
       };
-      const render = () =>
-        this.compile(template).render(templateVariables(chosen, this.context.options.env, data, keptOf));
       const servicesBefore = this.services.size;
+      // While all its members are silent, a group is missing, and no `where` in it names its service.
+      for (const [, service] of template.matchAll(/\{\{[^{}]*\bservice=["']([\w-]+)/g)) use(service!.toLowerCase());
       const text = render();
       if (this.services.size === servicesBefore) return text;
       await this.silent.settle();

@@ -2,8 +2,8 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import { nearestWord } from "../../base/nearest-word.ts";
-import type { ServiceInstance } from "../../base/service-instance.ts";
-import { type ServiceProvider, servicesOf } from "../../base/services.ts";
+import type { ListedInstance } from "../../base/service-instance.ts";
+import { type ServiceProvider, servicesOf } from "../../services/instances.ts";
 import type { PluginMember, PluginMembers } from "../plugin.ts";
 
 /** A template uses a name that does not exist. */
@@ -44,26 +44,45 @@ export function withKnownNames<T extends object>(values: T, what: string): T {
 /** The wrapped members. Each is wrapped once, until it changes. */
 const membersSeen = new WeakMap<PluginMember, PluginMember>();
 
+/** The member behind an entry of a list, with all its instances. If the entry is an instance, that one too. */
+export const originOf = new WeakMap<object, { readonly member: ServiceProvider; readonly instance?: ListedInstance }>();
+
+/** For each list in a template: the entries of silent members that would be in it if they were alive. */
+export const keptOfList = new WeakMap<object, { readonly entries: readonly unknown[]; use(service: string): void }>();
+
+export interface Kept {
+  /** The failed members that stay in pools, as they were alive. */
+  readonly members: readonly PluginMember[];
+  /** A template chooses by this service, so it is a pool. */
+  use(service: string): void;
+}
+
 function seen(member: PluginMember): PluginMember {
   let known = membersSeen.get(member);
   if (known === undefined) {
-    known = withKnownNames({ ...member }, "a member");
+    const { instances: _, outdated: __, inPools, ...fields } = member;
+    known = withKnownNames(fields, "a member");
     membersSeen.set(member, known);
+    originOf.set(known, { member: inPools ?? member });
   }
   return known;
 }
 
-/** Returns the failed members that stay in the pool of a service, as they were alive. */
-export type KeptOf = (service: string) => readonly ServiceProvider[];
+/** Returns an instance with the name of its member. Its own tags lie on top of the member's. */
+export function seenInstance(member: ServiceProvider, instance: ListedInstance): ServiceProvider {
+  const { service, address, port, health, id, weight } = instance;
+  const { name, status } = member;
+  const [endpoint, tags] = [formatEndpoint(instance), { ...member.tags, ...instance.tags }];
+  const entry = withKnownNames(
+    { service, name, address, port, endpoint, health, status, tags, id, weight },
+    "a service",
+  );
+  originOf.set(entry, { member, instance });
+  return entry;
+}
 
-/** For each list of members in a template: the kept members that would be in it if they were alive. */
-export const keptOfList = new WeakMap<object, KeptOf>();
-
-/** Returns a member as an instance of a service: `port` is that of the service. */
-export function seenInstance({ name, status, tags }: ServiceProvider, instance: ServiceInstance): object {
-  const { service, address, port, health } = instance;
-  const endpoint = formatEndpoint(instance);
-  return withKnownNames({ service, name, address, port, endpoint, health, status, tags }, "a service");
+function seenInstances(members: readonly PluginMember[]): readonly ServiceProvider[] {
+  return members.flatMap((member) => servicesOf(member).map((one) => seenInstance(member, one)));
 }
 
 /**
@@ -73,21 +92,25 @@ export function templateVariables(
   members: Pick<PluginMembers, "list" | "self">,
   envNames: readonly string[],
   data: Readonly<Record<string, unknown>> = {},
-  keptOf: KeptOf = () => [],
+  kept: Kept = { members: [], use: () => undefined },
 ): Readonly<Record<string, unknown>> {
   const all = members.list().map(seen);
   const self = seen(members.self());
   // Only include the listed variables, because others may contain secrets of the agent.
   const env = Object.fromEntries(envNames.map((name) => [name, process.env[name] ?? ""]));
-  const lists = {
-    members: all,
-    alive: all.filter(({ status }) => status === "alive"),
-    services: members.list().flatMap((member) => servicesOf(member).map((one) => seenInstance(member, one))),
+  const withKept = (list: readonly unknown[], entries: readonly unknown[] = kept.members.map(seen)) => {
+    keptOfList.set(list, { entries, use: kept.use });
+    return list;
   };
-  for (const list of Object.values(lists)) keptOfList.set(list, keptOf);
+  let services: readonly unknown[] | undefined;
   return withKnownNames(
     {
-      ...lists,
+      members: withKept(all),
+      alive: withKept(all.filter(({ status }) => status === "alive")),
+      get services() {
+        services ??= withKept(seenInstances(members.list()), seenInstances(kept.members));
+        return services;
+      },
       self,
       tags: self.tags,
       env: withKnownNames(env, "env, of what the option `env` lists,"),

@@ -72,7 +72,7 @@ export class SerfMembership implements MemberDelegate {
   private readonly node: MembershipNode;
   private readonly times: MembershipTimes;
   private readonly host: Host;
-  private reportChange: (name: string) => void = () => undefined;
+  private readonly changeListeners: ((name: string) => void)[] = [];
 
   constructor(node: MembershipNode, times: MembershipTimes, host: Host) {
     this.node = node;
@@ -96,7 +96,7 @@ export class SerfMembership implements MemberDelegate {
 
   /** Calls `listener` after every change of a member or its status, and after its removal, before the event. */
   onChange(listener: (name: string) => void): void {
-    this.reportChange = listener;
+    this.changeListeners.push(listener);
   }
 
   /** How often the member failed and soon came back, within this time before now. At most `flapsKept`. */
@@ -287,7 +287,7 @@ export class SerfMembership implements MemberDelegate {
       leaveRepeated: false,
     };
     this.records.set(member.name, record);
-    this.reportChange(member.name);
+    for (const listener of this.changeListeners) listener(member.name);
     return record;
   }
 
@@ -365,14 +365,14 @@ export class SerfMembership implements MemberDelegate {
     this.prunes.get(name)?.cancel();
     this.prunes.delete(name);
     this.records.delete(name);
-    this.reportChange(name);
+    for (const listener of this.changeListeners) listener(name);
     this.node.erased(name);
     this.report("member-reap", record);
   }
 
   private show(record: MemberRecord, view: SerfMember): void {
     record.view = view;
-    this.reportChange(view.name);
+    for (const listener of this.changeListeners) listener(view.name);
   }
 
   private report(kind: MemberEventKind, record: MemberRecord): void {

@@ -1,6 +1,6 @@
 import { isSameEndpoint } from "../../base/address.ts";
 import type { Host, Stream } from "../../base/host.ts";
-import { servicesOf } from "../../base/services.ts";
+import { instancesInTags } from "../../base/services.ts";
 import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import { isSlow } from "../../memberlist/sync/stream-client.ts";
 import type { SerfDeps } from "../deps.ts";
@@ -75,10 +75,7 @@ export class DialBack {
     const { clock } = this.host;
     const { options, paths } = this.deps.memberlist();
     const limitMs = options.streamTimeoutMs;
-    const ports = [...new Set(servicesOf({ ...member, status: "alive" }).map(({ port }) => port))].slice(
-      0,
-      servicePortsMax,
-    );
+    const ports = [...new Set(instancesInTags(member.tags).map(({ port }) => port))].slice(0, servicePortsMax);
     const startedMs = clock.monotonicMs();
     const answers: Answer[] = [];
     const note = (answer: Answer) => {

@@ -2,8 +2,9 @@
 
 import type { JSX } from "preact";
 import type { MemberFailure } from "../../../base/member-failure.ts";
-import { healthTag, maintenanceOf, servicesOf } from "../../../base/services.ts";
+import { healthTag, maintenanceOf } from "../../../base/services.ts";
 import type { CheckView } from "../../../rpc/checks.ts";
+import { servicesOf } from "../../../services/instances.ts";
 import type { Member, MemberState } from "../member.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";

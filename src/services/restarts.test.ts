@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { PluginMember, PluginScheduler } from "../plugin.ts";
+import type { PluginMember, PluginScheduler } from "../plugins/plugin.ts";
 import { Restarts } from "./restarts.ts";
 
 const scheduler = { after: () => () => {} } as unknown as PluginScheduler;
@@ -9,8 +9,8 @@ test.each([
   ["a node whose check fails stays down", { check: "down" }, { check: "down" }],
   ["a node whose maintenance has ended is back", { check: "down", "serf.maint": "" }, {}],
 ])("across an agent restart, %s until its first check result", (_, before, shown) => {
-  const restarts = new Restarts(scheduler, [], () => {});
-  const tagsShown = (tags: Record<string, string>) => restarts.apply([member(tags)], false)[0]!.tags;
+  const restarts = new Restarts(scheduler, () => {});
+  const tagsShown = (tags: Record<string, string>) => restarts.follow(member(tags)).tags;
   tagsShown({ ...before, "serf.restarting": "" });
   expect([tagsShown({}), tagsShown({ check: "up" }), tagsShown({})]).toEqual([shown, { check: "up" }, {}]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isAvailable, listServices, serviceOf, servicesOf } from "./services.ts";
+import { instancesOf, isAvailable, listServices, servicesOf } from "./instances.ts";
 
 const member = (tags: Record<string, string>, status = "alive", name = "a") => ({
   name,
@@ -19,8 +19,8 @@ test.each([
   [{ "svc.api": "9000:up" }, "leaving", "leaving", false],
   [{ "svc.api": "9000:up" }, "failed", "failed", false],
 ])("a service with the tags %j on a member that is %s has the health %s", (tags, status, health, available) => {
-  const instance = serviceOf(member(tags, status), "api")!;
-  expect(instance).toEqual({ service: "api", node: "a", address: "10.0.0.1", port: 9000, health });
+  const instance = instancesOf(member(tags, status), "api")[0]!;
+  expect(instance).toMatchObject({ service: "api", node: "a", address: "10.0.0.1", port: 9000, health });
   expect(isAvailable(instance)).toBe(available);
 });
 

@@ -1,6 +1,6 @@
 /** The labels of a member as a target of Prometheus. They are the same in files and over HTTP. */
 
-import type { ServiceProvider } from "./services.ts";
+import type { ServiceProvider } from "./instances.ts";
 
 /**
  * Returns all data as `__meta_serf_*`, which relabeling can use and which Prometheus then drops. Only `node` is

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { loadConfig } from "../config/config.ts";
-import { checkRoom } from "./announced-tags.ts";
-import { checkAt, readServices } from "./declaration.ts";
+import { loadConfig } from "../agent/config/config.ts";
+import { needsList } from "./announced-tags.ts";
+import { checkAt, readServices, toAnnounced } from "./declaration.ts";
 
 test("a service check without a full target uses the address and port of its service", () => {
   const [api, db] = readServices(["api:1", " API:9000/health\r", '{"Name": "db", "port": 5432, "check": {}}']);
@@ -25,12 +25,12 @@ test.each(["api:80, db:81,", 'api:80\r\n{"name": "db", "port": 81}\r\n'])(
   "SERF_SERVICES=%j declares two services",
   (text) => {
     const { services } = loadConfig({}, "a", { SERF_SERVICES: text }).config;
-    expect(readServices(services).map(({ name, port }) => `${name}:${port}`)).toEqual(["api:80", "db:81"]);
+    expect(readServices(services).map(({ service, port }) => `${service}:${port}`)).toEqual(["api:80", "db:81"]);
   },
 );
 
 test("the tag size limit fits 17 checked services with eight-character names, but not 18", () => {
   const services = readServices(Array.from({ length: 18 }, (_, index) => `server${index + 10}:9000/`));
-  expect(() => checkRoom({}, services.slice(1), 5)).not.toThrow();
-  expect(() => checkRoom({}, services, 5)).toThrow("the limit is 512");
+  const instances = services.map((one) => toAnnounced(one));
+  expect([needsList({}, instances.slice(1)), needsList({}, instances)]).toEqual([false, true]);
 });

@@ -1,11 +1,12 @@
 /** Collects the facts for `judgePool`: which members of a pool have failed, and whether their services still answer. */
 
-import { boolean, option } from "../../base/options.ts";
-import { plural } from "../../base/plural.ts";
-import { isAvailable, servicesOf } from "../../base/services.ts";
-import type { PluginContext, PluginMember } from "../plugin.ts";
-import { type Absentee, judgePool } from "./keep-rule.ts";
-import type { KnownMembers } from "./known-members.ts";
+import { type Endpoint, formatEndpoint } from "../base/address.ts";
+import { boolean, option } from "../base/options.ts";
+import { plural } from "../base/plural.ts";
+import type { AnnouncedInstance } from "../base/service-instance.ts";
+import { announcedBy, isAvailable, type ServiceProvider, servicesOf } from "./instances.ts";
+import { judgePool } from "./keep-rule.ts";
+import type { Scheduler } from "./restarts.ts";
 
 export const keepSilentOption = option(
   boolean(),
@@ -13,13 +14,35 @@ export const keepSilentOption = option(
   "While more than half of a pool has failed by not answering gossip, keep those members whose service still accepts connections from this node.",
 );
 
-/** The pools that a living member is in, each with the member's port. */
-export type PoolsOf = (member: PluginMember) => readonly (readonly [pool: string, port: number])[];
+interface Member extends ServiceProvider {
+  readonly port: number;
+  readonly status: "alive" | "leaving" | "left" | "failed";
+}
+
+/** The servers of a living member, each with its pool. */
+export type PoolsOf = (member: Member) => readonly (readonly [pool: string, server: Endpoint])[];
 
 export const availableServices: PoolsOf = (member) =>
-  servicesOf(member).flatMap((one) => (isAvailable(one) ? [[one.service, one.port] as const] : []));
+  servicesOf(member).flatMap((one) => (isAvailable(one) ? [[one.service, one] as const] : []));
 
-type Surroundings = Pick<PluginContext<{ readonly keepSilent: boolean }>, "options" | "scheduler" | "pools" | "logger">;
+/** A plugin's context fits. */
+interface Surroundings {
+  readonly options: { readonly keepSilent: boolean };
+  readonly scheduler: Scheduler;
+  readonly logger: Record<"info" | "warn", (message: string) => void>;
+  readonly pools?: {
+    connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
+    reportKept(names: readonly string[], endpoints: readonly string[]): void;
+  };
+}
+
+interface KnownMembers {
+  keptNames: ReadonlySet<string>;
+  self(): Member;
+  list(): readonly Member[];
+  unmet(): readonly Member[];
+  onChange(listener: () => void): void;
+}
 
 const againMs = 3_000;
 /** A refusal needs one round trip. */
@@ -34,18 +57,17 @@ const forgetMs = 10 * 60_000;
 
 interface Failure {
   /** As it was alive. */
-  readonly member: PluginMember;
+  readonly member: Member;
   /** Only the saved members have it. If its agent accepts connections, it belongs to another cluster now. */
   readonly isUnmet: boolean;
-  readonly seats: Map<number, Seat>;
+  readonly seats: Map<string, Seat>;
   isGone: boolean;
   cancel: () => void;
 }
 
-/** One port of a failed member. */
-interface Seat extends Absentee {
+/** One endpoint of a failed member. */
+interface Seat extends Endpoint {
   readonly failure: Failure;
-  readonly port: number;
   answers: boolean;
   /** The number of tests in a row without any answer. Undefined before the first test. */
   misses: number | undefined;
@@ -58,7 +80,8 @@ export class SilentMembers {
   private readonly failures = new Map<string, Failure>();
   private readonly listeners: (() => void)[] = [];
   private alive: ReadonlySet<string> = new Set();
-  private kept: ReadonlyMap<string, readonly PluginMember[]> = new Map();
+  private kept: ReadonlyMap<string, ReadonlySet<Failure>> = new Map();
+  private reported = "";
   private doubted: ReadonlySet<Seat> = new Set();
   private readonly testing = new Map<Seat, Promise<void>>();
   private isRoundSet = false;
@@ -70,9 +93,15 @@ export class SilentMembers {
     if (context.options.keepSilent) known.onChange(() => this.review());
   }
 
-  /** The failed members that stay in each pool, as they were alive. */
-  get pools(): ReadonlyMap<string, readonly PluginMember[]> {
-    return this.kept;
+  /** Returns the failed members that stay in a pool, as they were alive, with the instances that answer. */
+  keptIn(pool: string): readonly Member[] {
+    return [...(this.kept.get(pool) ?? [])].map((failure) => withAnswering(failure, () => true));
+  }
+
+  /** The same for all pools, if they are named after services. */
+  keptForServices(): readonly Member[] {
+    const failures = new Set([...this.kept.values()].flatMap((kept) => [...kept]));
+    return [...failures].map((one) => withAnswering(one, ({ service }) => this.kept.get(service)?.has(one) === true));
   }
 
   /** For the status of the plugin. Empty if no member is kept. */
@@ -105,28 +134,43 @@ export class SilentMembers {
     const alive = members.filter(({ status }) => status === "alive");
     const justFailed = this.followFailures(members);
     this.alive = new Set(alive.map(({ name }) => name));
-    const absentees = new Map<string, Seat[]>();
-    for (const failure of this.failures.values()) {
-      for (const [pool, port] of this.poolsOf(failure.member)) {
-        if (!absentees.has(pool)) absentees.set(pool, []);
-        absentees.get(pool)!.push(seatOf(failure, port, justFailed.has(failure)));
-      }
-    }
+    const absentees = this.findAbsentees(justFailed);
+    // Silence is about machines, so a member counts once, however many instances it has.
     const serving = new Map<string, number>();
     for (const member of absentees.size === 0 ? [] : alive)
-      for (const [pool] of this.poolsOf(member)) serving.set(pool, (serving.get(pool) ?? 0) + 1);
-    const verdicts = [...absentees].map(([pool, seats]) => ({ pool, ...judgePool(serving.get(pool) ?? 0, seats) }));
-    this.doubted = new Set(verdicts.flatMap(({ doubted }) => doubted));
+      for (const pool of new Map(this.poolsOf(member)).keys()) serving.set(pool, (serving.get(pool) ?? 0) + 1);
+    const verdicts = [...absentees].map(([pool, failures]) => {
+      const facts = [...failures].map(([failure, seats]) => {
+        return { failure, seats, isGone: failure.isGone, answers: seats.some(({ answers }) => answers) };
+      });
+      return { pool, ...judgePool(serving.get(pool) ?? 0, facts) };
+    });
+    this.doubted = new Set(verdicts.flatMap(({ doubted }) => doubted.flatMap(({ seats }) => seats)));
     // A result is only good while it is renewed.
-    for (const seat of [...absentees.values()].flat())
+    for (const seat of [...this.failures.values()].flatMap(({ seats }) => [...seats.values()]))
       if (!this.doubted.has(seat)) Object.assign(seat, { answers: false, misses: undefined });
-    this.keep(new Map(verdicts.map(({ pool, kept }) => [pool, kept.map(({ failure }) => failure.member)])));
+    this.kept = new Map(verdicts.map(({ pool, kept }) => [pool, new Set(kept.map(({ failure }) => failure))]));
+    this.report();
     this.test([...this.doubted].filter(({ misses }) => misses === undefined));
     this.testLater();
   }
 
+  /** Returns the seats by pool and member. */
+  private findAbsentees(justFailed: ReadonlySet<Failure>): ReadonlyMap<string, ReadonlyMap<Failure, Seat[]>> {
+    const absentees = new Map<string, Map<Failure, Seat[]>>();
+    for (const failure of this.failures.values()) {
+      for (const [pool, server] of this.poolsOf(failure.member)) {
+        const failures = absentees.get(pool) ?? new Map<Failure, Seat[]>();
+        const seats = failures.get(failure) ?? [];
+        seats.push(seatOf(failure, server, justFailed.has(failure)));
+        absentees.set(pool, failures.set(failure, seats));
+      }
+    }
+    return absentees;
+  }
+
   /** Returns the failures of members that were alive at the last look. */
-  private followFailures(members: readonly PluginMember[]): ReadonlySet<Failure> {
+  private followFailures(members: readonly Member[]): ReadonlySet<Failure> {
     const unmet = new Set(this.known.unmet().filter(({ status }) => status === "alive" || status === "failed"));
     const failed = new Map(
       [...members.filter(({ status }) => status === "failed"), ...unmet].map((one) => [one.name, one]),
@@ -156,16 +200,18 @@ export class SilentMembers {
     });
   }
 
-  private keep(kept: ReadonlyMap<string, readonly PluginMember[]>): void {
-    this.kept = kept;
+  private report(): void {
     // A member that is kept only until its first test is no news.
     const tested = [...this.doubted].filter(({ answers, misses }) => answers && misses !== undefined);
     const names = [...new Set(tested.map(({ failure }) => failure.member.name))].sort();
     const before = this.known.keptNames;
-    if (names.length === before.size && names.every((name) => before.has(name))) return;
+    const endpoints = tested.map(formatEndpoint).sort();
+    const summary = [...names, ...endpoints].join();
+    if (summary === this.reported) return;
+    this.reported = summary;
     this.known.keptNames = new Set(names);
     const { logger, pools } = this.context;
-    pools!.reportKept(names);
+    pools!.reportKept(names, endpoints);
     if (names.length === 0) logger.info("keeps no failed members any more");
     else if (before.size === 0)
       logger.warn("most of a pool has failed, but services answer, so they stay. Run serf doctor");
@@ -184,10 +230,14 @@ export class SilentMembers {
 
   private async test(seats: readonly Seat[]): Promise<void> {
     const begun = seats.filter((seat) => !this.testing.has(seat)).slice(0, testsAtOnce - this.testing.size);
+    let [open, hasNews] = [begun.length, false];
     const tests = begun.map((seat) => {
       const done = this.testSeat(seat).then((hasChanged) => {
         this.testing.delete(seat);
-        if (hasChanged) this.reviewAfterTest();
+        open -= 1;
+        hasNews ||= hasChanged;
+        // A review reads all seats, so many of them share one.
+        if (hasNews && (open === 0 || this.doubted.size <= testsAtOnce)) this.reviewAfterTest();
       });
       this.testing.set(seat, done);
       return done;
@@ -200,7 +250,7 @@ export class SilentMembers {
     const { failure, answers, misses } = seat;
     if (await this.isAgentGone(failure)) failure.isGone = true;
     if (failure.isGone) return true;
-    const result = await this.context.pools!.connect(failure.member.address, seat.port, serviceTimeoutMs);
+    const result = await this.context.pools!.connect(seat.address, seat.port, serviceTimeoutMs);
     if (result !== "silent" && this.failures.get(failure.member.name) === failure) this.forgetLater(failure);
     seat.misses = result === "silent" ? (misses ?? 1) + 1 : 0;
     // One miss after an answer can be a slow moment of this node.
@@ -224,19 +274,15 @@ export class SilentMembers {
 }
 
 /** A member that has just failed counts as answering until its test, so that the pool has no gap. */
-function seatOf(failure: Failure, port: number, hasJustFailed: boolean): Seat {
-  let seat = failure.seats.get(port);
-  if (seat === undefined) {
-    seat = {
-      failure,
-      port,
-      answers: hasJustFailed,
-      misses: undefined,
-      get isGone() {
-        return failure.isGone;
-      },
-    };
-    failure.seats.set(port, seat);
-  }
+function seatOf(failure: Failure, { address, port }: Endpoint, hasJustFailed: boolean): Seat {
+  const key = formatEndpoint({ address, port });
+  const seat = failure.seats.get(key) ?? { failure, address, port, answers: hasJustFailed, misses: undefined };
+  failure.seats.set(key, seat);
   return seat;
+}
+
+function withAnswering({ member, seats }: Failure, isWanted: (one: AnnouncedInstance) => boolean): Member {
+  const answers = ({ address = member.address, port }: AnnouncedInstance) =>
+    seats.get(formatEndpoint({ address, port }))?.answers;
+  return { ...member, instances: announcedBy(member).filter((one) => isWanted(one) && answers(one)) };
 }

@@ -1,0 +1,46 @@
+/** Keeps registered instances, and the maintenance of instances, over a restart. */
+
+import { join } from "node:path";
+import * as v from "valibot";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import { readServices } from "../../services/declaration.ts";
+import { reasonLengthMax } from "../../services/instance-list.ts";
+import { noSources, type Sources, withRegistered } from "../../services/sources.ts";
+import type { AgentConfig } from "../config/config.ts";
+import { readStateFile, writeStateFile } from "./state-file.ts";
+
+const fileName = "instances";
+const reason = v.pipe(v.string(), v.maxLength(reasonLengthMax));
+const file = {
+  what: "file of instances",
+  schema: v.object({
+    version: v.literal(1),
+    registered: v.array(v.unknown()),
+    maintenance: v.array(v.object({ service: v.string(), id: v.string(), reason })),
+  }),
+  hint: "Correct the file, or delete it and register the instances again.",
+};
+
+/** Returns the instances of the configuration and of the file. Throws INVALID_OPTION or STATE_FILE_FAILED. */
+export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" | "services">): Sources {
+  const configured = readServices(services);
+  const path = join(dataDir, fileName);
+  const { registered = [], maintenance = [] } = (dataDir !== "" && readStateFile(path, file)) || {};
+  const texts = registered.map((one) => JSON.stringify(one));
+  try {
+    return { ...withRegistered(noSources, texts), configured, maintenance };
+  } catch (error) {
+    const message = `Failed to read the ${file.what}: ${path}: ${messageOf(error)}`;
+    throw new SerfError("STATE_FILE_FAILED", message, { hint: file.hint });
+  }
+}
+
+/** Throws STATE_FILE_FAILED. */
+export function saveSources(dataDir: string, { registered, maintenance }: Sources): void {
+  const content = { version: 1, registered: [...registered.values()].map(({ given }) => given), maintenance };
+  const problem = writeStateFile(
+    join(dataDir, fileName),
+    registered.size + maintenance.length > 0 ? content : undefined,
+  );
+  if (problem !== undefined) throw new SerfError("STATE_FILE_FAILED", `Failed to write the ${file.what}: ${problem}`);
+}

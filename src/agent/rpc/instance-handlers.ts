@@ -1,0 +1,42 @@
+/** The RPC commands that change the instances of this node. */
+
+import { messageOf } from "../../base/errors.ts";
+import { type RequestOf, rpcErrors } from "../../rpc/commands.ts";
+import { type Sources, withMaintenance, withoutRegistered, withRegistered } from "../../services/sources.ts";
+import { ownerRefusal, type PluginCaller, type ServedAgent } from "./served-agent.ts";
+
+type Client = PluginCaller & { readonly agent: ServedAgent };
+
+/** @internal */
+export const instanceHandlers = {
+  register: (client: Client, { Services }: RequestOf<"register">) =>
+    changeAsOwner(client, (sources) => withRegistered(sources, Services)),
+
+  deregister: (client: Client, { ID, Service }: RequestOf<"deregister">) => {
+    const service = Service.toLowerCase();
+    return changeAsOwner(client, (sources) => withoutRegistered(sources, { service, id: ID || service }));
+  },
+
+  maintenance: (client: Client, { Enable, ID, Reason, Service }: RequestOf<"maintenance">) => {
+    const choice = { service: Service.toLowerCase(), id: ID };
+    return change(client, (sources) => withMaintenance(sources, choice, Enable ? Reason : undefined));
+  },
+};
+
+/** A check can be a command, and an address leads the cluster's requests elsewhere. */
+async function changeAsOwner(client: Client, edit: (sources: Sources) => Sources) {
+  const why = await client.whyNotOwner();
+  if (why === undefined) return change(client, edit);
+  const error = ownerRefusal("register and deregister instances", why);
+  client.refused(error);
+  return { error, body: { Saved: false } };
+}
+
+async function change({ agent: { ownTags } }: Client, edit: (sources: Sources) => Sources) {
+  if (ownTags === undefined) return { error: rpcErrors.unsupportedCommand };
+  try {
+    return { error: "", body: { Saved: await ownTags.changeInstances(edit) } };
+  } catch (error) {
+    return { error: messageOf(error), body: { Saved: false } };
+  }
+}

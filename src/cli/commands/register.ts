@@ -1,0 +1,103 @@
+import { choice, pairs, text } from "../../base/options.ts";
+import { readService, serviceToJson } from "../../services/declaration.ts";
+import { isLocalAddress } from "../../services/instance-list.ts";
+import { instanceKey, weightMax } from "../../services/instances.ts";
+import { fail } from "../advice.ts";
+import { defineCommand } from "../command.ts";
+import { awaitChange } from "../instance-change.ts";
+import { formatOption, printReport, type Report } from "../output.ts";
+import { rpcOptions } from "../rpc-options.ts";
+import { withAgent } from "../with-agent.ts";
+
+const id = {
+  type: text(),
+  default: "",
+  doc: "Distinguishes the instances of a service on this node. Default: the name of the service.",
+  flag: "id",
+  valueName: "id",
+};
+const format = { ...formatOption("Output format: text or json."), type: choice("text", "json") };
+
+export const registerCommand = defineCommand({
+  name: "register",
+  usage: "[options] name:port[/path]",
+  synopsis: "Add an instance of a service to this node",
+  description: [
+    "Add an instance, or replace the one with the same name and ID. With a path, it gets requests once that HTTP check passes.",
+    "For other checks, give a JSON object as in the configuration. Only the agent's owner can register.",
+  ],
+  example: "register -id blue -tag version=1.2 shop:8001/health",
+  options: {
+    id,
+    address: {
+      type: text(),
+      default: "",
+      doc: "Its IP address. Default: that of the node.",
+      flag: "address",
+      valueName: "ip",
+    },
+    weight: {
+      type: text(),
+      default: "",
+      doc: `Its share of the requests, 0 to ${weightMax}. Default: the node's tag weight, or 1.`,
+      flag: "weight",
+      valueName: "number",
+    },
+    tags: { type: pairs(), default: {}, doc: "Tag of the instance. Repeatable.", flag: "tag", valueName: "key=value" },
+    format,
+    ...rpcOptions,
+  },
+  async run({ options, args }, terminal) {
+    if (args.length !== 1)
+      return fail("Give one instance after the options. Usage: serf register [options] NAME:PORT[/PATH]", terminal);
+    const json = serviceToJson(args[0]!);
+    if ("problem" in json) return fail(`Invalid instance: ${json.problem}`, terminal);
+    const { id, address, weight, tags } = options;
+    const given = JSON.stringify({
+      ...json.value,
+      ...(id && { id }),
+      ...(address && { address }),
+      ...(weight && { weight: /^\d+$/.test(weight) ? Number(weight) : weight }),
+      ...(Object.keys(tags).length > 0 && { tags: { ...(json.value as { tags?: object }).tags, ...tags } }),
+    });
+    const read = readService(given);
+    if ("problem" in read) return fail(`Invalid instance: ${read.problem}`, terminal);
+    return withAgent(options, terminal, "Error registering", async (client) => {
+      // An agent that has not joined yet announces it later, so a unit can register at boot.
+      await awaitChange(client.register(given), client, terminal, true);
+      if (isLocalAddress(read.value.address ?? ""))
+        terminal.printError(`Other machines ignore an instance at ${read.value.address}.`);
+      return printReport(report(read.value, true), options.format, terminal);
+    });
+  },
+});
+
+export const deregisterCommand = defineCommand({
+  name: "deregister",
+  usage: "[options] name",
+  synopsis: "Remove an instance that was registered",
+  description: [
+    "Remove an instance that serf register has added. Load balancers follow a moment later, and let its requests finish.",
+    "The exit code is 1 while the agent has not met its cluster, because others may still send requests.",
+  ],
+  example: "deregister -id blue shop",
+  options: { id, format, ...rpcOptions },
+  async run({ options, args }, terminal) {
+    if (args.length !== 1)
+      return fail("Give one service after the options. Usage: serf deregister [-id ID] NAME", terminal);
+    const service = args[0]!.toLowerCase();
+    const id = options.id || service;
+    return withAgent(options, terminal, "Error deregistering", async (client) => {
+      const isKnown = await awaitChange(client.deregister(service, { id }), client, terminal, false);
+      printReport(report({ service, id }, false), options.format, terminal);
+      return isKnown ? 0 : 1;
+    });
+  },
+});
+
+function report({ service, id }: { readonly service: string; readonly id: string }, registered: boolean): Report {
+  return {
+    text: () => `${registered ? "Registered" : "Deregistered"} ${instanceKey({ service, id })}`,
+    json: () => ({ service, id, registered }),
+  };
+}

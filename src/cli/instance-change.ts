@@ -1,0 +1,24 @@
+import { messageOf } from "../base/errors.ts";
+import { whyNotJoined } from "../base/join-state.ts";
+import type { SerfClient } from "../client/client.ts";
+import type { InstanceChange } from "../client/instances.ts";
+import { rpcErrors } from "../rpc/commands.ts";
+import type { Terminal } from "./command.ts";
+
+/** Awaits a change of instances, and prints its limits. Resolves to whether the cluster hears of it. */
+export async function awaitChange(
+  change: Promise<InstanceChange>,
+  client: SerfClient,
+  terminal: Terminal,
+  isAddition: boolean,
+) {
+  const { saved } = await change.catch((error: unknown) => {
+    if (!messageOf(error).includes(rpcErrors.unsupportedCommand)) throw error;
+    throw new Error("this agent is HashiCorp Serf or serf-ts before 0.5.0. Upgrade it, and restart it");
+  });
+  if (isAddition && !saved)
+    terminal.printError("A restart of the agent undoes this. To keep it, start the agent with -data-dir.");
+  const why = whyNotJoined(await client.stats());
+  if (why !== undefined) terminal.printError(`No other member knows this: the agent ${why}.`);
+  return why === undefined;
+}

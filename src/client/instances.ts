@@ -1,0 +1,57 @@
+/** The calls of a client that read and change instances of services. */
+
+import { expectText } from "../async/arguments.ts";
+import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts";
+import { decodeMember } from "../rpc/views.ts";
+import { listServices } from "../services/instances.ts";
+import type { AgentLink } from "./connection.ts";
+
+/** The result of a change of instances. */
+export interface InstanceChange {
+  /** Whether it survives a restart of the agent. That needs `data_dir`. */
+  readonly saved: boolean;
+}
+
+/** Agents before 0.5.0 reject the changes with AGENT_ERROR ("Unsupported command"), and close the connection. */
+export class InstanceCalls {
+  /** @internal */
+  protected readonly link: AgentLink;
+
+  constructor(link: AgentLink) {
+    this.link = link;
+  }
+
+  /** Returns the instances of a service, or of all, with their health. As with `members`, the agent must have joined. */
+  async services(name?: string): Promise<readonly ListedInstance[]> {
+    if (name !== undefined) expectText("name", name);
+    const { Members } = await this.link.call("members-filtered", { Instances: true, Name: "", Status: "", Tags: {} });
+    return listServices(Members.map(decodeMember), name);
+  }
+
+  /**
+   * Adds instances to the agent's node, or replaces those with the same name and ID: `"api:9000/health"`, or objects. If
+   * one is invalid, nothing changes. Only the agent's owner may call it.
+   */
+  async register(...instances: readonly (string | ServiceOptions)[]): Promise<InstanceChange> {
+    const Services = instances.map((one) => (typeof one === "string" ? one : JSON.stringify(one ?? null)));
+    return { saved: (await this.link.call("register", { Services })).Saved };
+  }
+
+  /** Removes an instance that `register` has added. */
+  async deregister(service: string, { id = "" }: { readonly id?: string } = {}): Promise<InstanceChange> {
+    expectText("service", service);
+    expectText("id", id);
+    return { saved: (await this.link.call("deregister", { ID: id, Service: service })).Saved };
+  }
+
+  /** Begins or ends the maintenance of one instance. Without `id`, it is that of all instances of the service on the node. */
+  async setMaintenance(
+    service: string,
+    enable: boolean,
+    { id = "", reason = "" }: { readonly id?: string; readonly reason?: string } = {},
+  ): Promise<InstanceChange> {
+    for (const [what, text] of Object.entries({ service, id, reason })) expectText(what, text);
+    const request = { Enable: enable, ID: id, Reason: reason, Service: service };
+    return { saved: (await this.link.call("maintenance", request)).Saved };
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * The instances of services that plugins have declared. They outlast a plugin's failure and a restart of the agent, until
+ * the plugin declares them anew. Their checks decide meanwhile.
+ */
+
+import { join } from "node:path";
+import * as v from "valibot";
+import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
+import type { PluginServiceOptions } from "../plugins/plugin.ts";
+import { restartMsMax } from "../services/restarts.ts";
+import type { InstanceFiles } from "./instance-files.ts";
+
+/** Returns a problem for each instance, which is empty if it is accepted. */
+type Declare = (plugin: string, instances: readonly PluginServiceOptions[]) => readonly string[];
+
+const schema = v.object({ atMs: v.number(), instances: v.array(v.custom<PluginServiceOptions>(() => true)) });
+
+export class PluginServices {
+  private readonly declare: Declare;
+  private readonly files: InstanceFiles | undefined;
+  private readonly declared = new Map<string, readonly PluginServiceOptions[]>();
+
+  constructor(declare: Declare, files: InstanceFiles | undefined) {
+    this.declare = declare;
+    this.files = files;
+  }
+
+  set(plugin: string, instances: readonly PluginServiceOptions[]): readonly string[] {
+    if (instances.length === 0 && !this.declared.has(plugin)) return [];
+    const problems = this.declare(plugin, instances);
+    if (instances.length === 0) this.declared.delete(plugin);
+    else this.declared.set(plugin, instances);
+    return problems;
+  }
+
+  /** Leaves a note for the next process. */
+  handOver(): void {
+    for (const [plugin, instances] of this.files ? this.declared : [])
+      writeStateFile(this.pathOf(plugin), { atMs: Date.now(), instances });
+  }
+
+  /** Call it before the agent joins. A note counts once, and only for a restart: after a pause, its ports are stale. */
+  takeOver(): void {
+    try {
+      for (const { name, enabled } of this.files?.read().configs ?? []) {
+        const note = readStateFile(this.pathOf(name), { what: "note", schema, hint: "" });
+        if (note === undefined) continue;
+        writeStateFile(this.pathOf(name), undefined);
+        if (enabled && Math.abs(Date.now() - note.atMs) < restartMsMax) this.set(name, note.instances);
+      }
+    } catch {
+      // The plugins declare their instances in a moment.
+    }
+  }
+
+  private pathOf(plugin: string): string {
+    return join(this.files!.dataFolderOf(plugin), "serf-hand-over");
+  }
+}

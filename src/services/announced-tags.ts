@@ -1,0 +1,101 @@
+/** The tags that other members see: those that were set, with instances and maintenance on top. */
+
+import { SerfError } from "../base/errors.ts";
+import type { AnnouncedInstance } from "../base/service-instance.ts";
+import {
+  healthTag,
+  instancesInTags,
+  listTag,
+  maintenanceOf,
+  maintenanceTag,
+  restartTag,
+  serviceTag,
+} from "../base/services.ts";
+import type { Tags } from "../serf/members/member.ts";
+import { checkTags, encodedTagsBytesMax, encodeTags } from "../serf/members/tags.ts";
+import { encodeList, hashList } from "./instance-list.ts";
+import { instanceKey, isAvailable } from "./instances.ts";
+
+/** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
+const outOfPools: Tags = { [healthTag]: "down", weight: "0" };
+/** A node with a list keeps room for these, so that a restart pushes no service out of its tags. */
+const listRoom: Tags = { [listTag]: "x".repeat(12), [restartTag]: "" };
+/** Tags have the same encoding in all protocol versions that have services. */
+const protocolVersionMin = 3;
+
+export interface Announcement {
+  readonly tags: Tags;
+  /** Undefined if the tags say everything. */
+  readonly list: readonly AnnouncedInstance[] | undefined;
+  /** The answer to a reader, which may have seen an earlier hash. */
+  readonly bytes: Uint8Array;
+}
+
+export function announce(set: Tags, declared: readonly AnnouncedInstance[], address: string): Announcement {
+  const all = [...new Map([...instancesInTags(set), ...declared].map((one) => [instanceKey(one), one])).values()];
+  const bytes = encodeList(all);
+  const { [restartTag]: _, ...lasting } = set;
+  if (!needsList(lasting, declared)) return { tags: withServices(set, declared), list: undefined, bytes };
+  const shown: AnnouncedInstance[] = [];
+  for (const one of chooseForTags(all, address)) {
+    if (bytesNeeded({ ...set, ...listRoom }, [...shown, one]) > encodedTagsBytesMax) break;
+    shown.push(one);
+  }
+  return { tags: withServices({ ...set, [listTag]: hashList(bytes) }, shown), list: all, bytes };
+}
+
+export function needsList(tags: Tags, instances: readonly AnnouncedInstance[]): boolean {
+  const isPlain = (one: AnnouncedInstance) =>
+    one.id === one.service && (one.address ?? one.weight ?? one.tags ?? one.maintenance) === undefined;
+  return !instances.every(isPlain) || (instances.length > 0 && bytesNeeded(tags, instances) > encodedTagsBytesMax);
+}
+
+/**
+ * Throws TAGS_TOO_LARGE unless the tags fit with every verdict and in maintenance. So a node with services can always
+ * announce that they are down. Without `hasList`, all instances must fit too.
+ */
+export function checkRoom(
+  tags: Tags,
+  instances: readonly AnnouncedInstance[],
+  protocolVersion: number,
+  hasList = needsList(tags, instances),
+): void {
+  if (instances.length === 0 && maintenanceOf({ tags }) === undefined) {
+    checkTags(tags, protocolVersion);
+    return;
+  }
+  if (protocolVersion < protocolVersionMin)
+    throw new SerfError("INVALID_OPTION", "Services and maintenance need -protocol 3 or higher");
+  const bytes = hasList ? bytesNeeded({ ...tags, ...listRoom }, []) : bytesNeeded(tags, instances);
+  if (bytes <= encodedTagsBytesMax) return;
+  throw new SerfError(
+    "TAGS_TOO_LARGE",
+    `Tags, services and maintenance need ${bytes} bytes, but the limit is ${encodedTagsBytesMax}. Remove or shorten some`,
+  );
+}
+
+/** Readers before 0.5.0 know one instance of a service, at the member's address. They get one that takes requests. */
+function chooseForTags(instances: readonly AnnouncedInstance[], ownAddress: string): Iterable<AnnouncedInstance> {
+  const chosen = new Map<string, AnnouncedInstance>();
+  const rankOf = ({ verdict }: AnnouncedInstance) => (isAvailable({ health: verdict }) ? 2 : +(verdict === "starting"));
+  for (const given of instances.filter(({ address = ownAddress }) => address === ownAddress)) {
+    const one = given.maintenance === undefined && given.weight !== 0 ? given : { ...given, verdict: "down" as const };
+    const first = chosen.get(one.service);
+    if (first === undefined || rankOf(one) > rankOf(first)) chosen.set(one.service, one);
+  }
+  return chosen.values();
+}
+
+function withServices(tags: Tags, instances: readonly AnnouncedInstance[]): Tags {
+  const entries = instances.map(({ service, port, verdict }) => serviceTag(service, port, verdict));
+  return { ...tags, ...Object.fromEntries(entries), ...(maintenanceOf({ tags }) !== undefined && outOfPools) };
+}
+
+/** "starting" is the longest verdict. */
+function bytesNeeded(tags: Tags, instances: readonly AnnouncedInstance[]): number {
+  const longest = instances.map((one) =>
+    one.verdict === "unchecked" ? one : { ...one, verdict: "starting" as const },
+  );
+  const bytesOf = (set: Tags): number => encodeTags(withServices(set, longest), protocolVersionMin).length;
+  return Math.max(bytesOf(tags), bytesOf({ [maintenanceTag]: "", ...tags }));
+}

@@ -1,0 +1,146 @@
+/** A node's one view of the instances in its cluster. It fetches lists only while somebody reads them. */
+
+import { formatEndpoint } from "../base/address.ts";
+import type { Host } from "../base/host.ts";
+import type { AnnouncedInstance, KnownInstances } from "../base/service-instance.ts";
+import type { SerfMember } from "../serf/members/member.ts";
+import type { Serf } from "../serf/serf.ts";
+import { announcedBy, describeInstance, instanceKey, isAvailable, servicesOf } from "./instances.ts";
+import { fetchList } from "./list-channel.ts";
+import { MemberLists } from "./member-lists.ts";
+import { Restarts } from "./restarts.ts";
+
+/** The longest that a reader waits for lists. It then gets those that are known. */
+const completeMsMax = 3_000;
+
+export type CatalogMember = SerfMember & KnownInstances;
+
+export class Catalog {
+  /** Returns this node's own list, if it has one. */
+  ownList: () => readonly AnnouncedInstance[] | undefined = () => undefined;
+  /** Returns whether a pool of this node keeps that endpoint of a silent member. */
+  isKept: (endpoint: string) => boolean = () => false;
+  private readonly serf: Serf;
+  private readonly host: Pick<Host, "timers" | "logger">;
+  private readonly lists: MemberLists;
+  private readonly restarts: Restarts<CatalogMember>;
+  /** The members as pools see them. Without readers, only those that differ from the member list. */
+  private readonly pooled = new Map<string, CatalogMember>();
+  private readonly listeners = new Set<(name: string) => void>();
+  private readers = 0;
+
+  constructor(serf: Serf, host: Pick<Host, "timers" | "logger">) {
+    const { timers, logger } = host;
+    const changed = (name: string) => this.review(name);
+    const after = (delayMs: number, fire: () => void) => {
+      const timer = timers.after(delayMs, fire);
+      return () => timer.cancel();
+    };
+    this.serf = serf;
+    this.host = host;
+    this.restarts = new Restarts({ after }, changed);
+    this.lists = new MemberLists({
+      ...{ timers, logger, changed },
+      fetch: (owner, done) => fetchList(serf, timers, owner, done),
+      isWanted: () => this.readers > 0,
+    });
+    serf.membership.onChange((name) => this.receiveChange(name));
+    for (const { name } of serf.members()) this.receiveChange(name);
+  }
+
+  /** Keeps all lists current until the returned function is called, once. */
+  follow(): () => void {
+    if (this.readers++ === 0)
+      for (const member of this.serf.members()) this.pooled.set(member.name, this.inPools(member));
+    this.lists.fetchDue();
+    return () => {
+      this.readers -= 1;
+    };
+  }
+
+  /** Calls `done`, perhaps at once, when the lists that are due now have arrived or failed. */
+  whenComplete(done: () => void): void {
+    const awaited = new Set(this.lists.awaited);
+    if (awaited.size === 0) return void done();
+    const release = this.follow();
+    const end = (): void => {
+      timer.cancel();
+      stopListening();
+      release();
+      done();
+    };
+    const timer = this.host.timers.after(completeMsMax, end);
+    const stopListening = this.onChange((name) => {
+      if (!this.lists.isAwaited(name) && awaited.delete(name) && awaited.size === 0) end();
+    });
+  }
+
+  /** Reports each change of a member or its instances at once. */
+  onChange(listener: (name: string) => void): () => void {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  }
+
+  /** Returns a member for pools: during an announced restart, it is as before. */
+  inPools(member: SerfMember): CatalogMember {
+    return this.pooled.get(member.name) ?? member;
+  }
+
+  /** Returns a member for listings: with its true state, and a mark on the instances that pools keep despite it. */
+  describe(member: SerfMember): CatalogMember {
+    const listed = this.withList(member);
+    const isRestarting = this.restarts.has(member.name);
+    if (!isRestarting && member.status !== "failed") return listed;
+    const inPools = new Set(servicesOf(this.inPools(member)).filter(isAvailable).map(instanceKey));
+    const mark = (one: AnnouncedInstance): AnnouncedInstance => {
+      const instance = describeInstance(listed, one);
+      if (instance.available) return one;
+      if (inPools.has(instanceKey(one))) return { ...one, kept: "restarting" };
+      return this.isKept(formatEndpoint(instance)) ? { ...one, kept: "silent" } : one;
+    };
+    const instances = announcedBy(listed).map(mark);
+    return instances.some(({ kept }) => kept) ? { ...listed, instances } : listed;
+  }
+
+  /** Releases those who wait. */
+  stop(): void {
+    const { awaited } = this.lists;
+    this.lists.stop();
+    this.restarts.stop();
+    for (const name of awaited) this.notify(name);
+  }
+
+  private receiveChange(name: string): void {
+    if (name !== this.serf.options.nodeName) this.lists.note(name, this.serf.membership.member(name));
+    this.review(name);
+  }
+
+  private review(name: string): void {
+    if (this.serf.state === "shutdown") return;
+    const member = this.serf.membership.member(name);
+    const shown = member && this.show(this.withList(member), this.pooled.get(name));
+    if (member === undefined) this.restarts.end(name);
+    if (shown === undefined || (shown === member && this.readers === 0)) this.pooled.delete(name);
+    else this.pooled.set(name, shown);
+    this.notify(name);
+  }
+
+  /** While a list is on its way, pools must not guess: tags lack weights, and a list from before a failure is stale. */
+  private show(member: CatalogMember, before: CatalogMember | undefined): CatalogMember {
+    const isAwaited = member.outdated === "" && this.lists.isAwaited(member.name) && this.readers > 0;
+    if (!isAwaited) return this.restarts.follow(member);
+    if (before?.status === "failed") return before;
+    const instances = member.instances ?? (before ? announcedBy(before) : []);
+    return this.restarts.follow({ ...member, instances });
+  }
+
+  private withList(member: SerfMember): CatalogMember {
+    const own = member.name === this.serf.options.nodeName && this.ownList();
+    const known = own ? { instances: own } : this.lists.of(member.name);
+    return known === undefined ? member : { ...member, ...known };
+  }
+
+  private notify(name: string): void {
+    for (const listener of this.listeners) listener(name);
+  }
+}

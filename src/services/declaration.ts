@@ -1,0 +1,120 @@
+/** Reads the declaration of an instance: `api:9000`, `api:9000/health`, or a JSON object. */
+
+import { isDeepStrictEqual } from "node:util";
+import { canonicalIp, formatEndpoint } from "../base/address.ts";
+import { SerfError } from "../base/errors.ts";
+import { readByKeys } from "../base/keyed-options.ts";
+import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../base/options.ts";
+import type { AnnouncedInstance, ServiceVerdict } from "../base/service-instance.ts";
+import { healthTag } from "../base/services.ts";
+import { type CheckOptions, checkFields, findCheckProblem } from "../checks/options.ts";
+import { findInstanceProblem, instancesMax } from "./instance-list.ts";
+import { instanceKey, weightMax } from "./instances.ts";
+
+/** An instance of this node. */
+export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept"> {
+  /** Its target can be incomplete: see `checkAt`. */
+  readonly check?: CheckOptions | undefined;
+  /** The verdict of the plugin that has declared it. The check must pass too. */
+  readonly health?: "starting" | "up" | "down" | undefined;
+}
+
+const fields = {
+  name: option(text(), "", "The name of the service."),
+  id: option(text(), "", "Distinguishes its instances on this node."),
+  address: option(text(), "", "Its IP address."),
+  port: option(integer(1, 65_535), 0, "Its port."),
+  weight: option(integer(0, weightMax), -1, "Its share of the requests."),
+  tags: option(pairs(), {}, "Its own tags."),
+  check: option<unknown>({ name: "object", check: (value) => ({ value }) }, undefined, "Its check."),
+};
+
+/** A later declaration replaces an earlier one of the same instance, as a flag overrides a file. Throws INVALID_OPTION. */
+export function readServices(texts: readonly string[]): readonly Declaration[] {
+  const services = texts.map((given, index) => {
+    const read = readService(given);
+    if ("value" in read) return read.value;
+    // An object is not repeated, because the headers of its check can be secret.
+    const which = given.includes("{") ? `number ${index + 1}` : JSON.stringify(given);
+    throw new SerfError("INVALID_OPTION", `Invalid service ${which}: ${read.problem}`);
+  });
+  const unique = [...new Map(services.map((service) => [instanceKey(service), service])).values()];
+  expectFewInstances(unique.length);
+  return unique;
+}
+
+export function expectFewInstances(count: number): void {
+  if (count > instancesMax)
+    throw new SerfError("INVALID_OPTION", `A node can have ${instancesMax} instances, and not ${count}. Remove some`);
+}
+
+/** Returns a warning for each instance that one list declares in different ways. */
+export function warnOfRepeats(texts: readonly string[]): readonly string[] {
+  const services = texts.map(readService).flatMap((read) => ("value" in read ? read.value : []));
+  const lastOf = new Map(services.map((service) => [instanceKey(service), service]));
+  const dropped = services.filter((service) => !isDeepStrictEqual(service, lastOf.get(instanceKey(service))));
+  return [...new Set(dropped.map(instanceKey))].map(
+    (key) =>
+      `Warning: The service ${key} is declared more than once. Only the last one counts, at port ${lastOf.get(key)!.port}. Give each instance its own name or id`,
+  );
+}
+
+export function readService(given: string): Checked<Declaration> {
+  const json = serviceToJson(given);
+  const read = "problem" in json ? json : readByKeys(fields, json.value);
+  if ("problem" in read) return read;
+  const { name, id, address, port, weight, tags, check } = read.value as ResolvedOptions<typeof fields>;
+  const service = name.toLowerCase();
+  const instance = {
+    ...{ service, id: id || service, port },
+    ...(address !== "" && { address: canonicalIp(address) ?? address }),
+    ...(weight >= 0 && { weight }),
+    ...(Object.keys(tags).length > 0 && { tags }),
+  };
+  const problem = findInstanceProblem(instance);
+  if (problem !== undefined) return { problem };
+  if (check === undefined) return { value: instance };
+  const options = readCheck(check, port);
+  return "problem" in options
+    ? { problem: `check of ${service}: ${options.problem}` }
+    : { value: { ...instance, check: options.value } };
+}
+
+/** Without a verdict, it has that of its start. */
+export function toAnnounced({ check, health, ...rest }: Declaration, verdict?: ServiceVerdict): AnnouncedInstance {
+  return { ...rest, verdict: verdict ?? (check || health ? "starting" : "unchecked") };
+}
+
+/** Completes a check: a path is requested from the service, and a check without a target connects to its port. */
+export function checkAt(check: CheckOptions, address: string, port: number): CheckOptions {
+  const { http, tcp, command, tls } = check;
+  const endpoint = formatEndpoint({ address, port });
+  if (http.startsWith("/")) return { ...check, http: `http://${endpoint}${http}` };
+  return http || tcp || command || tls ? check : { ...check, tcp: endpoint };
+}
+
+/** Turns either form of a declaration into an object, whose fields are not checked yet. */
+export function serviceToJson(text: string): Checked<object> {
+  const given = text.trim();
+  const [, name, port, http] = /^([^{:]*):(\d+)(\/\S*)?$/.exec(given) ?? [];
+  // Docker writes ports this way.
+  if (http === "/tcp" || http === "/udp")
+    return { problem: `leave out ${http}: it would be the path of an HTTP check` };
+  if (name !== undefined) return { value: { name, port: Number(port), ...(http && { check: { http } }) } };
+  if (!given.startsWith("{")) return { problem: "use NAME:PORT, NAME:PORT/PATH for an HTTP check, or a JSON object" };
+  try {
+    return { value: JSON.parse(given) };
+  } catch {
+    return { problem: "it is not valid JSON" };
+  }
+}
+
+function readCheck(json: unknown, port: number): Checked<CheckOptions> {
+  const read = readByKeys({ ...checkFields, tag: option(text(), healthTag, "") }, json) as Checked<
+    CheckOptions & { readonly tag: string }
+  >;
+  if ("problem" in read) return read;
+  if (read.value.tag !== healthTag) return { problem: "leave out tag, because the service has its own" };
+  const problem = findCheckProblem(checkAt(read.value, "127.0.0.1", port));
+  return problem === undefined ? read : { problem };
+}

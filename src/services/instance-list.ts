@@ -1,0 +1,87 @@
+/** A member's list of instances as it travels and is saved: JSON. Its owner and its readers apply the same rules. */
+
+import { createHash } from "node:crypto";
+import { canonicalIp } from "../base/address.ts";
+import { utf8Decode, utf8Encode } from "../base/bytes.ts";
+import type { Checked } from "../base/options.ts";
+import type { AnnouncedInstance } from "../base/service-instance.ts";
+import { isServiceName } from "../base/services.ts";
+import { instanceKey, weightMax } from "./instances.ts";
+
+/** The name of the channels that carry lists. */
+export const listService = "instances";
+export const instancesMax = 1_000;
+/** A list also has the services whose tags an operator has set. */
+const entriesMax = instancesMax + 64;
+/** The longest valid list fits. */
+export const listBytesMax = 3 * 1024 * 1024;
+const tagsBytesMax = 512;
+export const reasonLengthMax = 256;
+
+export function encodeList(instances: readonly AnnouncedInstance[]): Uint8Array {
+  return utf8Encode(JSON.stringify(instances));
+}
+
+export function hashList(bytes: Uint8Array): string {
+  return createHash("sha256").update(bytes).digest("base64url").slice(0, 12);
+}
+
+export function decodeList(bytes: Uint8Array): Checked<readonly AnnouncedInstance[]> {
+  try {
+    return readList(JSON.parse(utf8Decode(bytes)));
+  } catch {
+    return { problem: "it is not valid JSON" };
+  }
+}
+
+/** Drops the fields of later versions, and counts their verdicts as "down". */
+export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
+  if (!Array.isArray(json) || json.length > entriesMax)
+    return { problem: `it is not a list of at most ${entriesMax} instances` };
+  const read = new Map<string, AnnouncedInstance>();
+  for (const entry of json) {
+    const { service, id, port, address, weight, tags, maintenance, verdict: word } = entry ?? {};
+    const verdict = ["unchecked", "starting", "up"].includes(word) ? word : "down";
+    const one = { service, id, port, verdict, address, weight, tags, maintenance };
+    const problem = findInstanceProblem(one) ?? (read.has(instanceKey(one)) ? "its id is repeated" : undefined);
+    if (problem !== undefined) return { problem: `instance ${read.size + 1}: ${problem}` };
+    read.set(instanceKey(one), one);
+  }
+  return { value: [...read.values()] };
+}
+
+/** Names, IDs and addresses that pass are single words in any configuration. */
+export function findInstanceProblem(given: Partial<Record<keyof AnnouncedInstance, unknown>>): string | undefined {
+  const { service, id, port, address, weight = 0, tags = {}, maintenance = "" } = given;
+  if (typeof service !== "string" || !isServiceName(service))
+    return 'the name must be 1 to 62 letters and digits, with "-" or "_" only between them';
+  if (typeof id !== "string" || !/^[A-Za-z0-9][\w.-]{0,127}$/.test(id))
+    return 'the id must be 1 to 128 letters, digits and "_.-", and begin with a letter or digit';
+  if (!isBetween(port, 1, 65_535)) return `${service} needs a port`;
+  if (address !== undefined && !isHostAddress(address))
+    return "the address must be the IP address of one host, such as 10.0.0.9";
+  if (!isBetween(weight, 0, weightMax)) return `the weight must be from 0 to ${weightMax}`;
+  if (!isTags(tags)) return `the tags must be strings, and have at most ${tagsBytesMax} bytes as JSON`;
+  const isReason = typeof maintenance === "string" && maintenance.length <= reasonLengthMax;
+  return isReason ? undefined : `the reason must have at most ${reasonLengthMax} characters`;
+}
+
+/** Loopback and link-local addresses mean something else on each machine. */
+export function isLocalAddress(address: string): boolean {
+  return /^(127\.|169\.254\.|::1$|fe[89ab].:)/.test(address);
+}
+
+function isHostAddress(address: unknown): boolean {
+  const unspecifiedOrMulticast = /^(0\.|2(2[4-9]|3\d|55)\.|::$|ff..:)/;
+  return typeof address === "string" && canonicalIp(address) === address && !unspecifiedOrMulticast.test(address);
+}
+
+function isBetween(value: unknown, min: number, max: number): boolean {
+  return typeof value === "number" && Number.isInteger(value) && value >= min && value <= max;
+}
+
+function isTags(tags: unknown): boolean {
+  if (typeof tags !== "object" || tags === null || Array.isArray(tags)) return false;
+  const areStrings = Object.values(tags).every((value) => typeof value === "string");
+  return areStrings && utf8Encode(JSON.stringify(tags)).length <= tagsBytesMax;
+}

@@ -1,0 +1,94 @@
+/** The instances of a member, and whether they get requests. Every reader asks here, so that all agree. */
+
+import type {
+  AnnouncedInstance,
+  KnownInstances,
+  ListedInstance,
+  ServiceHealth,
+  ServiceInstance,
+} from "../base/service-instance.ts";
+import { instancesInTags, isServing, maintenanceOf } from "../base/services.ts";
+
+export const weightMax = 256;
+const noTags = Object.freeze({});
+
+/** The properties of a member that its services depend on. */
+export interface ServiceProvider extends KnownInstances {
+  readonly name: string;
+  readonly address: string;
+  readonly status: string;
+  readonly tags: Readonly<Record<string, string>>;
+}
+
+/** Identifies an instance on its member. */
+export function instanceKey({ service, id }: Pick<AnnouncedInstance, "service" | "id">): string {
+  return id === service ? service : `${service}/${id}`;
+}
+
+/** Returns whether an instance belongs in pools and DNS. */
+export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolean {
+  return health === "up" || health === "unchecked";
+}
+
+/** A member that has left announces none. */
+export function announcedBy({ status, instances, tags }: ServiceProvider): readonly AnnouncedInstance[] {
+  return status === "left" ? [] : (instances ?? instancesInTags(tags));
+}
+
+/** Returns the instances of all services of a member. */
+export function servicesOf(member: ServiceProvider): ListedInstance[] {
+  return announcedBy(member).map((one) => describeInstance(member, one));
+}
+
+/** Returns a member's instances of one service. `weight` replaces the member's, for a pool that reads another tag. */
+export function instancesOf(member: ServiceProvider, service: string, weight?: number): ListedInstance[] {
+  return announcedBy(member)
+    .filter((one) => one.service === service)
+    .map((one) => describeInstance(member, one, weight));
+}
+
+/** Returns the instances of one service, whose name can have any case, or of all. They are sorted. */
+export function listServices(members: readonly ServiceProvider[], name?: string): ListedInstance[] {
+  const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
+  return members
+    .flatMap((member) => (name === undefined ? servicesOf(member) : instancesOf(member, name.toLowerCase())))
+    .sort((a, b) => compare(a.service, b.service) || compare(a.node, b.node) || compare(a.id, b.id));
+}
+
+export function describeInstance(
+  member: ServiceProvider,
+  announced: AnnouncedInstance,
+  memberWeight = weightOf(member),
+): ListedInstance {
+  const { service, id, port, address = member.address, tags = noTags, kept } = announced;
+  const health = healthOf(member, announced);
+  const available = isAvailable({ health });
+  // Operators drain a whole machine by its weight.
+  const weight = memberWeight && (announced.weight ?? memberWeight);
+  const isInPool = available || kept !== undefined;
+  return {
+    service,
+    node: member.name,
+    address,
+    port,
+    health,
+    available,
+    reason: maintenanceOf(member) ?? announced.maintenance ?? "",
+    id,
+    weight,
+    tags,
+    serving: isInPool && weight > 0,
+    why: isInPool && weight === 0 ? "weight 0" : (kept ?? health),
+    ...(member.outdated !== undefined && { outdated: true }),
+  };
+}
+
+function weightOf({ tags: { weight = "" } }: ServiceProvider): number {
+  return /^\d{1,6}$/.test(weight) && Number(weight) <= weightMax ? Number(weight) : 1;
+}
+
+function healthOf(member: ServiceProvider, { maintenance, verdict }: AnnouncedInstance): ServiceHealth {
+  if (member.status !== "alive") return member.status === "leaving" ? "leaving" : "failed";
+  if ((maintenanceOf(member) ?? maintenance) !== undefined) return "maintenance";
+  return isServing(member) ? verdict : "down";
+}

@@ -1,0 +1,120 @@
+/** The lists of other members. A new hash in a member's tags makes its list due, and nothing else does. */
+
+import { Backoff } from "../base/backoff.ts";
+import type { Host, Timer } from "../base/host.ts";
+import type { Checked } from "../base/options.ts";
+import type { KnownInstances } from "../base/service-instance.ts";
+import { listTag } from "../base/services.ts";
+import { escapeUnprintable } from "../base/unprintable.ts";
+import type { SerfMember } from "../serf/members/member.ts";
+import type { FetchedList } from "./list-channel.ts";
+
+const fetchesMax = 32;
+const retryMsMin = 200;
+const retryMsMax = 10_000;
+
+interface Entry {
+  member: SerfMember;
+  /** The last list that has arrived. A failure does not remove it. */
+  list?: FetchedList;
+  /** Why the last fetch has failed. */
+  problem: string;
+  readonly backoff: Backoff;
+  pause?: Timer | undefined;
+}
+
+interface Deps extends Pick<Host, "timers" | "logger"> {
+  fetch(owner: SerfMember, done: (list: Checked<FetchedList>) => void): void;
+  isWanted(): boolean;
+  /** A fetch has ended. */
+  changed(name: string): void;
+}
+
+export class MemberLists {
+  private readonly deps: Deps;
+  private readonly entries = new Map<string, Entry>();
+  private readonly due = new Set<Entry>();
+  private readonly fetching = new Set<Entry>();
+
+  constructor(deps: Deps) {
+    this.deps = deps;
+  }
+
+  /** Returns undefined for a member without a list. */
+  of(name: string): KnownInstances | undefined {
+    const entry = this.entries.get(name);
+    return entry && { instances: entry.list?.instances, outdated: isCurrent(entry) ? undefined : entry.problem };
+  }
+
+  /** The members whose lists are due or on their way. */
+  get awaited(): string[] {
+    return [...this.due, ...this.fetching].map(({ member }) => member.name);
+  }
+
+  isAwaited(name: string): boolean {
+    const entry = this.entries.get(name);
+    return entry !== undefined && (this.due.has(entry) || this.fetching.has(entry));
+  }
+
+  /** Takes each change of a member. */
+  note(name: string, member: SerfMember | undefined): void {
+    let entry = this.entries.get(name);
+    if (member === undefined || member.status === "left" || !Object.hasOwn(member.tags, listTag)) {
+      this.entries.delete(name);
+    } else {
+      entry ??= { member, problem: "", backoff: new Backoff(retryMsMin, retryMsMax) };
+      if (entry.member.status !== member.status) entry.problem = "";
+      entry.member = member;
+      this.entries.set(name, entry);
+    }
+    entry?.backoff.reset();
+    if (entry !== undefined) this.schedule(entry);
+  }
+
+  /** Members that do not answer get only half of the places, so that they cannot hold up the others. */
+  fetchDue(): void {
+    for (const entry of this.due) {
+      if (this.fetching.size >= fetchesMax || !this.deps.isWanted()) return;
+      if (entry.problem !== "" && this.fetching.size >= fetchesMax / 2) continue;
+      this.due.delete(entry);
+      this.fetching.add(entry);
+      const { member } = entry;
+      this.deps.fetch(member, (result) => this.receive(entry, member, result));
+    }
+  }
+
+  stop(): void {
+    for (const name of this.entries.keys()) this.note(name, undefined);
+  }
+
+  private isStale(entry: Entry): boolean {
+    return this.entries.get(entry.member.name) === entry && entry.member.status === "alive" && !isCurrent(entry);
+  }
+
+  private schedule(entry: Entry): void {
+    entry.pause?.cancel();
+    if (this.isStale(entry) && !this.fetching.has(entry)) this.due.add(entry);
+    else this.due.delete(entry);
+    this.fetchDue();
+  }
+
+  /** A list can be newer than the tag. It is fetched again unless the tag follows, because the owner may go back. */
+  private receive(entry: Entry, asked: SerfMember, result: Checked<FetchedList>): void {
+    const { timers, logger, changed } = this.deps;
+    const { name } = asked;
+    this.fetching.delete(entry);
+    if ("value" in result) entry.list = result.value;
+    const problem = "problem" in result ? result.problem : "";
+    if (problem !== "" && entry.problem === "" && this.isStale(entry))
+      logger.log("WARN", escapeUnprintable(`serf: Cannot fetch the instances of ${name}: ${problem}`));
+    entry.problem = problem;
+    if (entry.member !== asked) this.schedule(entry);
+    else if (this.isStale(entry)) entry.pause = timers.after(entry.backoff.nextMs(), () => this.schedule(entry));
+    this.fetchDue();
+    changed(name);
+  }
+}
+
+function isCurrent({ list, member }: Entry): boolean {
+  return list?.hash === member.tags[listTag];
+}

@@ -1,0 +1,28 @@
+import type { RunOptions } from "../base/program-options.ts";
+import type { Finding } from "../checks/probes.ts";
+import { Programs } from "../host/programs.ts";
+import { system } from "../host/system.ts";
+import { checkAt, type Declaration } from "./declaration.ts";
+
+/** Checks an instance at the address that clients get, so that one that listens only on loopback counts as down. */
+export async function probeInstance(
+  one: Declaration,
+  signal: AbortSignal,
+  nodeAddress: () => string,
+): Promise<Finding> {
+  // A node without checks does not load HTTP and TLS.
+  const { probeOf } = await import("../checks/probe-choice.ts");
+  if (signal.aborted) return { level: "failed", text: "stopped" };
+  const shell = (line: string, run: RunOptions = {}) => {
+    const programs = new Programs({ graceMs: 100 });
+    const kill = () => programs.killAll();
+    signal.addEventListener("abort", kill);
+    return programs.run(system.shell(line), run).finally(() => signal.removeEventListener("abort", kill));
+  };
+  const address = one.address ?? nodeAddress();
+  const around = { processes: { shell }, signal, wallClockMs: Date.now };
+  const finding = await probeOf(checkAt(one.check!, address, one.port), around)();
+  // A failure at an address that the node has left meanwhile says nothing about the service.
+  const hasMoved = address !== (one.address ?? nodeAddress());
+  return finding.level === "failed" && hasMoved ? probeInstance(one, signal, nodeAddress) : finding;
+}

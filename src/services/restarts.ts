@@ -1,0 +1,88 @@
+/** Shows a member whose agent restarts as it was before. Its services run meanwhile, although it fails for a moment. */
+
+import type { ListedInstance } from "../base/service-instance.ts";
+import { hasFailedCheck, healthTag, isRestarting, serviceTag } from "../base/services.ts";
+import {
+  announcedBy,
+  describeInstance,
+  instanceKey,
+  isAvailable,
+  type ServiceProvider,
+  servicesOf,
+} from "./instances.ts";
+
+/** After this time, a member that is not back counts as failed. */
+export const restartMsMax = 60_000;
+
+export interface Scheduler {
+  /** Returns a function that cancels the call. */
+  after(delayMs: number, fire: () => void | Promise<void>): () => void;
+}
+
+export class Restarts<M extends ServiceProvider> {
+  private readonly scheduler: Scheduler;
+  private readonly expired: (name: string) => void;
+  private readonly restarts = new Map<string, { readonly before: M; readonly cancel: () => void }>();
+
+  constructor(scheduler: Scheduler, expired: (name: string) => void) {
+    this.scheduler = scheduler;
+    this.expired = expired;
+  }
+
+  has(name: string): boolean {
+    return this.restarts.has(name);
+  }
+
+  /** Like `show`, and begins a restart that the member announces. */
+  follow(member: M): M {
+    const shown = this.show(member);
+    if (member.status === "alive" && isRestarting(member)) this.begin(shown);
+    return shown;
+  }
+
+  /** Takes each change of a member. The restart ends when the new process has said everything itself. */
+  show(member: M): M {
+    const before = this.restarts.get(member.name)?.before;
+    if (before === undefined) return member;
+    if (member.status === "failed") return before;
+    const shown = member.status === "alive" ? withFormerVerdicts(member, before) : member;
+    if (member.status !== "alive" || (shown === member && member.outdated === undefined)) this.end(member.name);
+    return shown;
+  }
+
+  begin(before: M): void {
+    this.end(before.name);
+    const cancel = this.scheduler.after(restartMsMax, () => {
+      this.end(before.name);
+      this.expired(before.name);
+    });
+    this.restarts.set(before.name, { before, cancel });
+  }
+
+  end(name: string): void {
+    this.restarts.get(name)?.cancel();
+    this.restarts.delete(name);
+  }
+
+  stop(): void {
+    for (const name of this.restarts.keys()) this.end(name);
+  }
+}
+
+/** An instance that was available, or a node that was down, stays so until the first result of the new process. */
+function withFormerVerdicts<M extends ServiceProvider>(member: M, before: M): M {
+  const placeOf = (one: ListedInstance) => `${instanceKey(one)} ${one.address} ${one.port}`;
+  const available = new Set(servicesOf(before).filter(isAvailable).map(placeOf));
+  const kept = new Set(
+    announcedBy(member).filter((one) => {
+      const instance = describeInstance(member, one);
+      return instance.health === "starting" && available.has(placeOf(instance));
+    }),
+  );
+  const staysDown = hasFailedCheck(before) && !Object.hasOwn(member.tags, healthTag);
+  if (kept.size === 0 && !staysDown) return member;
+  const instances = member.instances?.map((one) => (kept.has(one) ? { ...one, verdict: "up" } : one));
+  const tags = instances ? [] : [...kept].map(({ service, port }) => serviceTag(service, port, "up"));
+  if (staysDown) tags.push([healthTag, "down"]);
+  return { ...member, tags: { ...member.tags, ...Object.fromEntries(tags) }, ...(instances && { instances }) };
+}

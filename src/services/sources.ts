@@ -1,0 +1,122 @@
+/** Where an agent's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
+
+import { SerfError } from "../base/errors.ts";
+import { suggestWord } from "../base/nearest-word.ts";
+import type { Checked } from "../base/options.ts";
+import { type Declaration, expectFewInstances, readService, serviceToJson } from "./declaration.ts";
+import { instancesMax, reasonLengthMax } from "./instance-list.ts";
+import { instanceKey } from "./instances.ts";
+
+/** With an empty ID, it stands for all instances of the service on this node, also future ones. */
+export interface InstanceChoice {
+  readonly service: string;
+  readonly id: string;
+}
+
+export interface Sources {
+  readonly configured: readonly Declaration[];
+  /** `given` is the declaration as the operator wrote it. */
+  readonly registered: ReadonlyMap<string, { readonly given: object; readonly declaration: Declaration }>;
+  readonly plugins: ReadonlyMap<string, readonly Declaration[]>;
+  /** It outlasts its instance, because a container that restarts is gone for a moment. */
+  readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
+}
+
+export const noSources: Sources = { configured: [], registered: new Map(), plugins: new Map(), maintenance: [] };
+
+/** If sources have the same instance, the configuration wins. Throws INVALID_OPTION if there are too many. */
+export function declaredIn({ configured, registered, plugins, maintenance }: Sources): readonly Declaration[] {
+  const reasons = new Map(maintenance.map(({ service, id, reason }) => [`${service}/${id}`, reason]));
+  const declared = new Map<string, Declaration>();
+  for (const one of [configured, [...registered.values()].map((it) => it.declaration), ...plugins.values()].flat()) {
+    const reason = reasons.get(`${one.service}/${one.id}`) ?? reasons.get(`${one.service}/`);
+    if (!declared.has(instanceKey(one))) declared.set(instanceKey(one), { ...one, maintenance: reason });
+  }
+  expectFewInstances(declared.size);
+  return [...declared.values()];
+}
+
+/** Adds or replaces instances. This function and the next two throw INVALID_OPTION. */
+export function withRegistered(sources: Sources, texts: readonly string[]): Sources {
+  expectFewInstances(texts.length);
+  const owners = otherOwners(sources);
+  const registered = new Map(sources.registered);
+  for (const text of texts) {
+    const declaration = valueOrThrow(readService(text));
+    const key = instanceKey(declaration);
+    if (owners.has(key)) throw invalid(`${key} comes from ${owners.get(key)}. Change it there, or choose another id`);
+    registered.set(key, { given: valueOrThrow(serviceToJson(text)), declaration });
+  }
+  return { ...sources, registered };
+}
+
+export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sources {
+  const key = instanceKey(choice);
+  const registered = new Map(sources.registered);
+  const owner = otherOwners(sources).get(key);
+  if (!registered.delete(key))
+    throw owner
+      ? invalid(`${key} comes from ${owner}. Remove it there, or use "serf maint"`)
+      : unknown(sources, choice);
+  const maintenance = sources.maintenance.filter((one) => owner !== undefined || !isChosen(one, choice));
+  return { ...sources, registered, maintenance };
+}
+
+/** Without a reason, it ends the maintenance. */
+export function withMaintenance(sources: Sources, choice: InstanceChoice, reason: string | undefined): Sources {
+  const { service, id } = choice;
+  const known = [...declaredIn(sources), ...sources.maintenance];
+  if (!known.some((one) => isChosen(one, choice))) throw unknown(sources, choice);
+  const others = sources.maintenance.filter((one) => !isChosen(one, choice));
+  if (reason === undefined && others.some((one) => isChosen(choice, one)))
+    throw invalid(`All instances of ${service} are in maintenance. To end that, leave out the id`);
+  if (reason === undefined) return { ...sources, maintenance: others };
+  if (reason.length > reasonLengthMax) throw invalid(`The reason must have at most ${reasonLengthMax} characters`);
+  return { ...sources, maintenance: [...others, { service, id, reason }].slice(-2 * instancesMax) };
+}
+
+/** Replaces the instances of a plugin. Each gets a problem, which is empty if it is accepted. */
+export function withPlugin(sources: Sources, plugin: string, given: readonly Pick<Declaration, "health">[]) {
+  const accepted: Declaration[] = [];
+  const plugins = new Map(sources.plugins).set(plugin, accepted);
+  const taken = new Set(declaredIn({ ...sources, plugins }).map(instanceKey));
+  const problems = given.map(({ health, ...fields }) => {
+    if (taken.size >= instancesMax) return `this node already has ${instancesMax} instances`;
+    if (![undefined, "starting", "up", "down"].includes(health)) return "health must be starting, up or down";
+    const read = readService(JSON.stringify(fields));
+    if ("problem" in read) return read.problem;
+    if (taken.has(instanceKey(read.value))) return `this node already has the instance ${instanceKey(read.value)}`;
+    taken.add(instanceKey(read.value));
+    accepted.push({ ...read.value, health });
+    return "";
+  });
+  return { sources: { ...sources, plugins }, problems };
+}
+
+export function isChosen(one: InstanceChoice, { service, id }: InstanceChoice): boolean {
+  return one.service === service && (id === "" || one.id === id);
+}
+
+function otherOwners({ configured, plugins }: Sources): ReadonlyMap<string, string> {
+  const owned = (all: readonly Declaration[], owner: string) => all.map((one) => [instanceKey(one), owner] as const);
+  const ofPlugins = [...plugins].flatMap(([name, all]) => owned(all, `the plugin ${name}`));
+  return new Map([...ofPlugins, ...owned(configured, "the configuration")]);
+}
+
+function unknown(sources: Sources, { service, id }: InstanceChoice): SerfError {
+  const declared = declaredIn(sources);
+  const ids = declared.flatMap((one) => (one.service === service ? one.id : []));
+  if (ids.length > 0)
+    return invalid(`This node has no instance of ${service} with the id ${id}. It has ${ids.slice(0, 10).join(", ")}`);
+  const advice = suggestWord(service, [...new Set(declared.map((one) => one.service))], '"serf services" lists them');
+  return invalid(`This node declares no service ${JSON.stringify(service)}. ${advice}`);
+}
+
+function valueOrThrow<T>(read: Checked<T>): T {
+  if ("problem" in read) throw invalid(`Invalid instance: ${read.problem}`);
+  return read.value;
+}
+
+function invalid(message: string): SerfError {
+  return new SerfError("INVALID_OPTION", message);
+}

@@ -106,6 +106,28 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
     expect(await balanced.reloads()).toBe(0);
   });
 
+  test("instances that a pool selects by their tags come, move and go without waiting for quiet", async () => {
+    const [[blue], [green]] = [await startWeb("blue"), await startWeb("green")];
+    const balanced = await startBench({ service: "shop", tag: "track!=test", quiet: "60s", wait_max: "60s" });
+    const set = (...all: object[]) => {
+      const instances = all.map((one) => ({
+        service: "shop",
+        id: "shop",
+        port: blue.port,
+        verdict: "up" as const,
+        ...one,
+      }));
+      balanced.bench.setMember({ name: "a", address: "127.0.0.1", instances });
+    };
+    set({}, { id: "b", weight: 3 }, { id: "c", tags: { track: "test" } });
+    await balanced.expectServers("a 1", "a:b 3");
+    set({}, { id: "b", weight: 3, port: green.port });
+    await waitFor(async () => (await ask(balanced.port)) === "green", { what: "the new port" });
+    set({});
+    await balanced.expectServers("a 1");
+    expect(await balanced.reloads()).toBe(0);
+  });
+
   test("the haproxy plugin closes connections that outlast the drain time", async () => {
     const [[web1, one], [web2, two]] = [await startWeb("web1"), await startWeb("web2")];
     const balanced = await startBench({ drain: "500ms" }, [one, two]);

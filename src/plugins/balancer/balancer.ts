@@ -54,8 +54,14 @@ export class Balancer<O extends CommonOptions> {
     signal.throwIfAborted();
     await this.inTurn(() => this.updater.setRetired(false));
     const askUpdate = scheduler.debounce(() => this.inTurn(() => this.update()), options);
+    let isQueued = false;
+    const changeAtOnce = (): Promise<void> => {
+      isQueued = false;
+      return this.changeAtOnce();
+    };
     const follow = (): void => {
-      void this.inTurn(() => this.changeAtOnce());
+      if (!isQueued) void this.inTurn(changeAtOnce);
+      isQueued = true;
       askUpdate();
     };
     this.known.onChange(follow);
@@ -103,19 +109,22 @@ export class Balancer<O extends CommonOptions> {
     }
   }
 
-  /** Stops new connections to members that leave, without waiting until the member list is quiet. */
+  /** Servers leave and move without waiting until the member list is quiet. New instances come too, if that needs no reload. */
   private async changeAtOnce(): Promise<void> {
     const { program } = this.kind;
     const { reconciler, renderer } = this.updater;
     const [before, { applied }] = [this.report.model?.servers, reconciler.state];
     if (before === undefined || applied === undefined) return;
     const model = renderer.model(applied.options);
-    const gone = [...before].filter((server) => !model.servers.has(server));
+    const gone = [...before].filter(([key, endpoint]) => model.servers.get(key) !== endpoint).map(([key]) => key);
+    const hasNew = model.servers.size > before.size - gone.length;
+    // The servers that replace others must come at the same time.
+    if (gone.length > 0 && (hasNew || program.drain === undefined)) return this.update();
+    const addsNow = hasNew && program.drain !== undefined && model.pools.some(({ service }) => service !== "");
+    if (addsNow && (await reconciler.addServers(() => renderer.render(applied, model)))) this.show({ model });
     if (gone.length === 0) return;
-    // The servers that replace them must come at the same time.
-    if (program.drain === undefined || [...model.servers].some((server) => !before.has(server))) return this.update();
     // If this fails, the following update reports the reason.
-    const why = await program.drain(gone, reconciler.running).catch(() => undefined);
+    const why = await program.drain!(gone, reconciler.running).catch(() => undefined);
     reconciler.whyReload ??= why;
     this.show({ model });
     this.sweepLater();

@@ -141,8 +141,8 @@ export type PoolModel<P extends PoolChoice = PoolChoice> = P & {
 export interface PoolsModel<P extends PoolChoice = PoolChoice> {
   readonly pools: readonly PoolModel<P>[];
   readonly problems: readonly string[];
-  /** The servers of all pools, as `pool/name`. */
-  readonly servers: ReadonlySet<string>;
+  /** The endpoints of the servers of all pools, by `pool/name`. */
+  readonly servers: ReadonlyMap<string, string>;
 }
 
 /** By the name of a pool. */
@@ -174,7 +174,9 @@ export function modelOf<P extends PoolChoice>(
       servers: servers.map((server) => ({ ...server, settings: settingsOf(server, pool) })),
     })),
     problems: [...new Set(found.flatMap(({ problems }) => problems))],
-    servers: new Set(found.flatMap(({ pool, servers }) => servers.map(({ name }) => `${pool.name}/${name}`))),
+    servers: new Map(
+      found.flatMap(({ pool, servers }) => servers.map((one) => [`${pool.name}/${one.name}`, one.endpoint])),
+    ),
   };
 }
 

@@ -1,5 +1,6 @@
 /** Takes the steps that `nextStep` chooses, and remembers which inputs have worked. It has no I/O of its own. */
 
+import { messageOf } from "../../base/errors.ts";
 import { digestOf } from "../shared/known-members.ts";
 import { type Candidate, type Inputs, nextStep, type Step } from "./next-step.ts";
 import { type BalancerProgram, NotApplied, type Verdict } from "./program.ts";
@@ -77,6 +78,14 @@ export class Reconciler<O> {
       isInFile: wanted.text !== undefined && wanted.text === this.file,
       follows: wanted.outcome === "loaded" || applied?.outcome === "loaded" || applied?.hasServersSet === true,
     };
+  }
+
+  /** Gives a program in a known state the servers of the applied inputs, ahead of its file. Resolves to whether it has tried. */
+  async addServers(render: () => Promise<string>): Promise<boolean> {
+    if (this.state.pending || this.whyReload !== undefined || !this.world.program.process.runs) return false;
+    const text = await render().catch(() => undefined);
+    if (text !== undefined) this.whyReload = await this.setServers(text, false).catch(messageOf);
+    return text !== undefined;
   }
 
   private get trial(): Pending<O> | undefined {

@@ -2,6 +2,7 @@
 
 import { expectText } from "../async/arguments.ts";
 import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
 import { listServices } from "../services/instances.ts";
 import type { AgentLink } from "./connection.ts";
@@ -24,8 +25,7 @@ export class InstanceCalls {
   /** Returns the instances of a service, or of all, with their health. As with `members`, the agent must have joined. */
   async services(name?: string): Promise<readonly ListedInstance[]> {
     if (name !== undefined) expectText("name", name);
-    const { Members } = await this.link.call("members-filtered", { Instances: true, Name: "", Status: "", Tags: {} });
-    return listServices(Members.map(decodeMember), name);
+    return listServices(await membersWithInstances(this.link), name);
   }
 
   /**
@@ -54,4 +54,10 @@ export class InstanceCalls {
     const request = { Enable: enable, ID: id, Reason: reason, Service: service };
     return { saved: (await this.link.call("maintenance", request)).Saved };
   }
+}
+
+/** @internal */
+export async function membersWithInstances(link: AgentLink): Promise<readonly AgentMember[]> {
+  const { Members } = await link.call("members-filtered", { Instances: true, Name: "", Status: "", Tags: {} });
+  return Members.map(decodeMember);
 }

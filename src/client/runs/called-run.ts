@@ -6,8 +6,8 @@ import { onAbort } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
 import { type RunRecord, type RunRequest, runHealthTimeoutMsDefault, runRequest, whyTooOld } from "../../rpc/runs.ts";
-import { decodeMember } from "../../rpc/views.ts";
 import type { RpcConnection } from "../connection.ts";
+import { membersWithInstances } from "../instances.ts";
 import { agentLost, askMember, MemberOutput } from "./ask-member.ts";
 import { awaitResult } from "./await-result.ts";
 import type { DrainSteps } from "./drain.ts";
@@ -198,7 +198,7 @@ export class CalledRun {
       ...{ drains: Boolean(drainMs), limitMs, minAvailable, service, targets: this.order.targets.nodes },
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
-      members: () => side.use(async (link) => (await link.call("members", undefined)).Members.map(decodeMember)),
+      members: () => side.use(membersWithInstances),
       failedCheck: async (node) => {
         const failed = (await checksOf(node))?.find(({ state }) => state === "down");
         return failed && `${failed.name} is down: ${failed.result}`;

@@ -1,7 +1,7 @@
 /** Remembers which pools members were in during a run, so that a pool that loses one does not pass for a single server. */
 
-import { drainReason, maintenanceOf, serviceNamesIn } from "../../base/services.ts";
-import type { ServiceProvider } from "../../services/instances.ts";
+import { drainReason, maintenanceOf } from "../../base/services.ts";
+import { announcedBy, type ServiceProvider } from "../../services/instances.ts";
 
 export class FormerPools {
   private members: Map<string, ServiceProvider> | undefined;
@@ -38,7 +38,8 @@ export class FormerPools {
   }
 }
 
-function poolsOf({ tags }: ServiceProvider): string {
-  const services = serviceNamesIn(tags).sort();
+function poolsOf(member: ServiceProvider): string {
+  const { tags } = member;
+  const services = [...new Set(announcedBy(member).map(({ service }) => service))].sort();
   return JSON.stringify([services, tags["role"] ?? ""]);
 }

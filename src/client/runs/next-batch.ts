@@ -1,6 +1,5 @@
 /** Which targets of a rolling run can go next without taking a service down. Pure. */
 
-import type { ServiceInstance } from "../../base/service-instance.ts";
 import { drainReason, healthTag, isServing, maintenanceOf } from "../../base/services.ts";
 import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
 
@@ -97,7 +96,7 @@ export function whyNotHealthy(member: ServiceProvider | undefined, selected: str
   if (member?.status !== "alive") return member === undefined ? "not a member" : `marked as ${member.status}`;
   if (selected !== undefined && instancesOf(member, selected)[0] === undefined) return `it has no service ${selected}`;
   if (maintenanceOf(member) !== undefined) return undefined;
-  const lacking = servicesOf(member).find((instance) => !isAvailable(instance));
+  const lacking = servicesOf(member).find((one) => !isAvailable(one) && one.health !== "maintenance");
   return lacking
     ? `${lacking.service} is ${lacking.health}`
     : isServing(member)
@@ -138,9 +137,11 @@ function seatsOf(member: ServiceProvider, isTarget: boolean): ReadonlyMap<string
   const isDrained = member.status === "alive" && maintenanceOf(member) === drainReason;
   const judge = (isUp: boolean, isStarting: boolean): Serves =>
     isDrained ? "maybe" : weight === "0" ? "no" : isUp ? "yes" : isStarting ? "maybe" : "no";
-  const instances = servicesOf(member);
-  const isStarting = ({ health }: ServiceInstance) => health === "starting";
-  const seats = new Map(instances.map((one) => [one.service, judge(isAvailable(one), isStarting(one))]));
+  const seats = new Map<string, Serves>();
+  for (const { service, available, health, outdated, weight: own } of servicesOf(member)) {
+    const serves = judge(available && own > 0 && !outdated, health === "starting" || (available && own > 0));
+    if (serves === "yes" || (seats.get(service) ?? "no") === "no") seats.set(service, serves);
+  }
   if (role !== "" || (isTarget && seats.size === 0))
     seats.set(
       role === "" ? poolOfTargets : rolePrefix + role,

@@ -2,10 +2,11 @@
 
 import { SerfError } from "../../base/errors.ts";
 import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
-import { serviceNamesIn } from "../../base/services.ts";
+import { listTag, serviceNamesIn } from "../../base/services.ts";
 import { asWhole } from "../../base/whole-expression.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
+import { membersWithInstances } from "../instances.ts";
 import type { RunTargets } from "./types.ts";
 
 export interface Selected {
@@ -47,7 +48,7 @@ export async function select(link: AgentLink, { nodes = [], service, tags = {} }
       members = members.filter(({ Name }) => tagged.has(Name));
     }
   }
-  if (service !== undefined) members = members.filter(({ Tags }) => serviceNamesIn(Tags).includes(service));
+  if (service !== undefined) members = await withService(link, members, service);
   const chosen = namesOf(members);
   const listed = [...new Set(nodes.flatMap(namesIn))];
   // A dot in a name matches any character.
@@ -62,6 +63,21 @@ export async function select(link: AgentLink, { nodes = [], service, tags = {} }
     problem: chosen.size > 0 && missing.length === 0 ? "" : `No members match${what}. "serf members" lists them.`,
     notes: leftOut.map((name) => `${name} was named, but is left out: it lacks the tags or the service.`),
   };
+}
+
+/** Rejects if a living member may have the service in a list that cannot be fetched. A run without it would look complete. */
+async function withService(link: AgentLink, members: readonly MemberRecord[], service: string) {
+  const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
+  const listed = new Map((hasLists ? await membersWithInstances(link) : []).map((one) => [one.name, one]));
+  return members.filter(({ Name, Status, Tags }) => {
+    const { instances, outdated } = listed.get(Name) ?? {};
+    if (serviceNamesIn(Tags).includes(service) || instances?.some((one) => one.service === service)) return true;
+    if (Status !== "alive" || outdated === undefined || (outdated === "" && instances !== undefined)) return false;
+    throw new SerfError(
+      "AGENT_ERROR",
+      `cannot fetch the instances of ${Name}: ${outdated || "no answer in time"}. Run "serf doctor", or choose the members with -node`,
+    );
+  });
 }
 
 function isPlain(expression: string): boolean {

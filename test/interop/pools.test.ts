@@ -17,10 +17,10 @@ describe.skipIf((await whyNoPools()) !== undefined)("a site with HAProxy, nginx 
     timeout: 400_000,
   }, async () => {
     const builds = { current: root, former: isInHistory(last) ? buildRelease(last) : `${root}/.` };
-    const result = await runPoolTrial(sandbox, { seed: 1194, operations: 8, builds, downloadSeconds: 15 });
+    const result = await runPoolTrial(sandbox, { seed: 1194, operations: 9, builds, downloadSeconds: 15 });
     expect(result.problems, result.timeline.join("\n")).toEqual([]);
     expect(result.operations).toEqual(
-      expect.arrayContaining(["blocked gossip", "restart of all", "maintenance", "good deploy"]),
+      expect.arrayContaining(["blocked gossip", "restart of all", "maintenance", "good deploy", "replaced instances"]),
     );
     expect(result.downloads).toBeGreaterThan(20);
   });

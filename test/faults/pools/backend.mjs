@@ -1,13 +1,13 @@
-// A web server at port 8000. Arguments: its name, the seconds of a download, and its folder. SIGUSR2 makes its next check
+// A web server. Arguments: its name, the seconds of a download, its folder and its port. SIGUSR2 makes its next check
 // fail. SIGHUP restarts it with the file "version": the version "bad" fails its checks from seven seconds after its start.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 
-const [name, seconds, folder] = process.argv.slice(2);
+const [name, seconds, folder, port] = process.argv.slice(2);
 let failsOnce = false;
 let failsFromMs = Infinity;
-writeFileSync(`${folder}/pid`, String(process.pid));
+if (port === "8000") writeFileSync(`${folder}/pid`, String(process.pid));
 process.on("SIGUSR2", () => {
   failsOnce = true;
 });
@@ -18,15 +18,15 @@ const server = createServer((request, response) => {
     failsOnce = false;
     return;
   }
-  response.writeHead(200, { "X-Backend": name, "X-Accel-Buffering": "no" });
+  response.writeHead(200, { "X-Backend": name, "X-Port": port, "X-Accel-Buffering": "no" });
   if (request.url !== "/download") return response.end("complete");
   let left = Number(seconds);
   const timer = setInterval(() => (--left > 0 ? response.write(".") : response.end("complete")), 1_000);
   response.on("close", () => clearInterval(timer)).write(".");
-}).listen(8000, () => console.log("listening"));
+}).listen(port, () => console.log("listening"));
 
 process.on("SIGHUP", () => {
   server.close().closeAllConnections();
   failsFromMs = readFileSync(`${folder}/version`, "utf8").startsWith("bad") ? Date.now() + 8_000 : Infinity;
-  setTimeout(() => server.listen(8000), 1_000);
+  setTimeout(() => server.listen(port), 1_000);
 });

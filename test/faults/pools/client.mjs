@@ -1,12 +1,12 @@
 // Sends requests by each route, and prints a line of JSON for each. SIGINT lets the open ones end.
-// Arguments: requests a second, milliseconds between downloads (0: none), and the routes.
+// Arguments: the site, requests a second, milliseconds between downloads (0: none), and the routes.
 
 import { Resolver } from "node:dns/promises";
 import { get } from "node:http";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const [perSecond, downloadEveryMs, ...routes] = process.argv.slice(2);
+const [site, perSecond, downloadEveryMs, ...routes] = process.argv.slice(2);
 /** Longer than a balancer waits for a dead server before it tries the next one. */
 const silenceMs = 20_000;
 const connectMs = 2_000;
@@ -18,13 +18,18 @@ resolver.setServers(["127.0.0.1:8600"]);
 const places = {
   haproxy: () => [{ host: "127.0.0.1", port: 8080 }],
   nginx: () => [{ host: "127.0.0.1", port: 8081 }],
-  dns: async () => (await lookUp("web.service.serf")).map((host) => ({ host, port: 8000 })),
+  dns: async () => {
+    if (site === "web") return (await lookUp("web.service.serf")).map((host) => ({ host, port: 8000 }));
+    // A member can go between the two questions.
+    const placesOf = async ({ name, port }) => (await lookUp(name).catch(() => [])).map((host) => ({ host, port }));
+    return (await Promise.all((await lookUp(`${site}.service.serf`, "SRV")).map(placesOf))).flat();
+  },
 };
 
-async function lookUp(name) {
+async function lookUp(name, type = "A") {
   for (const endMs = Date.now() + resolveMs; ; await sleep(200)) {
     try {
-      return await resolver.resolve4(name);
+      return await resolver.resolve(name, type);
     } catch (error) {
       if (!["ECONNREFUSED", "ETIMEOUT", "ESERVFAIL"].includes(error.code) || Date.now() > endMs) throw error;
     }
@@ -53,12 +58,14 @@ async function ask(route, path) {
     const socket = await open(await places[route]());
     socket.on("timeout", () => socket.destroy(new Error("timeout")));
     const response = await new Promise((resolve, reject) => {
-      get({ path, host: "web", createConnection: () => socket }, resolve).on("error", reject);
+      get({ path, host: site, createConnection: () => socket }, resolve).on("error", reject);
     });
     result.backend = response.headers["x-backend"];
+    result.port = response.headers["x-port"];
     let body = "";
     for await (const chunk of response) body += chunk;
     if (response.statusCode !== 200) result.problem = `HTTP ${response.statusCode}`;
+    else if ((result.port === "8000") !== (site === "web")) result.problem = "wrong site";
     else if (!body.endsWith("complete")) result.problem = "cut off";
   } catch (error) {
     result.problem = error.code ?? error.message;

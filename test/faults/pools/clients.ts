@@ -13,6 +13,7 @@ export interface Request {
   readonly endedMs: number;
   /** Undefined if no answer of a backend has begun. */
   readonly backend?: string;
+  readonly port?: string;
   /** Undefined if it has succeeded. */
   readonly problem?: string;
 }
@@ -22,10 +23,10 @@ export class Clients {
   private readonly routes: readonly Route[];
   private readonly program: RunningProcess;
 
-  constructor(server: Server, routes: readonly Route[], perSecond: number, downloadEveryMs: number) {
+  constructor(server: Server, routes: readonly Route[], perSecond: number, downloadEveryMs: number, site = "web") {
     this.routes = routes;
     const script = join(import.meta.dirname, "client.mjs");
-    this.program = server.start([process.execPath, script, `${perSecond}`, `${downloadEveryMs}`, ...routes]);
+    this.program = server.start([process.execPath, script, site, `${perSecond}`, `${downloadEveryMs}`, ...routes]);
     let rest = "";
     this.program.onStdout((text) => {
       const lines = (rest + text).split("\n");
@@ -34,10 +35,12 @@ export class Clients {
     });
   }
 
-  /** The routes by which a request that began after this time has reached the backend. */
+  /** The routes by which a request that began after this time has reached the backend, given by name or port. */
   routesTo(backend: string, sinceMs: number): ReadonlySet<Route> {
     const recent = this.requests.slice(this.requests.findLastIndex(({ endedMs }) => endedMs < sinceMs) + 1);
-    return new Set(recent.flatMap((one) => (one.backend === backend && one.beganMs >= sinceMs ? one.route : [])));
+    return new Set(
+      recent.flatMap((one) => ([one.backend, one.port].includes(backend) && one.beganMs >= sinceMs ? one.route : [])),
+    );
   }
 
   isServedBy(backend: string, sinceMs: number): boolean {

@@ -31,7 +31,14 @@ const current = tried === undefined ? root : `${former}/.`;
 const sandbox = new Sandbox();
 process.once("SIGINT", () => void sandbox.close().finally(() => process.exit(1)));
 console.error(`seed ${seed}`);
-const options = { seed, operations, builds: { current, former }, downloadSeconds: 30, progress: console.error };
+const options = {
+  seed,
+  operations,
+  builds: { current, former },
+  downloadSeconds: 30,
+  hasOneSite: tried !== undefined,
+  progress: console.error,
+};
 const result = await runPoolTrial(sandbox, options).finally(() => sandbox.close());
 const hasPassed = result.problems.length === 0;
 if (!hasPassed) console.log([...result.timeline, ...result.problems].join("\n"));

@@ -122,6 +122,16 @@ export const operations: Readonly<Record<string, Operation>> = {
   ...rollouts,
 };
 
+/** A balancer that cannot hear or write would not follow. */
+export const replaceInstances: Operation = (stage) => {
+  const { blog, builds, claimed, random, site } = stage;
+  const isFree = ({ agent }: Backend) => agent.build === builds.current && !claimed.includes(`agent ${agent.name}`);
+  const backend = blog.clients && draw(stage, [...site.backends].filter(isFree));
+  if (backend === undefined) return undefined;
+  const { name } = backend.agent;
+  return plan(stage, name, [`agent ${name}`, "wall", "disk lb"], () => blog.replace(backend, 1 + random.below(3)));
+};
+
 /** Another backend stays in the pools. It has today's version, because a restart takes the former one out. */
 function takeOut(
   stage: Stage,

@@ -61,13 +61,14 @@ export class Server {
     return program.stdout;
   }
 
-  async startBackend(downloadSeconds: number): Promise<RunningProcess> {
+  async startBackend(downloadSeconds: number, port = 8000): Promise<RunningProcess> {
     const backend = this.start([
       process.execPath,
       join(import.meta.dirname, "backend.mjs"),
       this.name,
       `${downloadSeconds}`,
       this.disk,
+      `${port}`,
     ]);
     await waitFor(() => backend.stdout !== "", { what: `the backend ${this.name}`, witnesses: [backend] });
     return backend;

@@ -94,6 +94,7 @@ export class Site {
         .sort();
     const states = readServersState(await this.balancer.serf("plugin", "haproxy", "servers"));
     return states
+      .filter(({ backend }) => backend !== "blog")
       .map(({ address, admin, weight }) =>
         admin === "ready" && weight === 1 ? address : `${address} ${admin} ${weight}`,
       )

@@ -2,12 +2,14 @@
 
 import type { SeededRandom } from "../../../src/simulator/seeded-random.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
+import type { Blog } from "./blog.ts";
 import type { Clients } from "./clients.ts";
 import type { Backend, Site } from "./site.ts";
 import type { Breakage } from "./verdict.ts";
 
 export interface Stage {
   readonly site: Site;
+  readonly blog: Blog;
   readonly clients: Clients;
   readonly random: SeededRandom;
   readonly builds: { readonly current: string; readonly former: string };
@@ -42,7 +44,8 @@ export function plan(
   return claims.some(isTaken) ? undefined : { subject, claims, run };
 }
 
-export async function backInPools({ clients }: Stage, { agent }: Backend): Promise<void> {
+export async function backInPools({ blog, builds, clients }: Stage, backend: Backend): Promise<void> {
+  const { agent } = backend;
   // The balancer may only now hear that it was out.
   const sinceMs = Date.now() + 2_000;
   await waitFor(() => clients.isServedBy(agent.name, sinceMs), {
@@ -50,6 +53,7 @@ export async function backInPools({ clients }: Stage, { agent }: Backend): Promi
     witnesses: [agent],
     ...patience,
   });
+  if (agent.build === builds.current) await blog.bringUp(backend);
 }
 
 /** Waits until each running agent lists all running ones as alive. */

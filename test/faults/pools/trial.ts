@@ -3,8 +3,9 @@
 import { SeededRandom } from "../../../src/simulator/seeded-random.ts";
 import type { Sandbox } from "../../support/sandbox.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
+import { Blog } from "./blog.ts";
 import { Clients, type Request } from "./clients.ts";
-import { operations } from "./operations.ts";
+import { operations, replaceInstances } from "./operations.ts";
 import { Site } from "./site.ts";
 import { type Plan, patience, type Stage } from "./stage.ts";
 import { isExcused } from "./verdict.ts";
@@ -14,6 +15,8 @@ export interface PoolTrialOptions {
   readonly operations: number;
   /** The folders of the build under test, and of the last release. */
   readonly builds: Stage["builds"];
+  /** For a build that has no instances. */
+  readonly hasOneSite?: boolean;
   readonly downloadSeconds: number;
   readonly progress?: (line: string) => void;
 }
@@ -39,22 +42,24 @@ export async function runPoolTrial(sandbox: Sandbox, options: PoolTrialOptions):
   const site = await Site.start(sandbox, builds.former, routes, downloadSeconds);
   for (const build of [builds.current, builds.current, builds.former])
     site.backends.add(await site.startBackend(build));
-  await poolsAreRight(site);
+  const blog = new Blog(site);
+  await poolsAreRight(site, blog);
   await sleep(1_000);
   const clients = new Clients(site.balancer.server, routes, 10, 3_000);
-  const stage = { site, clients, builds, random: new SeededRandom(seed, 1), breakages: [], claimed: [] };
+  const stage = { site, blog, clients, builds, random: new SeededRandom(seed, 1), breakages: [], claimed: [] };
   const course = new Course(stage, options.progress);
-  await course.play(new SeededRandom(seed), options.operations);
-  await poolsAreRight(site).catch((error: unknown) => course.problems.push(String(error)));
-  await clients.stop();
+  await course.play(new SeededRandom(seed), options);
+  await poolsAreRight(site, blog).catch((error: unknown) => course.problems.push(String(error)));
+  await Promise.all([clients.stop(), blog.clients?.stop()]);
+  const requests = [...clients.requests, ...(blog.clients?.requests ?? [])];
   const ended = site.agents
     .filter(({ hasEnded }) => hasEnded)
     .map((agent) => `an agent has ended\n${agent.describe()}`);
-  const failed = clients.requests.filter(({ problem }) => problem !== undefined);
+  const failed = requests.filter(({ problem }) => problem !== undefined);
   const caused = failed.filter((request) => !isExcused(request, stage.breakages));
   return {
-    requests: clients.requests.length,
-    downloads: clients.requests.filter(({ path }) => path !== "/").length,
+    requests: requests.length,
+    downloads: requests.filter(({ path }) => path !== "/").length,
     excused: failed.length - caused.length,
     operations: course.begun,
     problems: [...course.problems, ...ended, ...(caused.length > 0 ? [`${caused.length} requests failed`] : [])],
@@ -77,11 +82,14 @@ class Course {
   }
 
   /** The balancer is upgraded first, because the former release does not keep these promises. */
-  async play(random: SeededRandom, count: number): Promise<void> {
+  async play(random: SeededRandom, { operations: count, hasOneSite }: PoolTrialOptions): Promise<void> {
+    const { blog, builds, site } = this.stage;
     const names = Object.keys(operations);
     await this.begin("upgrade");
     await Promise.all(this.running);
+    if (!hasOneSite) await blog.open([...site.backends].filter(({ agent }) => agent.build === builds.current));
     while (this.begun.length < count && this.problems.length === 0) {
+      if (this.begun.length % 7 === 2) await this.begin("replaced instances", replaceInstances);
       await sleep(random.below(3_000));
       await this.begin(names[random.below(names.length)]!);
     }
@@ -101,9 +109,9 @@ class Course {
   }
 
   /** Waits until the operation can begin. One that cannot, although no other runs, is left out. */
-  private async begin(name: string): Promise<void> {
+  private async begin(name: string, operation = operations[name]!): Promise<void> {
     for (;;) {
-      const plan = this.running.size < atOnceMax ? operations[name]!(this.stage) : undefined;
+      const plan = this.running.size < atOnceMax ? operation(this.stage) : undefined;
       if (plan !== undefined) return this.start(name, plan);
       if (this.running.size === 0) return;
       await Promise.race(this.running);
@@ -135,12 +143,13 @@ class Course {
   }
 }
 
-async function poolsAreRight(site: Site): Promise<void> {
+async function poolsAreRight(site: Site, blog: Blog): Promise<void> {
   const wanted = [...site.backends]
     .map(({ agent }) => agent.server.host.address)
     .sort()
     .join(", ");
   const compare = async () => {
+    await blog.comparePools();
     for (const route of routes) {
       const found = (await site.pool(route)).join(", ");
       if (found !== wanted) throw new Error(`${route} has ${found || "no server"}, and not ${wanted}`);

@@ -141,3 +141,38 @@ test("a member is removed from the pool if it is not back a minute after announc
   await bench.advance(1_000);
   expect(await pool()).toBe("bc");
 });
+
+test("groups and first entries keep their silent members", async () => {
+  const { bench } = await setUp({}, "failed");
+  const inner = '{{#each (where (first members 2) service="web")}}{{name}}{{/each}}';
+  for (const groups of ['alive "port"', 'services "service"'])
+    expect(
+      await bench.call("render", {
+        text: `{{#each (groupBy ${groups})}}${inner.replace("(first members 2)", "members")}{{/each}}`,
+      }),
+    ).toBe("abc");
+  expect(await bench.call("render", { text: inner.replace("members 2", "alive 3") })).toBe("ab");
+});
+
+test("a template selects instances by their tags, and keeps those of a silent member that answer", async () => {
+  const { bench, fail, ports } = await setUp();
+  const instances = [1, 2, 3].map((n) => ({
+    service: "api",
+    id: `i${n}`,
+    address: `10.2.0.${n}`,
+    port: 80,
+    verdict: "up" as const,
+    tags: { odd: `${n % 2}` },
+  }));
+  bench.setMember({ name: "a", tags: { zone: "eu" }, instances });
+  const ids = (list: string) => bench.call("render", { text: `{{#each ${list}}}{{id}}{{/each}}` });
+  const lists = [
+    '(where alive service="api" tag="odd=1,zone=eu")',
+    '(where (where services tag="odd=1") service="api")',
+  ];
+  for (const list of lists) expect(await ids(list)).toBe("i1i3");
+  ports["10.2.0.3:80"] = "refused";
+  fail("a");
+  await bench.advance(1_000);
+  for (const list of lists) expect(await ids(list)).toBe("i1");
+});

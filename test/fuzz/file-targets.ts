@@ -25,6 +25,7 @@ import { claimsIn, includesIn, listensOf } from "../../src/plugins/nginx/config-
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import { readService } from "../../src/services/declaration.ts";
+import { decodeList, encodeList } from "../../src/services/instance-list.ts";
 import { servicesOf } from "../../src/services/instances.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
@@ -62,6 +63,27 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
       utf8Encode,
     ),
     decode: (input) => readService(utf8Decode(input)),
+    isRefusal: isProblem,
+    resultBytesMax: (bytes) => 4000 + 20 * bytes,
+  },
+  "instance-list": {
+    ...shortText,
+    seeds: [
+      encodeList([
+        { service: "api", id: "api", port: 80, verdict: "up" },
+        {
+          service: "api",
+          id: "b",
+          port: 81,
+          verdict: "down",
+          address: "fd00::1",
+          weight: 2,
+          tags: { a: "b" },
+          maintenance: "",
+        },
+      ]),
+    ],
+    decode: decodeList,
     isRefusal: isProblem,
     resultBytesMax: (bytes) => 4000 + 20 * bytes,
   },

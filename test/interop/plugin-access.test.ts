@@ -81,6 +81,17 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     expect(agent.output).toMatch(/\[WARN\] agent.ipc: Refused ipc.client: 127\.0\.0\.1:\d+: .*"plugin install"/);
   });
 
+  test("only the agent's owner can register and deregister instances", async () => {
+    const { serf } = await startAgent();
+    for (const words of [
+      ["register", "api:80"],
+      ["deregister", "api"],
+    ]) {
+      expect((await serf({ user: stranger }, ...words)).output).toContain("Only the agent's owner may register");
+      expect(await serf({ user: owner }, ...words)).toMatchObject({ code: 0 });
+    }
+  });
+
   test("another local user can use only the commands that neither choose code to run nor reveal secrets", async () => {
     const { folder, serf } = await startAgent(() => ["-event-handler=run:job=true"]);
     const programsOption = `programs=${JSON.stringify({ name: "p", command: ["sleep", "60"], env: { PASSWORD: "hush" } })}`;

@@ -74,7 +74,10 @@ const standingNotes: Readonly<Record<string, string>> = {
 
 /** A node in maintenance shows the weight 0, which is no setting. */
 function detailsOf({ service, id, weight, tags, health, reason, why }: ListedInstance): string {
-  const settings = { ...(id !== service && { id }), ...(weight !== 1 && health !== "maintenance" && { weight }) };
+  const settings = {
+    ...(id !== service && { id }),
+    ...(weight !== 1 && (weight > 0 || health !== "maintenance") && { weight }),
+  };
   const words = [...Object.entries(settings), ...Object.entries(tags)].map(([key, value]) => `${key}=${value}`);
   return [reason, words.join(" "), standingNotes[why]].filter(Boolean).join("  ");
 }

@@ -14,6 +14,8 @@ const guides: Readonly<Record<string, string>> = {
   dashboard: "HTTP.md",
   doctor: "../guides/TROUBLESHOOTING.md",
   keys: "../guides/ENCRYPTION.md",
+  deregister: "../guides/SERVICES.md",
+  register: "../guides/SERVICES.md",
   maint: "../guides/SERVICES.md#maintenance",
   plugin: "../guides/PLUGINS.md",
   run: "../guides/RUN.md",

@@ -4,6 +4,9 @@ import { Programs } from "../host/programs.ts";
 import { system } from "../host/system.ts";
 import { checkAt, type Declaration } from "./declaration.ts";
 
+/** One check begins in each turn of the event loop. Hundreds at once would delay the node's acks. */
+let turn: Promise<void> = Promise.resolve();
+
 /** Checks an instance at the address that clients get, so that one that listens only on loopback counts as down. */
 export async function probeInstance(
   one: Declaration,
@@ -12,6 +15,8 @@ export async function probeInstance(
 ): Promise<Finding> {
   // A node without checks does not load HTTP and TLS.
   const { probeOf } = await import("../checks/probe-choice.ts");
+  turn = turn.then(() => new Promise((resolve) => setImmediate(resolve)));
+  await turn;
   if (signal.aborted) return { level: "failed", text: "stopped" };
   const shell = (line: string, run: RunOptions = {}) => {
     const programs = new Programs({ graceMs: 100 });

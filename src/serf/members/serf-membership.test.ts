@@ -4,6 +4,7 @@ import { SimulatedNetwork } from "../../simulator/index.ts";
 import type { SerfEvent } from "../events/events.ts";
 import type { SerfMember } from "./member.ts";
 import { SerfMembership } from "./serf-membership.ts";
+import { encodeTags } from "./tags.ts";
 
 const minuteMs = 60_000;
 const dayMs = 24 * 60 * minuteMs;
@@ -147,6 +148,17 @@ describe("notifications from memberlist", () => {
     membership.memberJoined(memberlistMember("web"));
     expect(host.metrics.counters.get("serf.member.flap")).toBe(1);
     expect(host.metrics.counters.get("serf.member.failed")).toBe(2);
+  });
+
+  test("an announced restart is not a flap, but a crash after it is", () => {
+    const { host, membership } = createMembership();
+    const restarting = { ...memberlistMember("web"), meta: encodeTags({ "serf.restarting": "" }, 5) };
+    for (const member of [restarting, restarting, memberlistMember("web")]) {
+      membership.memberJoined(member);
+      membership.memberLeft(member);
+    }
+    membership.memberJoined(memberlistMember("web"));
+    expect([host.metrics.counters.get("serf.member.flap"), membership.countFlaps("web", minuteMs)]).toEqual([1, 1]);
   });
 
   test("a member with undecodable tags joins without tags, and the error is logged", () => {

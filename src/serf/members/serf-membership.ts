@@ -2,6 +2,7 @@ import { assert } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import { isRejected } from "../../base/rejected.ts";
+import { isRestarting } from "../../base/services.ts";
 import type { MemberDelegate } from "../../memberlist/delegates.ts";
 import type { Member } from "../../memberlist/members/member.ts";
 import type { MemberEventKind, SerfEvent } from "../events/events.ts";
@@ -315,9 +316,8 @@ export class SerfMembership implements MemberDelegate {
   }
 
   private noteFlap(record: MemberRecord): void {
-    if (record.view.status !== "failed" || record.goneAtMs === undefined) return;
-    const goneForMs = this.host.clock.monotonicMs() - record.goneAtMs;
-    if (goneForMs >= this.times.flapTimeoutMs) return;
+    if (record.view.status !== "failed" || record.goneAtMs === undefined || isRestarting(record.view)) return;
+    if (this.host.clock.monotonicMs() - record.goneAtMs >= this.times.flapTimeoutMs) return;
     this.host.metrics.increment("serf.member.flap");
     record.flapsAtMs = [...(record.flapsAtMs ?? []), this.host.clock.monotonicMs()].slice(-flapsKept);
   }

@@ -1,5 +1,7 @@
-/** The labels of a member as a target of Prometheus. They are the same in files and over HTTP. */
+/** The labels of a member or an instance as a target of Prometheus. They are the same in files and over HTTP. */
 
+import type { ListedInstance } from "../base/service-instance.ts";
+import { listTag } from "../base/services.ts";
 import type { ServiceProvider } from "./instances.ts";
 
 /**
@@ -7,8 +9,18 @@ import type { ServiceProvider } from "./instances.ts";
  * permanent. Tags cannot set other labels, because their names get a prefix.
  */
 export function memberLabels({ name, status, tags }: ServiceProvider): Record<string, string> {
-  const meta = Object.entries(tags).map(([tag, value]) => [`__meta_serf_tag_${labelName(tag)}`, value]);
-  return { ...Object.fromEntries(meta), __meta_serf_node: name, __meta_serf_status: status, node: name };
+  // As a label, the hash would start new series at each change of any instance.
+  const { [listTag]: _, ...lasting } = tags;
+  return { ...tagLabels("__meta_serf_tag_", lasting), __meta_serf_node: name, __meta_serf_status: status, node: name };
+}
+
+/** Returns the labels that an instance has besides those of its member. */
+export function instanceLabels({ id, tags }: ListedInstance): Record<string, string> {
+  return { __meta_serf_service_id: id, ...tagLabels("__meta_serf_service_tag_", tags) };
+}
+
+function tagLabels(prefix: string, tags: ServiceProvider["tags"]): Record<string, string> {
+  return Object.fromEntries(Object.entries(tags).map(([tag, value]) => [prefix + labelName(tag), value]));
 }
 
 /** Replaces characters that are not allowed in label names by "_". */

@@ -2,7 +2,7 @@
 
 import { records } from "../../base/option-types.ts";
 import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { instancesOf } from "../../services/instances.ts";
+import { announcedBy } from "../../services/instances.ts";
 import { labelName } from "../../services/prometheus-labels.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
 import { FileKeeper, fileProblem } from "../shared/file-keeper.ts";
@@ -13,11 +13,14 @@ import { memberTest, serviceOption, statusOption, tagOption } from "../shared/me
 import { OmissionWarnings } from "../shared/omission-warnings.ts";
 import { nagiosFile } from "./nagios.ts";
 import { prometheusFile } from "./prometheus.ts";
+import { withTagsOf } from "./targets.ts";
 
 const serviceFields = {
   description: option(text(200), "", 'Name of the service: "HTTP".'),
   checkCommand: option(text(2000), "", 'Nagios command with its arguments: "check_http!-p 8080".'),
-  service: serviceOption("Only members with this service. Its port is `$_SERVICESERF_PORT$` in the command."),
+  service: serviceOption(
+    "Checks each instance of this service. The command can use `$_SERVICESERF_ADDRESS$` and `$_SERVICESERF_PORT$`.",
+  ),
   tag: tagOption,
   use: option(text(200), "generic-service", "Nagios template for the service."),
 } as const;
@@ -34,7 +37,7 @@ const options = {
     "File with hosts for Nagios: an absolute path, in a `cfg_dir` or named as a `cfg_file`.",
   ),
   service: serviceOption(
-    "Only members with this service, even if it is down. Its port replaces `port` and `port_tag`.",
+    "Only members with this service, even if it is down. Each instance is a target. `port` and `port_tag` are ignored.",
   ),
   port: option(integer(1, 65_535), 9100, "Port of the metrics on members without the tag `port_tag`."),
   portTag: option(
@@ -77,9 +80,10 @@ export const plugin = definePlugin({
   checkOptions,
   start: async (context) => {
     const known = await KnownMembers.load(context, context.options.startWaitMs);
+    const { options } = context;
+    if ([options, ...options.nagiosServices].some(({ service }) => service !== "")) await known.readInstances();
     const keeper = new FileKeeper(context, known, context.options);
     const listing = new Listing(context, known);
-    const { options } = context;
     const common = { owner: options.owner, mode: options.mode, maySitOnMount: true };
     if (options.prometheusFile !== "")
       await keeper.add({ destination: options.prometheusFile, ...common, render: () => listing.forPrometheus() });
@@ -129,8 +133,13 @@ class Listing {
 
   private members(): readonly PluginMember[] {
     const { service } = this.context.options;
-    const chosen = this.known.list().filter(this.counts);
-    return service === "" ? chosen : chosen.filter((member) => instancesOf(member, service)[0] !== undefined);
+    if (service === "") return this.known.list().filter(this.counts);
+    return this.known.list().flatMap((member) => {
+      const instances = announcedBy(member).filter(
+        (one) => one.service !== service || this.counts(withTagsOf(one, member)),
+      );
+      return instances.some((one) => one.service === service) ? { ...member, instances } : [];
+    });
   }
 }
 

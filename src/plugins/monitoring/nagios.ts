@@ -4,11 +4,12 @@
  */
 
 import { isIP } from "node:net";
+import type { ListedInstance } from "../../base/service-instance.ts";
 import { instancesOf } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest } from "../shared/member-choice.ts";
 import { plainWord } from "../shared/plain-text.ts";
-import { groupByTag } from "./targets.ts";
+import { groupByTag, withTagsOf } from "./targets.ts";
 
 /** A service that every host with the given tag has. */
 export interface NagiosService {
@@ -47,14 +48,12 @@ export function nagiosFile(
   });
   const services = rules.services.flatMap((service) => {
     const counts = memberTest({ tag: service.tag });
-    return [...hosts]
-      .filter(([, member]) => counts(member))
-      .flatMap(([host, member]) => {
-        const directives = serviceDirectives(host, service);
-        if (!service.service) return define("service", directives);
-        const port = instancesOf(member, service.service)[0]?.port;
-        return port === undefined ? [] : define("service", [...directives, ["_SERF_PORT", String(port)]]);
-      });
+    return [...hosts].flatMap(([host, member]) => {
+      if (!service.service) return counts(member) ? define("service", serviceDirectives(host, service)) : [];
+      return instancesOf(member, service.service)
+        .filter((one) => counts(withTagsOf(one, member)))
+        .map((one) => define("service", instanceDirectives(host, service, one)));
+    });
   });
   const hostGroups = [...groups].map((name) => define("hostgroup", [["hostgroup_name", name]]));
   return { content: [heading, ...hostGroups, ...definitions, ...services].join("\n"), refused };
@@ -106,6 +105,17 @@ function serviceDirectives(host: string, { use, description, checkCommand }: Nag
     ["host_name", host],
     ["service_description", description],
     ["check_command", checkCommand],
+  ];
+}
+
+/** The name does not depend on other instances, because Nagios keeps states and downtimes by name. */
+function instanceDirectives(host: string, rule: NagiosService, instance: ListedInstance): readonly Directive[] {
+  const { service, id, address, port } = instance;
+  const description = id === service ? rule.description : `${rule.description}/${id}`;
+  return [
+    ...serviceDirectives(host, { ...rule, description }),
+    ["_SERF_PORT", String(port)],
+    ["_SERF_ADDRESS", address],
   ];
 }
 

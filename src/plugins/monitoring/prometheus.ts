@@ -1,11 +1,16 @@
 /** Renders targets in the format of Prometheus's file-based service discovery. */
 
-import { labelName, memberLabels } from "../../services/prometheus-labels.ts";
+import { isIP } from "node:net";
+import { formatEndpoint } from "../../base/address.ts";
+import { instancesOf } from "../../services/instances.ts";
+import { instanceLabels, labelName, memberLabels } from "../../services/prometheus-labels.ts";
 import type { PluginMember } from "../plugin.ts";
-import { groupByTag, type PortRule, targetsOf } from "./targets.ts";
+import { groupByTag, type PortRule, targetsOf, withTagsOf } from "./targets.ts";
 
 /** The options of the file. */
 export interface PrometheusRules extends PortRule {
+  /** The service whose instances are the targets. Empty for none. */
+  readonly service?: string;
   readonly groupTag: string;
   /** Tags that become labels of every metric. */
   readonly labelTags: readonly string[];
@@ -25,6 +30,10 @@ export function prometheusFile(
   const groups: TargetGroup[] = [];
   const refused: string[] = [];
   for (const member of groupByTag(members, rules.groupTag).flatMap(([, group]) => group)) {
+    if (rules.service) {
+      groups.push(...instanceGroups(member, rules.service, rules.labelTags));
+      continue;
+    }
     const targets = targetsOf(member, rules);
     if (targets === undefined) refused.push(`${JSON.stringify(member.name)}: tag ${rules.portTag} holds no port`);
     else groups.push({ targets, labels: labelsOf(member, rules.labelTags) });
@@ -32,9 +41,17 @@ export function prometheusFile(
   return { content: `${JSON.stringify(groups, null, 2)}\n`, refused };
 }
 
+function instanceGroups(member: PluginMember, service: string, labelTags: readonly string[]): TargetGroup[] {
+  return instancesOf(member, service)
+    .filter(({ address }) => isIP(address) !== 0)
+    .map((one) => ({
+      targets: [formatEndpoint(one)],
+      labels: { ...labelsOf(member, labelTags, withTagsOf(one, member).tags), ...instanceLabels(one) },
+    }));
+}
+
 /** The listed tags become permanent labels. None of them replaces `node`. */
-function labelsOf(member: PluginMember, labelTags: readonly string[]): Record<string, string> {
-  const { tags } = member;
+function labelsOf(member: PluginMember, labelTags: readonly string[], tags = member.tags): Record<string, string> {
   const listed = labelTags.filter((tag) => Object.hasOwn(tags, tag)).map((tag) => [labelName(tag), tags[tag]!]);
   return { ...Object.fromEntries(listed), ...memberLabels(member) };
 }

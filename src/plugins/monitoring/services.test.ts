@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nagiosFile } from "./nagios.ts";
-import { targetsOf } from "./targets.ts";
+import { prometheusFile } from "./prometheus.ts";
 
 const a = {
   name: "a",
@@ -12,8 +12,8 @@ const a = {
 const b = { ...a, name: "b", tags: { port: "80" } };
 
 test("a service that is down stays a Prometheus target, at its own port", () => {
-  const rule = { service: "api", port: 9100, portTag: "port" };
-  expect([targetsOf(a, rule), targetsOf(b, rule)]).toEqual([["10.0.0.1:9000"], undefined]);
+  const rule = { service: "api", port: 9100, portTag: "port", groupTag: "", labelTags: [] };
+  expect(JSON.parse(prometheusFile([a, b], rule).content)).toMatchObject([{ targets: ["10.0.0.1:9000"] }]);
 });
 
 test("Nagios gets the port of a service, only for the members that have it", () => {

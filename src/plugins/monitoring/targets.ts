@@ -2,13 +2,11 @@
 
 import { isIP } from "node:net";
 import { formatEndpoint } from "../../base/address.ts";
-import { instancesOf } from "../../services/instances.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
 import type { PluginMember } from "../plugin.ts";
 
 /** The ports for metrics. */
 export interface PortRule {
-  /** The service whose port replaces the others. Empty for none. */
-  readonly service?: string;
   readonly port: number;
   /** The tag with other ports, separated by commas. Empty for none. */
   readonly portTag: string;
@@ -17,15 +15,16 @@ export interface PortRule {
 const portsMax = 16;
 
 /** Returns targets such as "10.0.0.1:9100" and "[fd00::1]:9100", or undefined if the port or address is invalid. */
-export function targetsOf(member: PluginMember, { service, port, portTag }: PortRule): readonly string[] | undefined {
+export function targetsOf(member: PluginMember, { port, portTag }: PortRule): readonly string[] | undefined {
   const { address, tags } = member;
   if (isIP(address) === 0) return undefined;
-  if (service) {
-    const instance = instancesOf(member, service)[0];
-    return instance && [formatEndpoint(instance)];
-  }
   const ports = portTag !== "" && Object.hasOwn(tags, portTag) ? readPorts(tags[portTag]!) : [port];
   return ports?.map((each) => formatEndpoint({ address, port: each }));
+}
+
+/** Returns the member with the tags of one of its instances on top of its own. */
+export function withTagsOf({ tags }: Pick<AnnouncedInstance, "tags">, member: PluginMember): PluginMember {
+  return { ...member, tags: { ...member.tags, ...tags } };
 }
 
 function readPorts(text: string): readonly number[] | undefined {

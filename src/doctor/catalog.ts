@@ -112,6 +112,10 @@ export const catalog = {
   "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
   "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
   "check-failed": problem("A health check fails", "Repair the service. For planned work, run serf maint -enable."),
+  "instances-unfetched": problem(
+    "The instances of a member cannot be fetched, so pools and DNS may be outdated",
+    "Open its gossip port for TCP, and read its log.",
+  ),
   "pool-kept": problem(
     "Failed members stay in pools, because their services answer",
     "Open the gossip port between these machines, for UDP and TCP. To remove one now, run serf force-leave NAME there.",
@@ -126,6 +130,7 @@ export const catalog = {
     "Seeds, keys, member lists, load, handlers and plugins of some members",
     "Read their logs. Only current serf-ts agents that TCP reaches can report their state.",
   ),
+  "instances-unexamined": unexamined("The instances of some members", "Run serf doctor again."),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
   "seeds-skipped": unexamined(
@@ -136,6 +141,14 @@ export const catalog = {
   "members-older": note(
     "Some members cannot report packet loss, splits, missing members or their choice of address",
     "Upgrade these members, and the agent that you ask, to serf-ts 0.4.0 or later.",
+  ),
+  "instances-missed": note(
+    "Load balancers and DNS on older agents may miss instances",
+    "Run serf plugin list on these members. If a plugin there uses these services, upgrade to serf-ts 0.5.0 or later.",
+  ),
+  "weight-zero": note(
+    "A service gets no requests from load balancers",
+    "Raise the member's weight with serf tags -set weight=1, or the instance's where it is declared.",
   ),
   "address-doubtful": note(
     "A member may have a better address",
@@ -154,6 +167,10 @@ export const catalog = {
     "If it should run, start its agent, and check its network. Otherwise run serf force-leave NAME. That works although it finds no such member.",
   ),
   maintenance: note("Members are in maintenance", "When the work is done, run serf maint -disable there."),
+  "instance-maintenance": note(
+    "Instances are in maintenance",
+    "When the work is done, run serf maint -disable -service NAME -id ID there.",
+  ),
   "no-encryption": note(
     "Traffic is not encrypted",
     "Create a key with serf keygen, and start all agents with -encrypt.",

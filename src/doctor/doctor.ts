@@ -5,7 +5,7 @@ import { KeysError } from "../base/key-report.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
-import type { Facts } from "./facts.ts";
+import { type Facts, lacksList } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";
 
@@ -46,7 +46,7 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
   const keyCounts = stats["encrypted"] === "true" && lacksKeys && allAnswer ? await countKeys(client) : undefined;
   // A member that has left meanwhile is not a problem.
   const listed = new Set(before.map(({ name }) => name));
-  const after = await client.members();
+  const after = await client.members({ instances: canExamine });
   const members = after.filter((one) => listed.has(one.name) && (isPresent(one) || one.name === agent));
   const stayed = new Set(members.map(({ name }) => name));
   return {
@@ -57,8 +57,14 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
+    plugins: canExamine && members.some(lacksList) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),
   };
+}
+
+async function listPlugins(client: SerfClient): Promise<Facts["plugins"]> {
+  const listed = await client.plugin("list", {}).catch(() => undefined);
+  return listed?.plugins.flatMap(({ plugin, state }) => (state === "disabled" ? [] : plugin));
 }
 
 function isPresent({ status }: AgentMember): boolean {

@@ -4,7 +4,13 @@ import type { FindingId, Symptom } from "./catalog.ts";
 import { type Facts, isUnanswered, reportsOf } from "./facts.ts";
 import { listNames } from "./names.ts";
 
-const consequences: readonly FindingId[] = ["seed-silent", "flapping", "member-missing", "member-remembered"];
+const consequences: readonly FindingId[] = [
+  "seed-silent",
+  "flapping",
+  "member-missing",
+  "member-remembered",
+  "instances-unfetched",
+];
 /** A seed that refuses a connection can be reached. */
 const noWay = /network is unreachable|no route to host|timeout|timed out/;
 

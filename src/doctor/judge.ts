@@ -4,6 +4,7 @@ import { addressSymptoms } from "./address-symptoms.ts";
 import { catalog, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
+import { instanceSymptoms } from "./instance-symptoms.ts";
 import { explainByIsolation } from "./isolation.ts";
 import { memberSymptoms } from "./member-symptoms.ts";
 import { sortNames } from "./names.ts";
@@ -32,7 +33,7 @@ function findSymptoms(facts: Facts): Symptom[] {
   const addresses = addressSymptoms(facts);
   const network = [...addresses, ...networkSymptoms(facts, membersOf(addresses))];
   const missesAcks = membersOf(network.filter(({ id }) => id === "packet-loss" || id.startsWith("address-")));
-  return [...network, ...absenceSymptoms(facts), ...memberSymptoms(facts, missesAcks)];
+  return [...network, ...absenceSymptoms(facts), ...memberSymptoms(facts, missesAcks), ...instanceSymptoms(facts)];
 }
 
 function conclude(findings: readonly Finding[]): { readonly verdict: Diagnosis["verdict"]; readonly result: string } {

@@ -1,9 +1,9 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
 import { isCutOff, isServing, maintenanceOf } from "../base/services.ts";
-import { servicesOf } from "../services/instances.ts";
+import { instanceKey, servicesOf } from "../services/instances.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
-import { type Facts, reportsOf } from "./facts.ts";
+import { type Facts, lacksList, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
 
 /** One lost probe can raise the score by 3, and each good one lowers it by 1. */
@@ -145,7 +145,11 @@ function checks(facts: Facts): Symptom[] {
       // Its services are down without a failed check.
       if (isCutOff(member)) return [];
       if (!isServing(member)) return [["has the tag check=down", member.name]];
+      // Its tags also show "down" for an instance in maintenance, or with the weight 0.
+      if (lacksList(member)) return [];
       const down = servicesOf(member).filter(({ health }) => health === "down");
+      if (member.instances !== undefined && down.length > 0)
+        return [[`${listNames(down.map(instanceKey))} ${down.length === 1 ? "is" : "are"} down`, member.name]];
       return down.map(({ service }) => [`the service ${service} is down`, member.name]);
     });
   return grouped("check-failed", pairs);

@@ -6,8 +6,10 @@ import { messageOf } from "../../base/errors.ts";
 import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { version } from "../../base/version.ts";
 import { explainResult } from "../../checks/status.ts";
+import type { CheckView } from "../../rpc/checks.ts";
 import type { Fault, SelfReport } from "../../rpc/examination.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { instanceKey } from "../../services/instances.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { opensPluginsToStrangers } from "../rpc/client-identity.ts";
 import { restoreKeys } from "../state-files.ts";
@@ -19,6 +21,8 @@ import { testSeeds } from "./seed-tests.ts";
 import { describeSurroundings } from "./surroundings.ts";
 
 const flapWindowMs = 600_000;
+/** Further instances with the same state are only counted, so that a report stays small. */
+const namedInstancesMax = 32;
 
 /** Messages of plugins can contain secrets, so they are included only if the asker `isTrusted`. */
 export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Promise<Omit<SelfReport, "paths">> {
@@ -92,15 +96,28 @@ function accessFaults({ plugins, rpcAddress }: ExaminedParts["agent"], config: A
 
 /** The plugin `check` reports its failing checks as its own problem. They are listed only once. */
 async function checkAndPluginFaults(
-  { health, plugins, serf }: ExaminedParts["agent"],
+  { catalog, health, plugins, serf }: ExaminedParts["agent"],
   isTrusted: boolean,
 ): Promise<Fault[]> {
   const kind = "check-failed";
-  const checks = (await health.checks()).flatMap((check) => {
-    const [name, result] = [check.service || check.name, explainResult(check)];
-    if (check.state === "warning") return { kind: "check-warning", detail: `${name} has a warning: ${result}` };
-    return check.state === "down" ? { kind, detail: `${name} is down: ${result}` } : [];
-  });
+  const resting = new Set(catalog.ownList()?.flatMap((one) => (one.maintenance === undefined ? [] : instanceKey(one))));
+  const all = await health.checks();
+  const down = all.filter((check) => check.state === "down" && !resting.has(keyOf(check)));
+  const warning = all.filter(({ state }) => state === "warning");
+  const checks = [...checkFaults(down, kind, "is down"), ...checkFaults(warning, "check-warning", "has a warning")];
   const others = await findPluginFaults(plugins, isTrusted, stepLimitMs(serf.memberlist));
   return [...checks, ...others.filter((fault) => fault.kind !== kind || checks.length === 0)];
+}
+
+function checkFaults(checks: readonly CheckView[], kind: string, text: string): Fault[] {
+  const unnamed = new Set(checks.filter(({ service }) => service !== "").slice(namedInstancesMax));
+  const details = checks
+    .filter((check) => !unnamed.has(check))
+    .map((check) => `${keyOf(check) || check.name} ${text}: ${explainResult(check)}`);
+  const total = `each of ${namedInstancesMax + unnamed.size} instances ${text}. The first ${namedInstancesMax} follow`;
+  return [...(unnamed.size > 0 ? [total] : []), ...details].map((detail) => ({ kind, detail }));
+}
+
+function keyOf({ service, id = service }: CheckView): string {
+  return instanceKey({ service, id });
 }

@@ -1,0 +1,54 @@
+import { expect, test } from "vitest";
+import type { AgentMember } from "../rpc/agent-member.ts";
+import { judge } from "./judge.ts";
+
+const blue = { service: "shop", id: "blue", port: 1, verdict: "up" } as const;
+const green = { ...blue, id: "green", port: 2 };
+const tags = { "serf.instances": "x", "svc.shop": "1:up" };
+const healthy = { keys: [], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
+
+/** The doctor asks "a", which has that version. "b" has the instances. */
+function evidenceOf(id: string, ofB: Partial<AgentMember>, version = "0.5.0", plugins?: string[]) {
+  const a = { name: "a", address: "10.0.0.1", port: 1, status: "alive", tags: {}, versions: {} } as AgentMember;
+  const members = [a, { ...a, name: "b", port: 2, tags, ...ofB }];
+  const examinations = [{ name: "a", report: { ...healthy, version } }];
+  const { findings } = judge({
+    agent: "a",
+    stats: {},
+    members,
+    examinations,
+    silent: [],
+    keyCounts: undefined,
+    plugins,
+  });
+  return findings.find((one) => one.id === id)?.evidence.join("\n");
+}
+
+test("the doctor reports a service whose available instances all have the weight 0", () => {
+  const idle = { ...blue, weight: 0 };
+  expect(evidenceOf("weight-zero", { instances: [idle, { ...green, verdict: "down" }] })).toContain("of shop");
+  expect(evidenceOf("weight-zero", { tags: { "svc.shop": "1", weight: "0" } })).toContain("of shop");
+  expect(evidenceOf("weight-zero", { instances: [idle, green] })).toBeUndefined();
+  expect(evidenceOf("weight-zero", { tags: { "svc.shop": "1", weight: "0", "serf.maint": "" } })).toBeUndefined();
+});
+
+test("the doctor reports a list that cannot be fetched, but not one that is being replaced", () => {
+  expect(evidenceOf("instances-unfetched", { outdated: "refused" })).toBe("b: a cannot fetch its list: refused");
+  expect(evidenceOf("instances-unexamined", { outdated: "" })).toContain("has not arrived");
+  for (const id of ["instances-unfetched", "instances-unexamined"])
+    expect(evidenceOf(id, { outdated: "", instances: [blue] })).toBeUndefined();
+});
+
+test("the doctor names an older agent only if it may miss an instance that should get requests", () => {
+  const id = "instances-missed";
+  expect(evidenceOf(id, { instances: [blue, green] }, "0.4.0")).toMatch(/^a: .* does not see shop\/green on b$/);
+  expect(evidenceOf(id, { instances: [blue, green] }, "0.10.0")).toBeUndefined();
+  expect(evidenceOf(id, { instances: [blue, { ...green, weight: 0 }] }, "0.4.0")).toBeUndefined();
+  expect(evidenceOf(id, {}, "0.4.0", ["dns"])).toContain("the list of instances on b");
+  expect(evidenceOf(id, {}, "0.4.0", ["check"])).toBeUndefined();
+});
+
+test("hundreds of failing instances of a member without a report take one line", () => {
+  const instances = Array.from({ length: 300 }, (_, i) => ({ ...blue, id: `i${i}`, verdict: "down" as const }));
+  expect(evidenceOf("check-failed", { instances })).toMatch(/^b: shop\/i0, .* and 295 more are down$/);
+});

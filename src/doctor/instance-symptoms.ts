@@ -1,0 +1,72 @@
+/** Judges the instances of services, apart from their checks. */
+
+import { formatEndpoint } from "../base/address.ts";
+import type { ListedInstance } from "../base/service-instance.ts";
+import type { AgentMember } from "../rpc/agent-member.ts";
+import { instanceKey, servicesOf } from "../services/instances.ts";
+import { grouped, type Symptom } from "./catalog.ts";
+import { type Facts, lacksList, reportsOf } from "./facts.ts";
+import { groupNames, listNames } from "./names.ts";
+
+const readingPlugins = ["haproxy", "nginx", "dns", "template", "monitoring"];
+
+export function instanceSymptoms(facts: Facts): Symptom[] {
+  const alive = facts.members.filter(({ status }) => status === "alive");
+  return [
+    ...alive.flatMap((one) => unfetched(one, facts.agent)),
+    ...resting(alive),
+    ...weightless(facts),
+    ...missed(facts, alive),
+  ];
+}
+
+/** A list that is on its way to replace another is normal. */
+function unfetched({ instances, name, outdated }: AgentMember, agent: string): Symptom[] {
+  if (outdated) return grouped("instances-unfetched", [[`${agent} cannot fetch its list: ${outdated}`, name]]);
+  return outdated === "" && !instances ? grouped("instances-unexamined", [["its list has not arrived yet", name]]) : [];
+}
+
+function resting(alive: readonly AgentMember[]): Symptom[] {
+  const pairs = alive.flatMap(({ instances = [], name }) => {
+    const keys = instances.filter(({ maintenance }) => maintenance !== undefined).map(instanceKey);
+    return keys.length === 0 ? [] : [[listNames(keys), name] as const];
+  });
+  return grouped("instance-maintenance", pairs);
+}
+
+function weightless({ members }: Facts): Symptom[] {
+  if (members.some(lacksList)) return [];
+  const instances = members.flatMap(servicesOf);
+  const served = new Set(instances.filter(({ serving }) => serving).map(({ service }) => service));
+  const idle = instances.filter(({ available, service }) => available && !served.has(service));
+  return grouped(
+    "weight-zero",
+    groupNames(idle.map(({ node, service }) => [node, service])).map(([node, services]) => [
+      `all available instances of ${listNames(services)} have the weight 0`,
+      node,
+    ]),
+  );
+}
+
+/** Older agents do not report their plugins to other members. So only the asked one can be ruled out. */
+function missed(facts: Facts, alive: readonly AgentMember[]): Symptom[] {
+  const mayRead = (name: string) =>
+    name !== facts.agent || (facts.plugins?.some((one) => readingPlugins.includes(one)) ?? true);
+  const older = reportsOf(facts).filter(({ name, version }) => /^0\.[0-4]\./.test(version) && mayRead(name));
+  const hidden = alive.flatMap((member) => hiddenOf(member).map((what) => `${what} on ${member.name}`));
+  const text = `runs serf-ts before 0.5.0, which does not see ${listNames(hidden)}`;
+  return hidden.length === 0
+    ? []
+    : grouped(
+        "instances-missed",
+        older.map(({ name }) => [text, name]),
+      );
+}
+
+/** Names the instances that should get requests, and that the tags do not show. */
+function hiddenOf(member: AgentMember): string[] {
+  if (lacksList(member)) return ["the list of instances"];
+  const placeOf = (one: ListedInstance) => `${one.service} ${formatEndpoint(one)}`;
+  const shown = new Set(servicesOf({ ...member, instances: undefined }).map(placeOf));
+  return servicesOf(member).flatMap((one) => (one.serving && !shown.has(placeOf(one)) ? instanceKey(one) : []));
+}

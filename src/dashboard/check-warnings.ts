@@ -1,3 +1,4 @@
+import { listTag } from "../base/services.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 
@@ -37,7 +38,7 @@ export class CheckWarnings {
     const { members, selfName } = this.watch;
     const hasVerdict = (tags: object) => Object.values(tags).some((value) => /^(\d+:)?(up|down)$/.test(value));
     const asked = [...members].filter(
-      ({ name, status, tags }) => status === "alive" && (name === selfName || hasVerdict(tags)),
+      ({ name, status, tags }) => status === "alive" && (name === selfName || listTag in tags || hasVerdict(tags)),
     );
     const names = new Set(asked.map(({ name }) => name));
     for (const name of this.found.keys()) if (!names.has(name)) this.found.delete(name);

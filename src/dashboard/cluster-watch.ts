@@ -1,12 +1,15 @@
 import { messageOf } from "../base/errors.ts";
 import { whyNotJoined } from "../base/join-state.ts";
+import { listTag } from "../base/services.ts";
 import type { ClientEvent } from "../client/events.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { Cluster } from "./cluster.ts";
+import type { ConnectionPool } from "./connection-pool.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
 import { History, type Topic } from "./history/history.ts";
-import { memberEvents } from "./history/member-events.ts";
+import { compareInstances, memberEvents } from "./history/member-events.ts";
 import { Roster } from "./history/roster.ts";
+import { InstanceLists, needsList } from "./instance-lists.ts";
 import { Journal } from "./journal.ts";
 import { payloadJson, toJson } from "./json.ts";
 import { type AppliedChange, type MemberChange, MemberMap } from "./member-map.ts";
@@ -37,6 +40,7 @@ const journalLimits = { entriesMax: 4_096, charactersMax: 8_000_000 };
  */
 export class ClusterWatch {
   readonly members = new MemberMap();
+  readonly lists = new InstanceLists(() => [...this.members, ...this.unlisted]);
   /** Events as JSON, for any number of readers. */
   readonly events = new Journal(journalLimits);
   readonly history: History;
@@ -50,6 +54,7 @@ export class ClusterWatch {
   private readonly answerMs: number;
   private readonly stopping = new AbortController();
   private readonly eventCounts: Record<string, number> = {};
+  private pool: ConnectionPool | undefined;
   private latestStats: AgentStats = {};
   private latestProblem: string | undefined;
   private timer: NodeJS.Timeout | undefined;
@@ -69,7 +74,7 @@ export class ClusterWatch {
     directory?: DataDirectory,
   ) {
     this.history = new History(directory);
-    this.roster = new Roster(directory);
+    this.roster = new Roster(directory, (member) => this.lists.complete(member));
     this.cluster = cluster;
     this.pollMs = pollMs;
     this.answerMs = answerMs;
@@ -83,6 +88,18 @@ export class ClusterWatch {
     void watch.follow(events);
     watch.pollLater(watch.pollMs);
     return watch;
+  }
+
+  /** Resolves when the instances are known. They need another connection, because the agent can wait for them. */
+  async followInstances(pool: ConnectionPool): Promise<void> {
+    this.pool = pool;
+    await this.readLists();
+    this.lists.onChange = (list, before) => {
+      const member = this.members.get(list.name);
+      const instances = compareInstances(before?.instances, list.instances);
+      if (member?.tags[listTag] === undefined || instances === undefined || this.stopping.signal.aborted) return;
+      this.record("health", { timeMs: Date.now(), kind: "member-update", members: [member], instances });
+    };
   }
 
   /** The agent's statistics of a moment ago. */
@@ -165,6 +182,7 @@ export class ClusterWatch {
       case "missed":
         if (event.reconnected) {
           this.connection += 1;
+          this.lists.expire();
           this.report("failures", { timeMs, kind: "missed", reason: "the connection to the agent was lost" });
         } else this.report("messages", { timeMs, kind: "missed", count: event.count });
         this.hasMissed = true;
@@ -184,20 +202,31 @@ export class ClusterWatch {
 
   private applyChange(change: MemberChange): void {
     for (const applied of this.members.apply(change)) this.reportChange(applied);
+    if (change.members.some(needsList)) void this.readLists();
+  }
+
+  private async readLists(): Promise<void> {
+    if (this.pool !== undefined && this.isSerfTs) await this.lists.refresh(this.pool);
   }
 
   private reportChange(change: AppliedChange): void {
     this.roster.note(change);
-    for (const [topic, event] of memberEvents(change, Date.now())) this.report(topic, event);
+    const hasList = (member: Member) => this.isSerfTs && this.lists.isExpected(member);
+    for (const [topic, event] of memberEvents(change, Date.now(), hasList)) this.report(topic, event);
     if (change.kind === "member-failed") this.onFailed?.(change.members.map(({ name }) => name));
   }
 
-  private report(topic: Topic, event: ClusterEvent): void {
+  /** An event without a topic stays out of the history. */
+  private report(topic: Topic | undefined, event: ClusterEvent): void {
     if (this.stopping.signal.aborted) return;
     const { kind } = event;
     this.eventCounts[kind] = (this.eventCounts[kind] ?? 0) + ("members" in event ? event.members.length : 1);
-    const number = this.history.add(topic, event);
     this.events.append(toJson(event));
+    if (topic !== undefined) this.record(topic, event);
+  }
+
+  private record(topic: Topic, event: ClusterEvent): void {
+    const number = this.history.add(topic, event);
     if ("members" in event) this.onMemberEvent?.(event, number);
   }
 
@@ -238,6 +267,7 @@ export class ClusterWatch {
       if (isDue) for (const change of await this.readMembers()) this.reportChange(change);
       else this.latestStats = await this.cluster.stats();
       this.connectionChanged(undefined);
+      void this.readLists();
     } catch (error) {
       this.hasMissed = true;
       this.connectionChanged(messageOf(error));

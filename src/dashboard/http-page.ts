@@ -63,6 +63,9 @@ A restarted agent learns only of living members, so the server remembers the oth
 failed. Members that were alive and do not return are *missing*. Remove either kind on the page or with
 \`POST /v1/force-leave/{name}\`: \`serf force-leave\` does not reach the server.
 
+The server does not save lists of instances. If both it and the agent restart, a failed or missing member has only the
+instances that its tags show.
+
 ## Retiring a service
 
 If the last member of a service leaves, the page, the metrics and the alerts report the service as unavailable. That ends

@@ -127,6 +127,7 @@ async function openDashboard(
     pool.close();
     directory?.repair();
   });
+  await watch.followInstances(pool);
   return {
     cluster,
     pool,

@@ -3,6 +3,7 @@
 import { Histogram } from "prom-client";
 import { SerfError } from "../base/errors.ts";
 import { whyNotJoined } from "../base/join-state.ts";
+import { isRestarting } from "../base/services.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
@@ -114,15 +115,19 @@ export class ClusterMetrics {
 
   /** Only members in trouble have a series, so a large cluster that is well has few. */
   private nameTroubles(): readonly Family[] {
-    const { history, missing } = this.watch;
-    const members = [...this.watch.members];
+    const { history, lists, missing } = this.watch;
+    const members = [...this.watch.members].map((one) => lists.complete(one));
     const named = (member: string): Sample => ({ labels: { member }, value: 1 });
     const those = (test: (member: Member) => boolean) => members.filter(test).map(({ name }) => named(name));
     const failures = history.find({ topic: ["failures"], kind: ["member-failed"], since: Date.now() - recentMs });
+    const failed = failures.flatMap(({ json }): Member[] => JSON.parse(json).event.members);
     // A missing member has failed or left, so it serves nothing. Before the join, all are missing.
     const vanished =
       this.watch.doubt === undefined ? this.watch.unlisted.filter(({ status }) => status === "alive") : [];
-    const services = groupServices([...members, ...vanished.map((one) => ({ ...one, status: "left" as const }))]);
+    const services = groupServices([
+      ...members,
+      ...vanished.map((one) => ({ ...lists.complete(one), status: "left" as const })),
+    ]);
     const instances = services.flatMap((service) => service.instances);
     return [
       gauge(
@@ -147,8 +152,8 @@ export class ClusterMetrics {
       ),
       gauge(
         "serf_member_recent_failures",
-        "Failures of a member in the last 15 minutes.",
-        failures.flatMap((entry) => entry.members.map(named)),
+        "Failures of a member in the last 15 minutes, without announced restarts.",
+        failed.flatMap((one) => (isRestarting(one) ? [] : named(one.name))),
       ),
       gauge(
         "serf_service_instances",
@@ -162,7 +167,7 @@ export class ClusterMetrics {
       ),
       gauge(
         "serf_service_down",
-        "1 for each instance whose check fails.",
+        "Instances of a service on a member whose checks fail.",
         instances
           .filter(({ health }) => health === "down")
           .map(({ node, service }) => ({ labels: { service, member: node }, value: 1 })),

@@ -67,6 +67,12 @@ export const event = v.variant("kind", [
     tagChanges: v.exactOptional(
       v.array(v.object({ tag: v.string(), from: v.exactOptional(v.string()), to: v.exactOptional(v.string()) })),
     ),
+    instances: v.pipe(
+      v.exactOptional(v.object({ down: v.array(v.string()), up: v.array(v.string()) })),
+      v.description(
+        'Only in the history: instances whose checks began or ceased to fail. A long list ends in "N more".',
+      ),
+    ),
     checks: v.pipe(
       v.exactOptional(
         v.array(

@@ -1,3 +1,4 @@
+import { instanceKey } from "../../services/instances.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import type { ConnectionPool } from "../connection-pool.ts";
 import type { FailedCheck, MemberEvent } from "../page/cluster-event.ts";
@@ -30,7 +31,10 @@ export class CheckRecorder {
     const { kind, members, tagChanges = [] } = event;
     if (!this.watch.isSerfTs || (kind !== "member-update" && kind !== "member-join")) return;
     const asked = members.map((member) =>
-      this.ask(member, newlyFailing(member.tags, kind === "member-join" ? undefined : tagChanges)),
+      this.ask(
+        member,
+        event.instances?.down ?? newlyFailing(member.tags, kind === "member-join" ? undefined : tagChanges),
+      ),
     );
     const checks = (await Promise.all(asked)).flat();
     if (checks.length > 0 && !this.closed.aborted) this.watch.history.amend(number, { ...event, checks });
@@ -44,7 +48,7 @@ export class CheckRecorder {
       .catch(() => []);
     this.calls -= 1;
     return checks
-      .filter(({ service, state }) => state === "down" && services.includes(service))
+      .filter(({ service, id = service, state }) => state === "down" && services.includes(instanceKey({ service, id })))
       .slice(0, checksMax)
       .map(({ name, output, result }) => ({
         member,

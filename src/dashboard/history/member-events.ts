@@ -1,23 +1,38 @@
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import { listTag, serviceNamesIn } from "../../base/services.ts";
+import { instanceKey } from "../../services/instances.ts";
 import type { AppliedChange } from "../member-map.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
-import { describeFailing, type Member } from "../page/member.ts";
+import { abridge, describeFailing, type Member } from "../page/member.ts";
 import { explainTagChanges, type TagChange } from "../page/tag-changes.ts";
 import type { Topic } from "./history.ts";
 
 /** Members in one event. A larger change takes several. */
 const membersMax = 100;
 
-/** Divides a change into events whose members have the same topic and the same changes of tags, with one meaning. */
+/**
+ * Divides a change into events whose members have the same topic and the same changes of tags, with one meaning.
+ * Tags that only mirror a list of instances do not count. If nothing else has changed, the event has no topic.
+ */
 export function memberEvents(
   { before, kind, members }: AppliedChange,
   timeMs: number,
-): (readonly [Topic, MemberEvent])[] {
-  const events: (readonly [Topic, MemberEvent])[] = [];
+  hasList: (member: Member) => boolean = () => false,
+): (readonly [Topic | undefined, MemberEvent])[] {
+  const events: (readonly [Topic | undefined, MemberEvent])[] = [];
   const open = new Map<string, Member[]>();
   for (const member of members) {
     const old = before.get(member.name);
-    const topic = topicOf(old ?? member, member);
-    const tagChanges = compareTags(old?.tags ?? member.tags, member.tags);
+    const all = compareTags(old?.tags ?? member.tags, member.tags);
+    const mirrors = (tag: string) => tag === listTag || (serviceNamesIn({ [tag]: "" }).length > 0 && hasList(member));
+    const tagChanges = all.filter(({ tag }) => !mirrors(tag));
+    const isRoutine =
+      all.length > 0 &&
+      tagChanges.length === 0 &&
+      kind === "member-update" &&
+      old?.status === member.status &&
+      !old.suspicion === !member.suspicion;
+    const topic = isRoutine ? undefined : topicOf(old ?? member, member);
     const key = JSON.stringify([topic, tagChanges, explainTagChanges(member.tags, tagChanges)]);
     let group = open.get(key);
     if (group === undefined || group.length === membersMax) {
@@ -28,6 +43,18 @@ export function memberEvents(
     group.push(member);
   }
   return events;
+}
+
+/** Returns undefined unless the check of an instance has begun or ceased to fail. */
+export function compareInstances(
+  old: readonly AnnouncedInstance[] = [],
+  now: readonly AnnouncedInstance[] = [],
+): MemberEvent["instances"] {
+  const keysOf = (list: typeof now, verdict: string) => list.filter((one) => one.verdict === verdict).map(instanceKey);
+  const wasDown = new Set(keysOf(old, "down"));
+  const down = abridge(keysOf(now, "down").filter((key) => !wasDown.has(key)));
+  const up = abridge(keysOf(now, "up").filter((key) => wasDown.has(key)));
+  return down.length + up.length === 0 ? undefined : { down, up };
 }
 
 /** The end of a trouble is kept as long as its beginning. */

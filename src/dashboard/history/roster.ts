@@ -19,8 +19,10 @@ const record = v.object({ set: v.array(memberSchema), remove: v.array(v.string()
 export class Roster {
   private readonly members = new Map<string, Member>();
   private readonly file: RecordFile | undefined;
+  private readonly withInstances: (member: Member) => Member;
 
-  constructor(directory?: DataDirectory) {
+  constructor(directory?: DataDirectory, withInstances = (member: Member) => member) {
+    this.withInstances = withInstances;
     this.file = directory?.open("roster", () => [JSON.stringify({ set: [...this.members.values()], remove: [] })]);
     for (const { remove, set } of this.file?.read(record) ?? []) this.apply(set, remove);
   }
@@ -53,16 +55,15 @@ export class Roster {
   complete(list: readonly Member[], mayHaveRestarted: boolean, nowMs: number): readonly Member[] {
     const listed = new Set(list.map(({ name }) => name));
     const absent = () => [...this.members.values()].filter(({ name }) => !listed.has(name));
-    const lastProviders = new Set(
-      mayHaveRestarted ? groupServices([...this.members.values()]).flatMap(({ left }) => left) : [],
-    );
+    const services = mayHaveRestarted ? groupServices([...this.members.values()].map(this.withInstances)) : [];
+    const lastProviders = new Set(services.flatMap(({ left }) => left.map(({ name }) => name)));
     const forgotten: Member[] = [];
     const gone: string[] = [];
     for (const member of absent()) {
       const { name, status, unlistedSinceMs } = member;
       if (unlistedSinceMs !== undefined) {
         if (nowMs - unlistedSinceMs > unlistedMsMax) gone.push(name);
-      } else if (mayHaveRestarted && (status === "alive" || status === "failed" || lastProviders.has(member)))
+      } else if (mayHaveRestarted && (status === "alive" || status === "failed" || lastProviders.has(name)))
         forgotten.push({ ...member, unlistedSinceMs: nowMs });
       else gone.push(name);
     }

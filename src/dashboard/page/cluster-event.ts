@@ -2,7 +2,7 @@ import type { MemberFailure } from "../../base/member-failure.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { Member } from "./member.ts";
 import type { Run } from "./run.ts";
-import { explainTagChanges, type TagChange } from "./tag-changes.ts";
+import { agree, explainTagChanges, type TagChange } from "./tag-changes.ts";
 
 /** What `GET /v1/events` sends. Only the history has the kinds "failure" and "run". */
 export type ClusterEvent = { readonly timeMs: number } & (
@@ -25,6 +25,8 @@ export interface MemberEvent {
   readonly kind: MemberEventKind;
   readonly members: readonly Member[];
   readonly tagChanges?: readonly TagChange[];
+  /** Only in the history: the instances of a list whose checks have begun or ceased to fail. */
+  readonly instances?: Readonly<Record<"down" | "up", readonly string[]>>;
   /** Only in the history. They arrive a moment after the event. */
   readonly checks?: readonly FailedCheck[];
 }
@@ -105,9 +107,13 @@ export function toSentence({ lead = "", names, text }: EventText): string {
   return `${lead}${names.join(", ")} ${text}`;
 }
 
-function describeMemberEvent({ kind, members, tagChanges = [] }: MemberEvent): EventText {
+function describeMemberEvent({ instances, kind, members, tagChanges = [] }: MemberEvent): EventText {
   const names = members.map(({ name }) => name);
-  const statements = explainTagChanges(members[0]?.tags ?? {}, tagChanges);
+  const statements = instances
+    ? Object.entries(instances).flatMap(([health, services]) =>
+        services.length === 0 ? [] : { services, text: agree(`is ${health}`, services) },
+      )
+    : explainTagChanges(members[0]?.tags ?? {}, tagChanges);
   const [first, ...others] =
     kind === "member-update" && statements.length > 0
       ? statements

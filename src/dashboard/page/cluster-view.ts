@@ -1,19 +1,28 @@
 import { type ClusterEvent, isMemberEvent } from "./cluster-event.ts";
+import { type InstanceList, type ListChanges, withList } from "./instance-list.ts";
 import type { Member } from "./member.ts";
 
 /** The members that the page knows. */
 export class ClusterView {
   private readonly byName = new Map<string, Member>();
+  private instanceLists = new Map<string, InstanceList>();
   private list: readonly Member[] | undefined;
 
   /** The same array until a member changes. */
   get members(): readonly Member[] {
-    this.list ??= [...this.byName.values()];
+    this.list ??= [...this.byName.keys()].map((name) => this.get(name)!);
     return this.list;
   }
 
   get(name: string): Member | undefined {
-    return this.byName.get(name);
+    const member = this.byName.get(name);
+    return member && withList(member, this.instanceLists.get(name));
+  }
+
+  applyLists({ changed, unchanged }: ListChanges): void {
+    const lists = [...unchanged.flatMap((name) => this.instanceLists.get(name) ?? []), ...changed];
+    this.instanceLists = new Map(lists.map((list) => [list.name, list]));
+    this.list = undefined;
   }
 
   /** Takes over a complete member list. */

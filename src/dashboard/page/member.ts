@@ -1,6 +1,6 @@
-import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
+import { isCutOff, isServing, listTag, maintenanceOf } from "../../base/services.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
-import { servicesOf } from "../../services/instances.ts";
+import { instanceKey, servicesOf } from "../../services/instances.ts";
 
 /** A member as the API sends it. */
 export interface Member extends AgentMember {
@@ -38,11 +38,19 @@ export function describeFailing(member: Member): string {
   if (!isServing(member)) return "A check fails";
   let text = failingTexts.get(member);
   if (text === undefined) {
-    const down = servicesOf(member).flatMap(({ health, service }) => (health === "down" ? [service] : []));
-    text = down.length === 0 ? "" : `${down.sort().join(", ")} ${down.length === 1 ? "is" : "are"} down`;
+    const down = servicesOf(member)
+      .flatMap((one) => (one.health === "down" ? instanceKey(one) : []))
+      .sort();
+    const names = member.instances ? abridge(down) : down;
+    text = down.length === 0 ? "" : `${names.join(", ")} ${down.length === 1 ? "is" : "are"} down`;
     failingTexts.set(member, text);
   }
   return text;
+}
+
+/** Replaces the end of a long list by "95 more". */
+export function abridge(names: readonly string[], shownMax = 5): readonly string[] {
+  return names.length > shownMax ? [...names.slice(0, shownMax), `${names.length - shownMax} more`] : names;
 }
 
 /** How many members are in each state. */
@@ -85,7 +93,7 @@ export function commonTags(
   if (some.length < 2) return [];
   return Object.entries(some[0]!.tags).filter(([tag, value]) => {
     const hasTag = ({ tags }: Member): boolean => Object.hasOwn(tags, tag) && tags[tag] === value;
-    return some.every(hasTag) && 2 * members.filter(hasTag).length < members.length;
+    return tag !== listTag && some.every(hasTag) && 2 * members.filter(hasTag).length < members.length;
   });
 }
 
@@ -102,6 +110,7 @@ export function groupingTags(members: readonly Member[]): readonly string[] {
       else if (known.size <= groupsMax) known.add(value);
     }
   }
+  values.delete(listTag);
   const isGrouping = ([, { size }]: [string, Set<string>]): boolean =>
     size <= groupsMax && (size < members.length || members.length < 4);
   const names = [...values].filter(isGrouping).map(([tag]) => tag);

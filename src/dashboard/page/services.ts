@@ -1,12 +1,12 @@
-import type { ServiceHealth, ServiceInstance } from "../../base/service-instance.ts";
+import type { ListedInstance, ServiceHealth } from "../../base/service-instance.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import type { Member, MemberState } from "./member.ts";
 
 /** A service with its instances. */
 export interface Service {
   readonly name: string;
-  readonly instances: readonly ServiceInstance[];
-  /** How many of them take requests. */
+  readonly instances: readonly ListedInstance[];
+  /** How many of them are up or unchecked. */
   readonly available: number;
   /** The members that provided it until they left. Empty while it has an instance. */
   readonly left: readonly Member[];
@@ -25,7 +25,7 @@ export const healthStates: Readonly<Record<ServiceHealth, MemberState>> = {
 
 /** The services with the smallest share of available instances first. Those whose members have all left are included. */
 export function groupServices(members: readonly Member[]): readonly Service[] {
-  const groups = new Map<string, ServiceInstance[]>();
+  const groups = new Map<string, ListedInstance[]>();
   for (const instance of listServices(members)) {
     const group = groups.get(instance.service);
     if (group === undefined) groups.set(instance.service, [instance]);

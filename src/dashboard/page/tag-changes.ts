@@ -12,7 +12,7 @@ import {
   serviceNamesIn,
   unreachableTag,
 } from "../../base/services.ts";
-import { instancesOf } from "../../services/instances.ts";
+import { servicesOf } from "../../services/instances.ts";
 import type { Member } from "./member.ts";
 
 type Tags = Member["tags"];
@@ -109,9 +109,7 @@ function explainNode(
 /** The service that one tag announces, with the verdict of its own check. */
 function instanceIn({ tag }: TagChange, value: string | undefined): ServiceInstance | undefined {
   if (value === undefined) return undefined;
-  const tags = { [tag]: value };
-  const [service] = serviceNamesIn(tags);
-  return service === undefined ? undefined : instancesOf({ name: "", address: "", status: "alive", tags }, service)[0];
+  return servicesOf({ name: "", address: "", status: "alive", tags: { [tag]: value } })[0];
 }
 
 /** Empty if the tag announced no service, before or after. */
@@ -121,6 +119,6 @@ function explainService(old: ServiceInstance | undefined, now: ServiceInstance |
   return `is ${now.health}${old.port === now.port ? "" : ` at port ${now.port}`}`;
 }
 
-function agree(text: string, services: readonly string[]): string {
+export function agree(text: string, services: readonly string[]): string {
   return services.length === 1 ? text : text.replace(/^is/, "are").replace(/^was/, "were");
 }

@@ -30,6 +30,7 @@ export const showAgent = defineRoute({
           v.exactOptional(v.object({ problem: v.exactOptional(v.string()) })),
           v.description("Only if history is kept on disk. `problem` says why it cannot be saved."),
         ),
+        listsId: v.pipe(v.exactOptional(v.string()), v.description("Changes with `/v1/instance-lists`.")),
         stats: v.record(v.string(), v.record(v.string(), v.string())),
       }),
       example: {
@@ -41,7 +42,7 @@ export const showAgent = defineRoute({
       },
     },
   ],
-  handle(_, { directory, readOnly, rpcAddress, watch }) {
+  handle(_, { directory, epoch, readOnly, rpcAddress, watch }) {
     const { missing, problem, selfName, stats } = watch;
     return json({
       name: selfName,
@@ -51,6 +52,7 @@ export const showAgent = defineRoute({
       readOnly,
       ...(missing.length > 0 && { missing }),
       history: directory && { problem: directory.problem },
+      ...(watch.lists.revision > 0 && { listsId: `${epoch}-${watch.lists.revision}` }),
       stats,
     });
   },

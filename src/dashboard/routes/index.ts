@@ -20,13 +20,14 @@ import { showMetrics } from "./metrics.ts";
 import { listPlugins } from "./plugins.ts";
 import { listRuns, showRun, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
-import { listChecks, listServices, listTargets, showService } from "./services.ts";
+import { listChangedLists, listChecks, listServices, listTargets, showService } from "./services.ts";
 
 const described: readonly Route[] = [
   listMembers,
   showMember,
   listServices,
   showService,
+  listChangedLists,
   listTargets,
   listChecks,
   listCoordinates,

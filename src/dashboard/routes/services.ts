@@ -1,8 +1,8 @@
 import * as v from "valibot";
 import { formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isAvailable, servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
-import { memberLabels } from "../../services/prometheus-labels.ts";
+import { servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
+import { instanceLabels, memberLabels } from "../../services/prometheus-labels.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { Problem } from "../problem.ts";
 import { defineRoute, json } from "../route.ts";
@@ -15,8 +15,18 @@ const instance = v.object({
   port: v.number(),
   health: v.picklist(["up", "unchecked", "starting", "down", "maintenance", "leaving", "failed"]),
   available: v.pipe(v.boolean(), v.description("It belongs in pools and DNS.")),
+  reason: v.pipe(v.string(), v.description("The reason of its maintenance.")),
+  id: v.string(),
+  weight: v.number(),
+  tags,
+  serving: v.pipe(v.boolean(), v.description("Load balancers send requests to it.")),
+  why: v.pipe(v.string(), v.description('The cause of `serving`: its health, "weight 0", "restarting" or "silent".')),
+  outdated: v.pipe(v.exactOptional(v.literal(true)), v.description("Its member may have a newer list of instances.")),
 });
-const example = { service: "api", node: "web-1", address: "10.0.0.5", port: 9000, health: "up", available: true };
+const example = {
+  ...{ service: "api", node: "web-1", address: "10.0.0.5", port: 9000, health: "up", available: true, reason: "" },
+  ...{ id: "blue", weight: 1, tags: { version: "1.2" }, serving: true, why: "up" },
+};
 const answers = [
   { type: "application/json", schema: v.object({ services: v.array(instance) }), example: { services: [example] } },
 ];
@@ -25,7 +35,8 @@ export const listServices = defineRoute({
   method: "GET",
   path: "/v1/services",
   summary: "List the services",
-  description: "Returns status 503 while the agent does not answer or has not joined.",
+  description:
+    "Returns each instance with its `id`, `weight` and `tags`. `serving` and `why` show whether it gets requests. Returns status 503 while the agent does not answer or has not joined.",
   answers,
   handle: (_, { watch }) => json({ services: instancesOf(watch) }),
 });
@@ -39,6 +50,25 @@ export const showService = defineRoute({
     const services = instancesOf(watch).filter(({ service }) => service === name.toLowerCase());
     if (services.length > 0) return json({ services });
     throw new Problem(404, `No member provides the service "${name}". GET /v1/services lists all services.`);
+  },
+});
+
+export const listChangedLists = defineRoute({
+  method: "GET",
+  path: "/v1/instance-lists",
+  summary: "List the changed instances, for the page",
+  description: "Its format can change in any release. In programs, use `/v1/services`.",
+  query: { after: v.optional(v.pipe(v.string(), v.description("`listsId` of `/v1/agent`"))) },
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({ changed: v.array(v.looseObject({ name: v.string() })), unchanged: v.array(v.string()) }),
+      example: { changed: [], unchanged: ["web-1"] },
+    },
+  ],
+  handle({ query }, { epoch, watch }) {
+    const [known, revision] = query.after?.split("-") ?? [];
+    return json(watch.lists.changesAfter((known === epoch && Number(revision)) || 0));
   },
 });
 
@@ -60,13 +90,21 @@ export const listTargets = defineRoute({
     const wanted = query.service?.map((name) => name.toLowerCase());
     // A restart of the agent must not end the monitoring of members that fail meanwhile.
     const missing = watch.unlisted.filter(({ status }) => status === "alive");
-    const members = [...currentMembers(watch), ...missing.map((one) => ({ ...one, status: "missing" }))];
+    const members = [
+      ...currentMembers(watch),
+      ...missing.map((one) => ({ ...watch.lists.complete(one), status: "missing" })),
+    ];
     const groups = members.flatMap((member) =>
       servicesOf(member)
         .filter(({ service }) => wanted?.includes(service) ?? true)
         .map((one) => ({
           targets: [formatEndpoint(one)],
-          labels: { ...memberLabels(member), __meta_serf_service: one.service, __meta_serf_health: one.health },
+          labels: {
+            ...memberLabels(member),
+            ...instanceLabels(one),
+            __meta_serf_service: one.service,
+            __meta_serf_health: one.health,
+          },
         })),
     );
     return json(groups);
@@ -85,6 +123,7 @@ export const listChecks = defineRoute({
           v.object({
             name: v.string(),
             service: v.string(),
+            id: v.exactOptional(v.string()),
             state: v.string(),
             result: v.string(),
             output: v.exactOptional(v.string()),
@@ -109,11 +148,11 @@ export const listChecks = defineRoute({
 });
 
 function instancesOf(watch: ClusterWatch) {
-  return servicesOfAll(currentMembers(watch)).map((one) => ({ ...one, available: isAvailable(one) }));
+  return servicesOfAll(currentMembers(watch));
 }
 
 /** Throws a Problem if the list says nothing about the cluster. */
-function currentMembers({ doubt, members }: ClusterWatch) {
+function currentMembers({ doubt, lists, members }: ClusterWatch) {
   if (doubt !== undefined) throw new Problem(503, doubt, { "Retry-After": "2" });
-  return [...members];
+  return [...members].map((one) => lists.complete(one));
 }

@@ -8,6 +8,7 @@ import type { Run } from "../run.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {
+  readonly listsId?: string;
   readonly name: string;
   readonly rpcAddress: string;
   readonly connected: boolean;

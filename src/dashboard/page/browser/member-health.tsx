@@ -4,13 +4,14 @@ import type { JSX } from "preact";
 import type { MemberFailure } from "../../../base/member-failure.ts";
 import { healthTag, maintenanceOf } from "../../../base/services.ts";
 import type { CheckView } from "../../../rpc/checks.ts";
-import { servicesOf } from "../../../services/instances.ts";
+import { instanceKey, servicesOf } from "../../../services/instances.ts";
 import type { Member, MemberState } from "../member.ts";
 import { Shown, useAnswer } from "./answer.tsx";
 import type { MemberDetails } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
 import { Moment } from "./moment.tsx";
 import { Output } from "./output-view.tsx";
+import { useRows } from "./rows.tsx";
 import { Instances } from "./services-page.tsx";
 import { StateMark } from "./state-mark.tsx";
 
@@ -19,6 +20,7 @@ const causes: Readonly<Record<MemberFailure["cause"], string>> = {
   "no-answer": "No answer: its host or the network is down, or its agent hangs.",
   unknown: "Unknown: it answered when this agent tried.",
 };
+const checksAtFirst = 20;
 const checkStates: Readonly<Record<string, MemberState>> = { up: "alive", down: "unhealthy" };
 
 /** Its failure, maintenance, services and checks. */
@@ -36,6 +38,7 @@ export function MemberHealth({ member }: { readonly member: Member }): JSX.Eleme
         </section>
       )}
       {member.status === "alive" && hasChecks && <Checks name={member.name} />}
+      {member.outdated && <p class="problem text">Cannot fetch its instances: {member.outdated}</p>}
       {services.length > 0 && (
         <section>
           <h2>Services</h2>
@@ -98,36 +101,50 @@ function Evidence({
 
 function Checks({ name }: { readonly name: string }): JSX.Element {
   const answer = useAnswer<{ readonly checks: readonly CheckView[] }>(`/v1/checks/${encodeURIComponent(name)}`, {
-    againMs: (last) => (last === undefined ? 30_000 : 3_000),
+    againMs: (last) => (last === undefined ? 30_000 : Math.max(3_000, 10 * last.checks.length)),
   });
   return (
     <section aria-labelledby="checks">
       <h2 id="checks">Checks</h2>
       <Shown answer={answer}>
         {({ checks }) =>
-          checks.length === 0 ? (
-            <p class="muted">Its agent runs no checks.</p>
-          ) : (
-            <ul class="rows">
-              {checks.map((check, i) => (
-                <li key={`${i} ${check.name}`}>
-                  <StateMark state={checkStates[check.state] ?? "suspected"} label={check.state} />
-                  <span class="text">{check.name}</span>
-                  <span class="muted">
-                    {check.sinceMs > 0 && (
-                      <>
-                        since <Moment timeMs={check.sinceMs} />
-                      </>
-                    )}
-                  </span>
-                  {check.result !== "" && <Output text={check.result} />}
-                  {check.output !== undefined && <Output text={check.output} />}
-                </li>
-              ))}
-            </ul>
-          )
+          checks.length === 0 ? <p class="muted">Its agent runs no checks.</p> : <CheckRows checks={checks} />
         }
       </Shown>
     </section>
   );
+}
+
+/** In a long list, the checks that do not pass come first. */
+function CheckRows({ checks }: { readonly checks: readonly CheckView[] }): JSX.Element {
+  const rankOf = ({ state }: CheckView) => ["down", "warning", "starting", "up"].indexOf(state);
+  const sorted = checks.length > checksAtFirst ? checks.toSorted((a, b) => rankOf(a) - rankOf(b)) : checks;
+  const [shown, more] = useRows(sorted, checksAtFirst);
+  return (
+    <>
+      <ul class="rows">
+        {shown.map((check, i) => (
+          <li key={`${i} ${check.name}`}>
+            <StateMark state={checkStates[check.state] ?? "suspected"} label={check.state} />
+            <span class="text">{titleOf(check)}</span>
+            <span class="muted">
+              {check.sinceMs > 0 && (
+                <>
+                  since <Moment timeMs={check.sinceMs} />
+                </>
+              )}
+            </span>
+            {check.result !== "" && <Output text={check.result} />}
+            {check.output !== undefined && <Output text={check.output} />}
+          </li>
+        ))}
+      </ul>
+      {more}
+    </>
+  );
+}
+
+function titleOf({ id, name, service }: CheckView): string {
+  const key = id === undefined ? name : instanceKey({ service, id });
+  return key === name ? name : `${key}: ${name}`;
 }

@@ -1,7 +1,8 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { formatEndpoint } from "../../../base/address.ts";
-import type { ServiceInstance } from "../../../base/service-instance.ts";
+import type { ListedInstance } from "../../../base/service-instance.ts";
+import { instanceKey } from "../../../services/instances.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
 import type { AgentInfo } from "./api.ts";
@@ -13,6 +14,11 @@ import { StateMark } from "./state-mark.tsx";
 
 const healths = Object.keys(healthStates);
 const collator = new Intl.Collator("en", { numeric: true });
+const standings: Partial<Record<ListedInstance["why"], string>> = {
+  "weight 0": "No requests: weight 0",
+  restarting: "Gets requests while its agent restarts",
+  silent: "Gets requests, because it answers",
+};
 
 interface ServicesPageProps {
   readonly members: readonly Member[];
@@ -75,7 +81,7 @@ export function ServiceSummary({ members }: { readonly members: readonly Member[
 }
 
 interface InstancesProps {
-  readonly instances: readonly ServiceInstance[];
+  readonly instances: readonly ListedInstance[];
   readonly atFirst: number;
   /** Names the services instead of the members. */
   readonly isOfMember?: boolean;
@@ -90,10 +96,14 @@ export function Instances({ atFirst, instances, isOfMember }: InstancesProps): J
     <>
       <ul class="rows">
         {shown.map((one) => (
-          <li key={`${one.service} ${one.node}`}>
+          <li key={`${one.service} ${one.id} ${one.node}`}>
             <StateMark state={healthStates[one.health]} label={one.health} />
-            {isOfMember ? <ServiceLink name={one.service} /> : <MemberLink name={one.node} />}
+            <span class="text">
+              {isOfMember ? <ServiceLink name={one.service} /> : <MemberLink name={one.node} />}
+              {one.id !== one.service && `${isOfMember ? "/" : " · "}${one.id}`}
+            </span>
             <span class="muted text">{formatEndpoint(one)}</span>
+            <InstanceDetails instance={one} />
           </li>
         ))}
       </ul>
@@ -102,8 +112,24 @@ export function Instances({ atFirst, instances, isOfMember }: InstancesProps): J
   );
 }
 
-function worstFirst(one: ServiceInstance, other: ServiceInstance): number {
-  return healths.indexOf(one.health) - healths.indexOf(other.health) || collator.compare(one.node, other.node);
+/** Shows nothing for an instance that gets requests and has no settings. */
+function InstanceDetails({ instance }: { readonly instance: ListedInstance }): JSX.Element | null {
+  const { health, reason, serving, tags, weight, why } = instance;
+  const parts = [
+    standings[why] ?? (!serving && `No requests${reason && `: ${reason}`}`),
+    weight > 1 && `weight ${weight}`,
+    ...Object.entries(tags).map(([tag, value]) => `${tag}=${value}`),
+    instance.outdated && health !== "failed" && "may be outdated",
+  ].filter(Boolean);
+  return parts.length === 0 ? null : <span class="muted text details">{parts.join(" · ")}</span>;
+}
+
+function worstFirst(one: ListedInstance, other: ListedInstance): number {
+  return (
+    healths.indexOf(one.health) - healths.indexOf(other.health) ||
+    collator.compare(one.node, other.node) ||
+    collator.compare(instanceKey(one), instanceKey(other))
+  );
 }
 
 function ServiceLink({ name }: { readonly name: string }): JSX.Element {
@@ -116,6 +142,8 @@ function ServiceLink({ name }: { readonly name: string }): JSX.Element {
 
 function Availability({ service: { available, instances } }: { readonly service: Service }): JSX.Element {
   if (instances.length === 0) return <StateMark state="failed" label="Unavailable" />;
+  if (available > 0 && !instances.some(({ serving }) => serving))
+    return <StateMark state="suspected" label="No requests: weight 0" />;
   const state = available === 0 ? "failed" : available < instances.length ? "suspected" : "alive";
   return (
     <StateMark

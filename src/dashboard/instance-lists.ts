@@ -1,0 +1,110 @@
+import { instancesInTags, listTag } from "../base/services.ts";
+import type { ConnectionPool } from "./connection-pool.ts";
+import { type InstanceList, type ListChanges, stampOf, withList } from "./page/instance-list.ts";
+import type { Member } from "./page/member.ts";
+
+/** Beyond this length of a pattern for names, all members with the same status are read. */
+const patternLengthMax = 900;
+const callMsMax = 15_000;
+const pauseMsMax = 30_000;
+
+interface Entry {
+  readonly list: InstanceList;
+  readonly revision: number;
+  readonly changedMs: number;
+  /** When to ask again, although the member is the same. */
+  readonly dueMs: number;
+}
+
+/** Reads the instances of the members whose tags do not show everything, when these members change. */
+export class InstanceLists {
+  /** A higher number after each change. */
+  revision = 0;
+  onChange: ((list: InstanceList, before: InstanceList | undefined) => void) | undefined;
+  private readonly members: () => readonly Member[];
+  private readonly entries = new Map<string, Entry>();
+  private isAgentOlder = false;
+  private isReading = false;
+  private isAskedAgain = false;
+
+  constructor(members: () => readonly Member[]) {
+    this.members = members;
+  }
+
+  /** Returns the member with its instances. */
+  complete(member: Member): Member {
+    return withList(member, this.entries.get(member.name)?.list);
+  }
+
+  /** Returns whether the member's list is known or on its way. An agent before 0.5.0 answers without it. */
+  isExpected({ tags }: Member): boolean {
+    return Object.hasOwn(tags, listTag) && !this.isAgentOlder;
+  }
+
+  changesAfter(known: number): ListChanges {
+    const entries = [...this.entries.values()];
+    return {
+      changed: entries.flatMap(({ list, revision }) => (revision > known ? list : [])),
+      unchanged: entries.flatMap(({ list, revision }) => (revision > known ? [] : list.name)),
+    };
+  }
+
+  /** Call it when the agent may have restarted, perhaps with another version. */
+  expire(): void {
+    for (const [name, entry] of this.entries) this.entries.set(name, { ...entry, dueMs: 0 });
+  }
+
+  /** Never rejects: after an error, the lists stay due. */
+  async refresh(pool: Pick<ConnectionPool, "use">): Promise<void> {
+    this.isAskedAgain = this.isReading;
+    if (this.isReading) return;
+    this.isReading = true;
+    await this.read(pool).catch(() => undefined);
+    this.isReading = false;
+    if (this.isAskedAgain) void this.refresh(pool);
+  }
+
+  private async read(pool: Pick<ConnectionPool, "use">): Promise<void> {
+    const wanted = new Map(this.members().flatMap((one) => (needsList(one) ? [[one.name, one]] : [])));
+    for (const name of this.entries.keys()) if (!wanted.has(name) && this.entries.delete(name)) this.revision += 1;
+    const due = [...wanted.values()].filter((member) => this.isDue(member));
+    for (const status of new Set(due.map((one) => one.status))) {
+      // A pattern cannot express every name, and it may match too many.
+      const names = due.flatMap((one) => (one.status === status ? one.name.replace(/[^\w-]+/g, ".+") : [])).join("|");
+      const filter = { instances: true, status, name: names.length > patternLengthMax ? "" : `(?s:${names})` };
+      const found = await pool.use(AbortSignal.timeout(callMsMax), (client) => client.members(filter));
+      for (const member of found.filter(needsList)) this.keep(member);
+    }
+  }
+
+  private isDue(member: Member): boolean {
+    if (member.status === "left" || member.unlistedSinceMs !== undefined) return false;
+    const entry = this.entries.get(member.name);
+    return entry?.list.stamp !== stampOf(member) || performance.now() >= entry.dueMs;
+  }
+
+  private keep(member: Member): void {
+    const { name, outdated, status } = member;
+    const nowMs = performance.now();
+    const old = this.entries.get(name);
+    if (Object.hasOwn(member.tags, listTag)) this.isAgentOlder = (member.instances ?? outdated) === undefined;
+    // A restarted agent has no list until its owner answers.
+    const instances = member.instances ?? (outdated === undefined ? undefined : old?.list.instances);
+    const list = { name, stamp: stampOf(member), instances, outdated };
+    const isSame = old !== undefined && JSON.stringify(old.list) === JSON.stringify(list);
+    const { revision, changedMs } = isSame ? old : { revision: ++this.revision, changedMs: nowMs };
+    // No event reports that a list has arrived, or that pools begin or cease to keep an instance.
+    const mayChange = status === "failed" || outdated !== undefined || instances?.some(({ kept }) => kept);
+    const dueMs = mayChange ? nowMs + Math.min(pauseMsMax, (nowMs - changedMs) / 4) : Infinity;
+    this.entries.set(name, { list, revision, changedMs, dueMs });
+    if (!isSame) this.onChange?.(list, old?.list);
+  }
+}
+
+/** Pools can keep the instances of a failed member, and those that are "starting" after its restart. */
+export function needsList({ status, tags }: Member): boolean {
+  return (
+    Object.hasOwn(tags, listTag) ||
+    instancesInTags(tags).some(({ verdict }) => status === "failed" || verdict === "starting")
+  );
+}

@@ -1,0 +1,37 @@
+import type { KnownInstances } from "../../base/service-instance.ts";
+import { instancesInTags, isRestarting, listTag } from "../../base/services.ts";
+import type { Member } from "./member.ts";
+
+/** The agent's view of a member's instances. It is kept apart from the member, so that events and history stay small. */
+export interface InstanceList extends KnownInstances {
+  readonly name: string;
+  /** The state of the member that it belongs to. */
+  readonly stamp: string;
+}
+
+/** The answer of `GET /v1/instance-lists`. */
+export interface ListChanges {
+  readonly changed: readonly InstanceList[];
+  readonly unchanged: readonly string[];
+}
+
+export function stampOf(member: Member): string {
+  const { status, tags } = member;
+  return JSON.stringify([
+    status,
+    isRestarting(member),
+    tags[listTag] ??
+      instancesInTags(tags)
+        .map((one) => Object.values(one).join())
+        .sort(),
+  ]);
+}
+
+/** Until a new list arrives, the last one is better than tags that show only a part. */
+export function withList(member: Member, list: InstanceList | undefined): Member {
+  if (list === undefined) return member;
+  const isCurrent = list.stamp === stampOf(member) && member.unlistedSinceMs === undefined;
+  if (isCurrent) return { ...member, instances: list.instances, outdated: list.outdated };
+  if (!Object.hasOwn(member.tags, listTag)) return member;
+  return { ...member, instances: list.instances?.map(({ kept: _, ...one }) => one), outdated: "" };
+}

@@ -92,6 +92,17 @@ describe.skipIf(ansibleInventory === undefined || jq === undefined)("the recipe 
     });
   });
 
+  it("A member with two instances is one host, at its own address", async () => {
+    const machine = await prepare();
+    const local = await machine.sandbox.startAgent({ kind: "ours", name: "web-1", args: ["-service=api:8001"] });
+    await askAgent(local, "register", "-id=blue", "-address=127.0.0.9", "api:8002");
+    await waitForHealth(local, "unchecked", "unchecked");
+    expect(await inventory(machine, local)).toEqual({
+      groups: { svc_api: ["web-1"], up_api: ["web-1"] },
+      hostvars: { "web-1": { ansible_host: "127.0.0.1" } },
+    });
+  });
+
   it.skipIf(!hasIpv6)("A host has its IPv6 address without brackets, as ssh takes it", async () => {
     const machine = await prepare();
     const local = await machine.sandbox.startAgent({

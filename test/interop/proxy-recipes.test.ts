@@ -85,6 +85,15 @@ for (const { name, program, offline } of proxies) {
       await waitForAnswers(machine, ["odd"], [await startProxy(machine, local), local]);
     });
 
+    it(`${name} serves all instances of a member, except those with the weight 0`, async () => {
+      const machine = await Machine.create([program!]);
+      const local = await startLocal(machine);
+      const member = await machine.sandbox.startAgent({ kind: "ours", name: "web-1", join: [local] });
+      for (const [id, weight] of Object.entries({ idle: 0, blue: 1, green: 2 }))
+        await askAgent(member, "register", `-id=${id}`, `-weight=${weight}`, `api:${await startWeb(machine, id)}`);
+      await waitForAnswers(machine, ["blue", "green"], [await startProxy(machine, local), local]);
+    });
+
     it.skipIf(!hasIpv6)(`${name} reaches an instance at an IPv6 address`, async () => {
       const machine = await Machine.create([program!]);
       const local = await startLocal(machine, {

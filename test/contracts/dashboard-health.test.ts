@@ -106,7 +106,20 @@ test("a service that goes down appears in the dashboard's service list, metrics 
       ]),
     );
   expect((await askJson(`${url}/v1/services/api`)).services).toEqual([
-    { service: "api", node: "one", address: "127.0.0.1", port: 9000, health: "down", available: false },
+    {
+      service: "api",
+      node: "one",
+      address: "127.0.0.1",
+      port: 9000,
+      health: "down",
+      available: false,
+      reason: "",
+      id: "api",
+      weight: 1,
+      tags: {},
+      serving: false,
+      why: "down",
+    },
   ]);
   await askJson(`${url}/v1/services/web`, {}, 404);
   const { entries } = await askJson(`${url}/v1/history?topic=health&member=one&since=2020-01-01T03:00+01:00`);

@@ -16,9 +16,11 @@ test("the doctor names a failing instance by service and ID, and only notes it d
 });
 
 test("the doctor's report of a member with 1,000 failing checks stays small", { timeout: 90_000 }, async () => {
-  const { client, reader } = await startInstancePair(sandbox);
-  const { broken } = await startBrokenShop(sandbox, "10s");
+  const { client, owner, reader } = await startInstancePair(sandbox);
+  const { broken } = await startBrokenShop(sandbox, "1m");
   await client.register(...Array.from({ length: 1_000 }, (_, i) => ({ ...broken, id: `i${i}` })));
+  const countDown = async () => (await owner.health.checks()).filter(({ state }) => state === "down").length;
+  await expect.poll(countDown, { timeout: 60_000, interval: 500 }).toBe(1_000);
   const { findings } = await expectFinding(reader.rpcAddress, "check-failed", ["owner"], "each of 1000 instances");
   expect(JSON.stringify(findings).length).toBeLessThan(32_000);
   expect(await reader.health.checks("owner")).toHaveLength(1_000);

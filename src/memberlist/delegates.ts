@@ -76,6 +76,8 @@ export interface PingDelegate {
 export interface Delegates {
   readonly userData?: UserDataDelegate;
   readonly members?: MemberDelegate;
+  /** @internal Whether a member has announced its death, which is then no sign of flapping. */
+  readonly isRestarting?: (name: string) => boolean;
   readonly conflict?: ConflictDelegate;
   readonly merge?: MergeDelegate;
   readonly alive?: AliveDelegate;

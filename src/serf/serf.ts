@@ -4,6 +4,7 @@ import { assert, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
 import type { KeyOperation, KeyReport } from "../base/key-report.ts";
 import { resolveOptions } from "../base/options.ts";
+import { isRestarting } from "../base/services.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { Delegates } from "../memberlist/delegates.ts";
 import { Memberlist } from "../memberlist/memberlist.ts";
@@ -367,6 +368,7 @@ export class Serf {
     return {
       userData,
       members: membership,
+      isRestarting: (name) => isRestarting(membership.member(name) ?? { tags: {} }),
       conflict: new NameConflicts(options.nodeName, host, resolve),
       ping: acks,
       pinged: (sender, isByName) => this.joining.handlePing(sender, isByName),

@@ -8,6 +8,7 @@ import { listServices } from "../../src/services/instances.ts";
 import { OwnInstances } from "../../src/services/own-instances.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
+import { SerfCluster, statusOf } from "../support/fakes/serf-cluster.ts";
 
 const declare = (...all: object[]) =>
   readServices(all.map((one) => JSON.stringify({ name: "shop", port: 80, ...one })));
@@ -227,4 +228,17 @@ test("the tag for older readers shows an instance at the member's address that t
   closed.add(81);
   await run(6_000);
   expect(owner.serf.localMember.tags["svc.shop"]).toBe("82:up");
+});
+
+test("flap damping does not hold out a member for its announced restarts", () => {
+  const cluster = new SerfCluster(1);
+  const seed = cluster.start("seed", { flapDampingMs: 3_600_000 });
+  for (let starts = 0; starts < 3; starts++) {
+    const web = cluster.start("web", { tags: { "serf.restarting": "" } }, "10.0.1.1");
+    cluster.join(web, seed);
+    cluster.network.run(5_000);
+    expect(statusOf(seed, "web")).toBe("alive");
+    cluster.network.crash(web.host);
+    cluster.expectSoon(() => statusOf(seed, "web") === "failed", "the failure");
+  }
 });

@@ -18,11 +18,13 @@ export function createMembership(deps: Deps, conflict: (holder: Member, claimant
  */
 class GuardedMembership extends Membership {
   private readonly damping: FlapDamping;
+  private readonly delegates: Deps["delegates"];
   private readonly confirmDeaths: boolean;
 
   constructor(deps: Deps, conflict: (existing: Member, other: Member) => void) {
     super(deps, conflict);
     this.damping = new FlapDamping(deps.options.flapDampingMs, deps);
+    this.delegates = deps.delegates;
     this.confirmDeaths = deps.options.confirmDeaths;
   }
 
@@ -39,6 +41,6 @@ class GuardedMembership extends Membership {
     }
     super.receiveDead(dead, finished, origin);
     const hasDied = before !== undefined && !isGone(before) && this.find(dead.node)?.state === "dead";
-    if (hasDied) this.damping.died(dead.node);
+    if (hasDied && !this.delegates.isRestarting?.(dead.node)) this.damping.died(dead.node);
   }
 }

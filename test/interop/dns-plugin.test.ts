@@ -289,3 +289,22 @@ async function install(agent: Agent, ...words: readonly string[]): Promise<void>
 function pluginCommand(agent: Agent, ...words: readonly string[]) {
   return askAgent(agent, "plugin", ...words);
 }
+
+describe.skipIf(dig === undefined)("the dns plugin with registered instances", () => {
+  const sandbox = useSandbox();
+
+  test("dig finds the instances that another agent has registered, and the addresses of their targets", async () => {
+    const [port, folder] = [await sandbox.port(), await sandbox.folder()];
+    const options = { listen: [`${loopback}:${port}`] };
+    await writeFile(join(folder, "dns.json"), JSON.stringify({ plugin: "dns", enabled: true, options }));
+    const owner = await sandbox.startAgent({ kind: "ours", name: "owner" });
+    await sandbox.startAgent({ kind: "ours", name: "reader", join: [owner], args: [`-plugin-dir=${folder}`] });
+    await owner.command(["register", "-id=blue", "shop:8001"], "ours");
+    await owner.command(["register", "-id=green", "-address=127.0.0.9", "-weight=2", "shop:8002"], "ours");
+    const servers = ["0 1 8001 owner.node.serf.", "0 2 8002 7f000009.addr.serf."];
+    await waitFor(async () => expect(await short(port, "shop.service.serf", "SRV")).toEqual(servers), { what: "SRV" });
+    expect(await run(port, "+tcp", "shop.service.serf", "SRV")).toMatch(/^7f000009.addr.serf.\s.*\sA\s127.0.0.9$/m);
+    expect(await short(port, "7f000009.addr.serf")).toEqual(["127.0.0.9"]);
+    expect(await short(port, "shop.service.serf")).toEqual([loopback, "127.0.0.9"]);
+  });
+});

@@ -1,10 +1,10 @@
 /** Creates the answer to a question. The only side effect is drawing random numbers for the order of records. */
 
 import type { Labels } from "./names.ts";
-import type { ZoneMember } from "./places.ts";
 import { classIn, type Malformed, type Rcode, type Request, types } from "./request.ts";
 import { encodeData, ResponseWriter } from "./response.ts";
-import type { Zone, ZoneRecord } from "./zone.ts";
+import type { Zone } from "./zone.ts";
+import type { Target, ZoneRecord } from "./zone-member.ts";
 
 /** The circumstances of a question. */
 export interface Asking {
@@ -94,21 +94,21 @@ class ZoneAnswer {
    */
   write(records: readonly ZoneRecord[]): Uint8Array {
     const { ttlSeconds } = this.zone.options;
-    const targets = new Set<ZoneMember>();
+    const targets = new Map<string, Target>();
     let isTruncated = false;
     for (const { data, target } of shuffled(records, this.asking.random)) {
       if (!this.writer.add("answer", this.question, data, ttlSeconds)) {
         isTruncated = this.asking.isUdp;
         break;
       }
-      if (target !== undefined) targets.add(target);
+      if (target !== undefined) targets.set(target.key, target);
     }
     // Clients usually ask for these addresses next. They are optional, because clients can ask for them.
-    if (!isTruncated) this.addAddresses(targets);
+    if (!isTruncated) this.addAddresses(targets.values());
     return this.finish("NOERROR", isTruncated);
   }
 
-  private addAddresses(targets: ReadonlySet<ZoneMember>): void {
+  private addAddresses(targets: Iterable<Target>): void {
     for (const { address, labels } of targets) {
       if (address !== undefined && !this.writer.add("additional", labels, address, this.zone.options.ttlSeconds))
         return;

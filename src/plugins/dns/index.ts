@@ -5,8 +5,9 @@ import { formatEndpoint } from "../../base/address.ts";
 import { assert } from "../../base/errors.ts";
 import { notJoinedText } from "../../base/join-state.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { instancesInTags, serviceTag } from "../../base/services.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/silent-members.ts";
-import { definePlugin, type PluginContext, type PluginEnding } from "../plugin.ts";
+import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../plugin.ts";
 import { startWaitOption } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";
 import { Forwarder } from "./forwarder.ts";
@@ -175,7 +176,7 @@ class LiveZone {
     this.known = known;
     this.silent = silent;
     this.zoneOptions = { zone: labels, portTag, weightTag, ttlSeconds: Math.ceil(ttlMs / 1000) };
-    this.placing = new Placing(labels);
+    this.placing = new Placing(this.zoneOptions);
     this.current = this.build(0);
   }
 
@@ -203,14 +204,18 @@ class LiveZone {
     const { known } = this;
     const serial = Math.max(serialBefore + 1, Math.floor(Date.now() / 1000));
     this.isJoining = known.self().isJoining === true;
-    return new Zone(
-      [...known.list(), ...this.silent.keptForServices()],
-      known.self(),
-      serial,
-      this.zoneOptions,
-      this.placing,
-    );
+    const members = [...known.list(), ...this.silent.keptForServices().map(withOthersDown)];
+    return new Zone(members, known.self(), serial, this.zoneOptions, this.placing);
   }
+}
+
+/** Tags are names and TXT records too. Those of a kept member must not show a service as up that is not kept. */
+function withOthersDown(kept: PluginMember): PluginMember {
+  const others = instancesInTags(kept.tags).filter(
+    (one) => !kept.instances?.some(({ service }) => service === one.service),
+  );
+  const down = others.map(({ service, port }) => serviceTag(service, port, "down"));
+  return { ...kept, tags: { ...kept.tags, ...Object.fromEntries(down) } };
 }
 
 function createForwarder({ options, scheduler }: PluginContext<Options>, own: readonly Endpoint[]) {

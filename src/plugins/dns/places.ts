@@ -1,20 +1,10 @@
 /** Determines the names of the zone under which a member is found. */
 
 import { ipToBytes } from "../../base/address.ts";
-import { healthTag, isServing } from "../../base/services.ts";
-import { isAvailable, servicesOf } from "../../services/instances.ts";
+import { healthTag, isServing, listTag } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, labelsFor, reverseName } from "./names.ts";
-import { encodeData, type RecordData } from "./response.ts";
-
-export interface ZoneMember {
-  /** The name NODE.node.ZONE. */
-  readonly labels: Labels;
-  readonly address: RecordData | undefined;
-  readonly tags: Readonly<Record<string, string>>;
-  /** The ports of its available services, by name. */
-  readonly services: ReadonlyMap<string, number>;
-}
+import { type MemberOptions, remembered, ZoneMember } from "./zone-member.ts";
 
 /** "between" is a name that only exists because longer names contain it. */
 export type EntryKind = "apex" | "node" | "group" | "service" | "reverse" | "between";
@@ -39,20 +29,15 @@ const pairedBytesMax = 100;
 
 /** Computes the names of members. Caches them by member object, because only a few members change at a time. */
 export class Placing {
-  private readonly zone: Labels;
+  private readonly options: MemberOptions;
   private readonly known = new WeakMap<PluginMember, PlacedMember>();
 
-  constructor(zone: Labels) {
-    this.zone = zone;
+  constructor(options: MemberOptions) {
+    this.options = options;
   }
 
   place(member: PluginMember): PlacedMember {
-    let placed = this.known.get(member);
-    if (placed === undefined) {
-      placed = this.workOut(member);
-      this.known.set(member, placed);
-    }
-    return placed;
+    return remembered(this.known, member, () => this.workOut(member));
   }
 
   nodeLabels(name: string): Labels {
@@ -61,14 +46,11 @@ export class Placing {
 
   private workOut(source: PluginMember): PlacedMember {
     const { name, address, tags } = source;
-    const available = servicesOf(source).filter(isAvailable);
-    const services = new Map(available.map(({ service, port }) => [service, port]));
     const bytes = ipToBytes(address);
-    const type = bytes?.length === 16 ? "AAAA" : "A";
-    const data = bytes === undefined ? undefined : encodeData({ type, data: address });
-    const member: ZoneMember = { labels: this.nodeLabels(name), address: data, tags, services };
-    const names = [...this.placesAt(member.labels, "node")];
+    const member = new ZoneMember(source, this.nodeLabels(name), this.options);
+    const names = [...this.placesAt(member.node.labels, "node")];
     for (const [key, value] of Object.entries(tags)) {
+      if (key === listTag) continue;
       // A node with failing checks keeps its own name, but clients that ask for a service do not get its address.
       if (key !== healthTag && !isServing({ tags })) continue;
       if (key === "role") names.push(...this.placesAt(this.within("role", labelsFor(value, singleBytesMax)), "group"));
@@ -77,18 +59,19 @@ export class Placing {
       if (value === "") continue;
       names.push(...this.placesAt([...labelsFor(value, pairedBytesMax), ...keyLabels], "group"));
     }
-    for (const { service } of available) names.push(placeAt(this.within("service", [service]), "service"));
+    for (const [service, available] of member.services)
+      if (available.length > 0) names.push(placeAt(this.within("service", [service]), "service"));
     if (bytes !== undefined) names.push(placeAt(reverseName(bytes), "reverse"));
     return { member, places: names };
   }
 
   private within(word: string, labels: Labels): Labels {
-    return [...labels, word, ...this.zone];
+    return [...labels, word, ...this.options.zone];
   }
 
   /** Returns the name itself and the names between it and the zone. */
   private placesAt(labels: Labels, kind: EntryKind): readonly Place[] {
-    const countBetween = Math.max(0, labels.length - this.zone.length - 2);
+    const countBetween = Math.max(0, labels.length - this.options.zone.length - 2);
     const between = Array.from({ length: countBetween }, (_, index) => placeAt(labels.slice(index + 1), "between"));
     return [placeAt(labels, kind), ...between];
   }

@@ -21,6 +21,8 @@ export type Described = {
 export interface RecordData {
   readonly type: number;
   readonly bytes: Uint8Array;
+  /** Equal for equal bytes. */
+  readonly key: string;
   readonly described: Described;
   /** The name at the end of the data, if there is one. */
   readonly name?: { readonly labels: Labels; readonly start: number };
@@ -55,6 +57,7 @@ export function encodeData(record: Described): RecordData {
   return {
     type,
     bytes,
+    key: bytes.toString("latin1"),
     described: record,
     ...(start !== undefined && { name: { labels: readLabels(bytes.subarray(start)), start } }),
   };

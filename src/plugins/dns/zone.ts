@@ -4,7 +4,8 @@
  *
  * ```
  * NODE.node.ZONE          A AAAA SRV TXT    one member, with its tags as TXT records
- * SERVICE.service.ZONE    A AAAA SRV        the members whose service of that name is available
+ * SERVICE.service.ZONE    A AAAA SRV        the available instances of that service
+ * HEX.addr.ZONE           A AAAA            the address of such an instance, if its member has another
  * ROLE.role.ZONE          A AAAA SRV        the members with that role
  * VALUE.KEY.tag.ZONE      A AAAA SRV        the members with that value of a tag
  * KEY.tag.ZONE            A AAAA SRV        the members with that tag, for any value
@@ -13,26 +14,23 @@
  * ```
  */
 
-import { serviceNamesIn } from "../../base/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, textOf } from "./names.ts";
-import { type EntryKind, type Place, Placing, type ZoneMember } from "./places.ts";
+import { type EntryKind, type Place, Placing } from "./places.ts";
 import { type Question, types } from "./request.ts";
 import { encodeData, type RecordData } from "./response.ts";
+import {
+  type MemberOptions,
+  remembered,
+  serviceNamesOf,
+  type Target,
+  type ZoneMember,
+  type ZoneRecord,
+} from "./zone-member.ts";
 
-export interface ZoneOptions {
-  readonly zone: Labels;
-  /** The tags that hold the port and the weight of SRV records. */
-  readonly portTag: string;
-  readonly weightTag: string;
+export interface ZoneOptions extends MemberOptions {
   /** How long clients may cache an answer, also one for a name that does not exist. */
   readonly ttlSeconds: number;
-}
-
-/** A record, and the member whose addresses the client will ask for next. */
-export interface ZoneRecord {
-  readonly data: RecordData;
-  readonly target?: ZoneMember;
 }
 
 /**
@@ -47,7 +45,6 @@ export type Lookup =
   | { readonly kind: "unknown"; readonly apex: Labels }
   | { readonly kind: "answer"; readonly apex: Labels; readonly records: readonly ZoneRecord[] };
 
-const portMax = 65_535;
 const textStringBytesMax = 255;
 /**
  * The times for secondary servers, in seconds: refresh, retry and expire. There are none, because every node can
@@ -62,7 +59,7 @@ class Entry {
   kind: EntryKind;
   readonly members: ZoneMember[] = [];
   /** Records by type and service, created on demand. */
-  private readonly records = new Map<string, readonly ZoneRecord[]>();
+  private records: Map<string, readonly ZoneRecord[]> | undefined;
 
   constructor(labels: Labels, kind: EntryKind) {
     this.labels = labels;
@@ -70,12 +67,8 @@ class Entry {
   }
 
   remembered(key: string, make: () => readonly ZoneRecord[]): readonly ZoneRecord[] {
-    let records = this.records.get(key);
-    if (records === undefined) {
-      records = make();
-      this.records.set(key, records);
-    }
-    return records;
+    this.records ??= new Map();
+    return remembered(this.records, key, make);
   }
 }
 
@@ -88,7 +81,9 @@ export class Zone {
   private readonly entries = new Map<string, Entry>();
   private readonly suffix: string;
   /** The services that any member announces, even if it is down or gone. */
-  private readonly services: ReadonlySet<string>;
+  private readonly services = new Set<string>();
+  private readonly members: readonly ZoneMember[];
+  private addresses: Map<string, Target> | undefined;
 
   /** Pass the `placing` of the previous zone to reuse its results. */
   constructor(
@@ -96,21 +91,21 @@ export class Zone {
     self: PluginMember,
     serial: number,
     options: ZoneOptions,
-    placing = new Placing(options.zone),
+    placing = new Placing(options),
   ) {
     this.options = options;
     this.serial = serial;
     this.suffix = `.${keyOf(options.zone)}`;
     this.enter({ labels: options.zone, key: keyOf(options.zone), kind: "apex" });
-    this.services = new Set(members.flatMap(({ tags }) => serviceNamesIn(tags)));
+    for (const member of members) for (const name of serviceNamesOf(member)) this.services.add(name);
     for (const word of ["node", "role", "service", "tag"])
       this.enter({ labels: [word, ...options.zone], key: `${word}${this.suffix}`, kind: "between" });
-    const alive = members.filter(({ status }) => status === "alive");
+    const alive = members.filter(({ status }) => status === "alive").map((one) => placing.place(one));
+    this.members = alive.map(({ member }) => member);
     this.memberCount = alive.length;
-    for (const { member, places } of alive.map((one) => placing.place(one)))
-      for (const place of places) this.enter(place, member);
+    for (const { member, places } of alive) for (const place of places) this.enter(place, member);
     const server = placing.nodeLabels(self.name);
-    const target = this.entries.get(keyOf(server))?.members.find(({ address }) => address !== undefined);
+    const target = this.entries.get(keyOf(server))?.members.find(({ node }) => node.address !== undefined)?.node;
     this.nameServer = { data: encodeData({ type: "NS", data: textOf(server) }), ...(target && { target }) };
     const { ttlSeconds, zone } = options;
     const authority = { mname: textOf(server), rname: `hostmaster.${textOf(zone)}`, serial, minimum: ttlSeconds };
@@ -121,7 +116,9 @@ export class Zone {
     const exact = this.entries.get(key);
     if (exact !== undefined) return this.answer(exact, type, "");
     if (!key.endsWith(this.suffix)) return { kind: "elsewhere" };
-    return this.lookUpService(labels, type) ?? { kind: "unknown", apex: this.options.zone };
+    const isAddress = `.${key}`.endsWith(`.addr${this.suffix}`);
+    const found = isAddress ? this.lookUpAddress(key, type) : this.lookUpService(labels, type);
+    return found ?? { kind: "unknown", apex: this.options.zone };
   }
 
   /** Lists every name with its records, beginning with the zone itself. */
@@ -131,6 +128,23 @@ export class Zone {
       const records = kinds.flatMap((type) => this.recordsOf(entry, type, ""));
       if (records.length > 0) yield { labels: entry.labels, records };
     }
+    for (const { labels, address } of this.addressesByHex().values()) yield { labels, records: [{ data: address! }] };
+  }
+
+  /** Created on demand, because there can be thousands, and most clients take them from additional records. */
+  private addressesByHex(): ReadonlyMap<string, Target> {
+    this.addresses ??= new Map(
+      this.members.flatMap((member) => [...member.addressTargets()]).map((target) => [target.labels[0]!, target]),
+    );
+    return this.addresses;
+  }
+
+  private lookUpAddress(key: string, type: number): Lookup | undefined {
+    const hex = key.slice(0, -`.addr${this.suffix}`.length);
+    const data = this.addressesByHex().get(hex)?.address;
+    const exists = hex === "" ? this.addressesByHex().size > 0 : data !== undefined;
+    if (!exists) return undefined;
+    return { kind: "answer", apex: this.options.zone, records: data?.type === type ? [{ data }] : [] };
   }
 
   /** Adds a name, and the member unless the name only exists because of longer ones. */
@@ -169,7 +183,7 @@ export class Zone {
   private recordsOf(entry: Entry, type: number, service: string): readonly ZoneRecord[] {
     const { kind, members } = entry;
     const isApex = kind === "apex" || kind === "reverse";
-    const remembered = (make: () => readonly ZoneRecord[]) => entry.remembered(String(type), make);
+    const once = (make: () => readonly ZoneRecord[]) => entry.remembered(String(type), make);
     switch (type) {
       case types.SOA:
         return isApex ? [{ data: this.soa }] : [];
@@ -177,13 +191,13 @@ export class Zone {
         return isApex ? [this.nameServer] : [];
       case types.A:
       case types.AAAA:
-        return kind === "reverse" ? [] : remembered(() => addressesOf(members, type));
+        return kind === "reverse" ? [] : once(() => addressesOf(entry, type));
       case types.SRV:
         return kind === "reverse" ? [] : this.serversOf(entry, service);
       case types.TXT:
-        return kind === "node" ? remembered(() => members.flatMap(({ tags }) => textsOf(tags))) : [];
+        return kind === "node" ? once(() => members.flatMap(({ tags }) => textsOf(tags))) : [];
       case types.PTR:
-        return kind === "reverse" ? remembered(() => members.map(({ labels }) => pointerTo(labels))) : [];
+        return kind === "reverse" ? once(() => members.map(({ node }) => pointerTo(node.labels))) : [];
       default:
         return [];
     }
@@ -194,35 +208,22 @@ export class Zone {
       this.services.has(name) || (name !== "" && entry.members.some(({ tags }) => Object.hasOwn(tags, `${name}_port`)));
     // In "_http._tcp.api.service.serf", a name that is no service only names the protocol of api.
     const service = entry.kind === "service" && !exists(asked) ? entry.labels[0]! : asked;
-    // Clients choose the service name, so only cache names that exist as tags.
+    // Clients choose the service name, so only cache names that exist.
     const isNamed = exists(service);
     return entry.remembered(isNamed ? `SRV ${service}` : "SRV", () =>
-      entry.members.flatMap((member) => {
-        const port = isNamed ? servicePortOf(member, service) : numberIn(member.tags[this.options.portTag] ?? "");
-        return port === undefined || port === 0 ? [] : [this.serverAt(member, port)];
-      }),
+      distinct(entry.members.flatMap((member) => member.serversOf(isNamed ? service : undefined))),
     );
   }
-
-  private serverAt(member: ZoneMember, port: number): ZoneRecord {
-    const weight = numberIn(member.tags[this.options.weightTag] ?? "") ?? 1;
-    const data = { priority: 0, weight, port, target: textOf(member.labels) };
-    return { data: encodeData({ type: "SRV", data }), target: member };
-  }
 }
 
-/** The tag SERVICE_port counts only for a member that does not declare the service. */
-function servicePortOf({ services, tags }: ZoneMember, service: string): number | undefined {
-  return serviceNamesIn(tags).includes(service) ? services.get(service) : numberIn(tags[`${service}_port`] ?? "");
+function addressesOf({ kind, labels, members }: Entry, type: number): readonly ZoneRecord[] {
+  const targets = members.flatMap((member) => (kind === "service" ? member.targetsOf(labels[0]!) : member.node));
+  return distinct(targets.flatMap(({ address }) => (address?.type === type ? { data: address } : [])));
 }
 
-/** Returns each address once, because members may share a host. */
-function addressesOf(members: readonly ZoneMember[], type: number): readonly ZoneRecord[] {
-  const addresses = new Map<string, ZoneRecord>();
-  for (const { address } of members) {
-    if (address?.type === type) addresses.set(Buffer.from(address.bytes).toString("hex"), { data: address });
-  }
-  return [...addresses.values()];
+/** Returns each record once (RFC 2181, 5), because members and instances may share a host. */
+function distinct(records: readonly ZoneRecord[]): readonly ZoneRecord[] {
+  return [...new Map(records.map((record) => [record.data.key, record])).values()];
 }
 
 /** Returns one record per tag, as `KEY=VALUE`. A string has at most 255 bytes, so longer texts are split. */
@@ -238,10 +239,4 @@ function textsOf(tags: Readonly<Record<string, string>>): readonly ZoneRecord[] 
 
 function pointerTo(labels: Labels): ZoneRecord {
   return { data: encodeData({ type: "PTR", data: textOf(labels) }) };
-}
-
-/** Returns the value of a tag if it is a whole number from 0 to 65535. */
-function numberIn(text: string): number | undefined {
-  const value = /^\d{1,5}$/.test(text) ? Number(text) : undefined;
-  return value !== undefined && value <= portMax ? value : undefined;
 }

@@ -81,7 +81,8 @@ export function labelsFor(text: string, bytesMax: number): Labels {
 
 /** Returns the name as UTF-8 without a final dot, as `dns-packet` expects it. */
 export function textOf(labels: Labels): string {
-  return labels.map((label) => Buffer.from(label, "latin1").toString("utf8")).join(".");
+  const name = labels.join(".");
+  return beyondAscii.test(name) ? Buffer.from(name, "latin1").toString("utf8") : name;
 }
 
 /** Returns the name as in master files. Special and non-ASCII bytes become a backslash and three digits. */

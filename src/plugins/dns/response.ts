@@ -1,7 +1,7 @@
 /** Writes answers, record by record and up to a maximum length. Repeated names become pointers (RFC 1035, 4.1.4). */
 
 import { type Answer, encode } from "dns-packet";
-import { type Labels, wireKeyOf } from "./names.ts";
+import { type Labels, nameBytes, textOf, wireKeyOf } from "./names.ts";
 import { classIn, type Edns, type Header, headerBytes, type Question, type Rcode, rcodes, types } from "./request.ts";
 
 /** The record types of answers, with their data as `dns-packet` describes it. */
@@ -21,7 +21,7 @@ export type Described = {
 export interface RecordData {
   readonly type: number;
   readonly bytes: Uint8Array;
-  /** Equal for equal bytes. */
+  /** Equal for equal records of one type. */
   readonly key: string;
   readonly described: Described;
   /** The name at the end of the data, if there is one. */
@@ -40,16 +40,17 @@ interface Flags {
 /** The bytes for type, class, TTL and data length. */
 const fixedBytes = 10;
 const optBytes = 11;
+const pointerBytes = 2;
 /** The highest offset that fits into the 14 bits of a pointer. */
 const pointerMax = 0x3fff;
 /** The maximum length of UDP messages that this server announces. */
 const ownUdpBytesMax = 1_232;
 
 /** The offset of the name at the end of the data, by record type. */
-const nameStarts: Readonly<Partial<Record<number, number>>> = { [types.NS]: 0, [types.PTR]: 0, [types.SRV]: 6 };
+const nameStarts: Readonly<Partial<Record<number, number>>> = { [types.NS]: 0, [types.PTR]: 0 };
 
 /** Encodes data without pointers. */
-export function encodeData(record: Described): RecordData {
+export function encodeData(record: Exclude<Described, { type: "A" | "AAAA" | "SRV" }>): RecordData {
   const message = encode({ answers: [{ ...record, name: ".", class: "IN", ttl: 0 } as Answer] });
   const type = message.readUInt16BE(headerBytes + 1);
   const bytes = message.subarray(headerBytes + 1 + fixedBytes);
@@ -63,6 +64,22 @@ export function encodeData(record: Described): RecordData {
   };
 }
 
+/** Address and SRV records come in thousands, for which `dns-packet` is too slow. */
+export function encodeAddress(ip: string, bytes: Uint8Array): RecordData {
+  const type = bytes.length === 16 ? "AAAA" : "A";
+  return { type: types[type], bytes, key: bytes.join(), described: { type, data: ip } };
+}
+
+export function encodeServer(labels: Labels, port: number, weight: number): RecordData {
+  const start = 6;
+  const name = labels.map((label) => String.fromCharCode(label.length) + label).join("");
+  const key = String.fromCharCode(0, 0, weight >> 8, weight & 255, port >> 8, port & 255) + name;
+  const bytes = new Uint8Array(start + nameBytes(labels));
+  for (let index = 0; index < key.length; index++) bytes[index] = key.charCodeAt(index);
+  const data = { priority: 0, weight, port, target: textOf(labels) };
+  return { type: types.SRV, bytes, key, described: { type: "SRV", data }, name: { labels, start } };
+}
+
 /** Reads the labels of an uncompressed name. */
 function readLabels(bytes: Buffer): Labels {
   const labels: string[] = [];
@@ -71,12 +88,28 @@ function readLabels(bytes: Buffer): Labels {
   return labels;
 }
 
+/** The keys of a name and of each name above it. The zone's names recur in many answers. */
+const suffixKeys = new WeakMap<Labels, readonly string[]>();
+
+function suffixKeysOf(labels: Labels): readonly string[] {
+  let keys = suffixKeys.get(labels);
+  if (keys === undefined) {
+    keys = labels.map((_, index) => wireKeyOf(labels.slice(index)));
+    suffixKeys.set(labels, keys);
+  }
+  return keys;
+}
+
+/** Holds the longest message, and a record that turns out not to fit. */
+const draft = Buffer.alloc(2 * 65_536);
+const draftView = new DataView(draft.buffer);
+
+/** All writers share one buffer. Finish each before you create the next. */
 export class ResponseWriter {
   private readonly header: Header;
   private readonly edns: Edns | undefined;
   private readonly bytesMax: number;
   private readonly hasQuestion: boolean;
-  private readonly parts: Uint8Array[] = [];
   private length = headerBytes;
   private readonly counts = { answer: 0, authority: 0, additional: 0 };
   /** The offsets of the names in the message, by their keys. */
@@ -91,27 +124,24 @@ export class ResponseWriter {
     this.bytesMax = edns === undefined ? bytesMax : bytesMax - optBytes;
     if (question === undefined) return;
     this.remember(question.labels, this.length);
-    this.append(question.bytes);
+    this.length = writeBytes(question.bytes, this.length);
   }
 
   /** Adds a record. Returns false if it does not fit. Sections must be written in order. */
   add(section: Section, owner: Labels, { type, bytes, name }: RecordData, ttlSeconds: number): boolean {
-    const ownerBytes = this.compress(owner);
+    const fixed = this.writeName(owner, this.length);
+    const start = fixed + fixedBytes;
+    let end = writeBytes(bytes, start);
     // An SRV record must not contain pointers, but pointers may refer to its name (RFC 2782).
-    const data =
-      name === undefined || type === types.SRV
-        ? bytes
-        : Buffer.concat([bytes.subarray(0, name.start), this.compress(name.labels)]);
-    if (this.length + ownerBytes.length + fixedBytes + data.length > this.bytesMax) return false;
-    const fixed = Buffer.alloc(fixedBytes);
-    fixed.writeUInt16BE(type, 0);
-    fixed.writeUInt16BE(classIn, 2);
-    fixed.writeUInt32BE(ttlSeconds, 4);
-    fixed.writeUInt16BE(data.length, 8);
-    this.remember(owner, this.length);
-    for (const part of [ownerBytes, fixed]) this.append(part);
-    if (name !== undefined) this.remember(name.labels, this.length + name.start);
-    this.append(data);
+    if (name !== undefined && type !== types.SRV) end = this.writeName(name.labels, start + name.start);
+    if (end > this.bytesMax) return false;
+    draftView.setUint16(fixed, type);
+    draftView.setUint16(fixed + 2, classIn);
+    draftView.setUint32(fixed + 4, ttlSeconds);
+    draftView.setUint16(fixed + 8, end - start);
+    if (fixed - this.length > pointerBytes) this.remember(owner, this.length);
+    if (name !== undefined) this.remember(name.labels, start + name.start);
+    this.length = end;
     this.counts[section] += 1;
     return true;
   }
@@ -127,14 +157,14 @@ export class ResponseWriter {
     ];
     const flags = bits.reduce((sum, [isSet, bit]) => (isSet ? sum | bit : sum), 0x8000 | (opcode << 11));
     const { answer, authority, additional } = this.counts;
-    const header = Buffer.alloc(headerBytes);
-    header.writeUInt16BE(id, 0);
-    header.writeUInt16BE(flags | (rcodes[rcode] & 15), 2);
-    header.writeUInt16BE(this.hasQuestion ? 1 : 0, 4);
-    header.writeUInt16BE(answer, 6);
-    header.writeUInt16BE(authority, 8);
-    header.writeUInt16BE(additional + (this.edns === undefined ? 0 : 1), 10);
-    return Buffer.concat([header, ...this.parts, ...(this.edns === undefined ? [] : [this.option(rcode)])]);
+    draft.writeUInt16BE(id, 0);
+    draft.writeUInt16BE(flags | (rcodes[rcode] & 15), 2);
+    draft.writeUInt16BE(this.hasQuestion ? 1 : 0, 4);
+    draft.writeUInt16BE(answer, 6);
+    draft.writeUInt16BE(authority, 8);
+    draft.writeUInt16BE(additional + (this.edns === undefined ? 0 : 1), 10);
+    const end = this.edns === undefined ? this.length : writeBytes(this.option(rcode), this.length);
+    return Buffer.from(draft.subarray(0, end));
   }
 
   /** Encodes the EDNS record, which holds the upper bits of the response code. */
@@ -147,30 +177,37 @@ export class ResponseWriter {
     return option;
   }
 
-  /** Encodes a name. Its end becomes a pointer if the message contains the same labels already. */
-  private compress(labels: Labels): Uint8Array {
-    const parts: Uint8Array[] = [];
-    for (const [index, label] of labels.entries()) {
-      const offset = this.offsets.get(wireKeyOf(labels.slice(index)));
-      if (offset !== undefined) return Buffer.concat([...parts, Uint8Array.of(0xc0 | (offset >> 8), offset & 255)]);
-      parts.push(Uint8Array.of(label.length), Buffer.from(label, "latin1"));
+  /** Returns the offset after the name. Its end becomes a pointer if the message contains the same labels already. */
+  private writeName(labels: Labels, start: number): number {
+    const keys = suffixKeysOf(labels);
+    let offset = start;
+    for (let index = 0; index < keys.length; index++) {
+      const earlier = this.offsets.get(keys[index]!);
+      if (earlier !== undefined) {
+        draftView.setUint16(offset, 0xc000 | earlier);
+        return offset + pointerBytes;
+      }
+      draft[offset] = labels[index]!.length;
+      offset += 1 + draft.write(labels[index]!, offset + 1, "latin1");
     }
-    return Buffer.concat([...parts, Uint8Array.of(0)]);
+    return draft.writeUInt8(0, offset);
   }
 
   private remember(labels: Labels, start: number): void {
+    const keys = suffixKeysOf(labels);
     let offset = start;
-    for (const [index, label] of labels.entries()) {
-      const key = wireKeyOf(labels.slice(index));
+    for (let index = 0; index < keys.length; index++) {
+      const key = keys[index]!;
       // The rest of the name is a pointer or out of reach for pointers.
       if (this.offsets.has(key) || offset > pointerMax) return;
       this.offsets.set(key, offset);
-      offset += 1 + label.length;
+      offset += 1 + labels[index]!.length;
     }
   }
+}
 
-  private append(bytes: Uint8Array): void {
-    this.parts.push(bytes);
-    this.length += bytes.length;
-  }
+/** Returns the offset after the bytes. */
+function writeBytes(bytes: Uint8Array, start: number): number {
+  draft.set(bytes, start);
+  return start + bytes.length;
 }

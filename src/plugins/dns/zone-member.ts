@@ -5,8 +5,8 @@ import type { AnnouncedInstance } from "../../base/service-instance.ts";
 import { serviceNamesIn } from "../../base/services.ts";
 import { announcedBy, describeInstance, isAvailable } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
-import { type Labels, textOf } from "./names.ts";
-import { encodeData, type RecordData } from "./response.ts";
+import type { Labels } from "./names.ts";
+import { encodeAddress, encodeServer, type RecordData } from "./response.ts";
 
 export interface MemberOptions {
   readonly zone: Labels;
@@ -104,13 +104,11 @@ export function remembered<K, V>(
 
 function targetAt(labels: Labels, ip: string): Target {
   const bytes = ipToBytes(ip);
-  const address = bytes && encodeData({ type: bytes.length === 16 ? "AAAA" : "A", data: ip });
-  return { labels, address, key: [ip, ...labels].join(".") };
+  return { labels, address: bytes && encodeAddress(ip, bytes), key: [ip, ...labels].join(".") };
 }
 
 function serverAt(target: Target, { port, weight }: { port: number; weight: number }): ZoneRecord {
-  const data = { priority: 0, weight, port, target: textOf(target.labels) };
-  return { data: encodeData({ type: "SRV", data }), target };
+  return { data: encodeServer(target.labels, port, weight), target };
 }
 
 /** Returns the value of a tag if it is a whole number from 0 to 65535. */

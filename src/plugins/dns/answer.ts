@@ -96,7 +96,9 @@ class ZoneAnswer {
     const { ttlSeconds } = this.zone.options;
     const targets = new Map<string, Target>();
     let isTruncated = false;
-    for (const { data, target } of shuffled(records, this.asking.random)) {
+    const shuffled = records.slice();
+    for (let drawn = 0; drawn < shuffled.length; drawn++) {
+      const { data, target } = draw(shuffled, drawn, this.asking.random);
       if (!this.writer.add("answer", this.question, data, ttlSeconds)) {
         isTruncated = this.asking.isUdp;
         break;
@@ -120,14 +122,10 @@ class ZoneAnswer {
   }
 }
 
-/** Shuffles lazily, because of thousands of records only a few may be needed. */
-function* shuffled<T>(list: readonly T[], random: () => number): Generator<T> {
-  const rest = [...list];
-  for (let drawn = 0; drawn < rest.length; drawn++) {
-    const index = drawn + Math.floor(random() * (rest.length - drawn));
-    const chosen = rest[index]!;
-    rest[index] = rest[drawn]!;
-    rest[drawn] = chosen;
-    yield chosen;
-  }
+/** One step of a shuffle, because of thousands of records only a few may be needed. */
+function draw<T>(list: T[], drawn: number, random: () => number): T {
+  const index = drawn + Math.floor(random() * (list.length - drawn));
+  const chosen = list[index]!;
+  list[index] = list[drawn]!;
+  return chosen;
 }

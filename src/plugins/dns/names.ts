@@ -50,6 +50,7 @@ export function wireKeyOf(labels: Labels): string {
 
 /** Escapes dots, so that a dot inside a label differs from one between labels. */
 function foldLabel(label: string): string {
+  if (!/[A-Z\\.]/.test(label)) return label;
   return label.replace(/[A-Z]/g, (letter) => letter.toLowerCase()).replace(/[\\.]/g, "\\$&");
 }
 

@@ -109,7 +109,7 @@ export class ResponseWriter {
   private readonly header: Header;
   private readonly edns: Edns | undefined;
   private readonly bytesMax: number;
-  private readonly hasQuestion: boolean;
+  private readonly question: Labels | undefined;
   private length = headerBytes;
   private readonly counts = { answer: 0, authority: 0, additional: 0 };
   /** The offsets of the names in the message, by their keys. */
@@ -119,7 +119,7 @@ export class ResponseWriter {
   constructor(header: Header, question: Question | undefined, edns: Edns | undefined, bytesMax: number) {
     this.header = header;
     this.edns = edns;
-    this.hasQuestion = question !== undefined;
+    this.question = question?.labels;
     // Reserve space for the EDNS record, which comes last and is mandatory.
     this.bytesMax = edns === undefined ? bytesMax : bytesMax - optBytes;
     if (question === undefined) return;
@@ -159,7 +159,7 @@ export class ResponseWriter {
     const { answer, authority, additional } = this.counts;
     draft.writeUInt16BE(id, 0);
     draft.writeUInt16BE(flags | (rcodes[rcode] & 15), 2);
-    draft.writeUInt16BE(this.hasQuestion ? 1 : 0, 4);
+    draft.writeUInt16BE(this.question ? 1 : 0, 4);
     draft.writeUInt16BE(answer, 6);
     draft.writeUInt16BE(authority, 8);
     draft.writeUInt16BE(additional + (this.edns === undefined ? 0 : 1), 10);
@@ -179,14 +179,12 @@ export class ResponseWriter {
 
   /** Returns the offset after the name. Its end becomes a pointer if the message contains the same labels already. */
   private writeName(labels: Labels, start: number): number {
+    if (labels === this.question) return writePointer(headerBytes, start);
     const keys = suffixKeysOf(labels);
     let offset = start;
     for (let index = 0; index < keys.length; index++) {
       const earlier = this.offsets.get(keys[index]!);
-      if (earlier !== undefined) {
-        draftView.setUint16(offset, 0xc000 | earlier);
-        return offset + pointerBytes;
-      }
+      if (earlier !== undefined) return writePointer(earlier, offset);
       draft[offset] = labels[index]!.length;
       offset += 1 + draft.write(labels[index]!, offset + 1, "latin1");
     }
@@ -206,8 +204,15 @@ export class ResponseWriter {
   }
 }
 
+function writePointer(target: number, start: number): number {
+  draftView.setUint16(start, 0xc000 | target);
+  return start + pointerBytes;
+}
+
 /** Returns the offset after the bytes. */
 function writeBytes(bytes: Uint8Array, start: number): number {
-  draft.set(bytes, start);
+  // For an address, a loop is faster than the call.
+  if (bytes.length > 16) draft.set(bytes, start);
+  else for (let index = 0; index < bytes.length; index++) draft[start + index] = bytes[index]!;
   return start + bytes.length;
 }

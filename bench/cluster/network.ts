@@ -93,6 +93,11 @@ export function datagramsSent(pid: number): number {
   return counter(`/proc/${pid}/net/snmp`, "Udp", "OutDatagrams");
 }
 
+/** TCP segments sent so far from the network namespace of a process. */
+export function segmentsSent(pid: number): number {
+  return counter(`/proc/${pid}/net/snmp`, "Tcp", "OutSegs");
+}
+
 /** These files have two lines a group, first the names, then the values. */
 function counter(path: string, group: string, name: string): number {
   const [names, values] = readFileSync(path, "utf8")

@@ -14,7 +14,7 @@ export interface Contender {
   readonly proof?: string;
 }
 
-function find(program: string): string | undefined {
+export function find(program: string): string | undefined {
   const path = spawnSync("sh", ["-c", `PATH=$PATH:/usr/sbin command -v ${program}`], {
     encoding: "utf8",
   }).stdout.trim();
@@ -22,7 +22,7 @@ function find(program: string): string | undefined {
   return path || undefined;
 }
 
-function startServer(sandbox: Sandbox, program: string, args: readonly string[]): RunningProcess {
+export function startServer(sandbox: Sandbox, program: string, args: readonly string[]): RunningProcess {
   const server = new RunningProcess(program, args, { title: program, env: { CHECKPOINT_DISABLE: "1" } });
   sandbox.onClose(() => server.kill());
   return server;

@@ -10,7 +10,7 @@ type Client = PluginCaller & { readonly agent: ServedAgent };
 /** @internal */
 export const instanceHandlers = {
   register: (client: Client, { Services }: RequestOf<"register">) =>
-    changeAsOwner(client, (sources) => withRegistered(sources, Services)),
+    changeAsOwner(client, (sources) => withRegistered(sources, Services), false),
 
   deregister: (client: Client, { ID, Service }: RequestOf<"deregister">) => {
     const service = Service.toLowerCase();
@@ -24,18 +24,21 @@ export const instanceHandlers = {
 };
 
 /** A check can be a command, and an address leads the cluster's requests elsewhere. */
-async function changeAsOwner(client: Client, edit: (sources: Sources) => Sources) {
+async function changeAsOwner(client: Client, edit: (sources: Sources) => Sources, waits = true) {
   const why = await client.whyNotOwner();
-  if (why === undefined) return change(client, edit);
+  if (why === undefined) return change(client, edit, waits);
   const error = ownerRefusal("register and deregister instances", why);
   client.refused(error);
   return { error, body: { Saved: false } };
 }
 
-async function change({ agent: { ownTags } }: Client, edit: (sources: Sources) => Sources) {
+/** With `waits`, the answer comes after the gossip, because the caller may stop the instance next. */
+async function change({ agent: { ownTags } }: Client, edit: (sources: Sources) => Sources, waits = true) {
   if (ownTags === undefined) return { error: rpcErrors.unsupportedCommand };
   try {
-    return { error: "", body: { Saved: await ownTags.changeInstances(edit) } };
+    const Saved = ownTags.changeInstances(edit);
+    const late = waits ? await ownTags.announce().catch(messageOf) : undefined;
+    return { error: late ? `the change is made, but some members may not know it yet: ${late}` : "", body: { Saved } };
   } catch (error) {
     return { error: messageOf(error), body: { Saved: false } };
   }

@@ -145,18 +145,17 @@ export class OwnTags {
     await this.announce();
   }
 
-  /** @internal Resolves to whether the change survives a restart. Rejects as `update` does. */
-  async changeInstances(edit: (sources: Sources) => Sources): Promise<boolean> {
+  /** @internal Returns whether the change survives a restart. If it throws, nothing has changed. */
+  changeInstances(edit: (sources: Sources) => Sources): boolean {
     this.change(this.tags, edit(this.sources));
-    await this.announce();
+    if (this.deps.serf().state === "alive") this.instances.publish(this.deps.serf());
     return this.config.dataDir !== "";
   }
 
   /** @internal See `withPlugin`. Throws TAGS_TOO_LARGE. */
   setPluginInstances(plugin: string, given: readonly Pick<Declaration, "health">[]): readonly string[] {
     const { sources, problems } = withPlugin(this.sources, plugin, given);
-    this.change(this.tags, sources);
-    if (this.deps.serf().state === "alive") this.instances.publish(this.deps.serf());
+    this.changeInstances(() => sources);
     return problems;
   }
 

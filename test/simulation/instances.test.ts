@@ -84,10 +84,14 @@ test.each(Array.from({ length: 20 }, (_, seed) => seed))(
     const { network, closed, start, run } = createCluster(seed);
     const random = new SeededRandom(seed, 7);
     // With few different lists, an owner often returns to one that a reader has had.
-    const draw = () =>
+    const draw = (isChecked = true) =>
       declare(
         ...Array.from({ length: [0, 1, 2, 40][random.below(4)]! }, (_, index) => {
-          return { port: 80 + index, check: { interval: "2s" }, ...(index > 0 && { id: `i${index}` }) };
+          return {
+            port: 80 + index,
+            ...(isChecked && { check: { interval: "2s" } }),
+            ...(index > 0 && { id: `i${index}` }),
+          };
         }),
       );
     const nodes = Array.from({ length: 6 }, (_, index) => start(index, draw()));
@@ -117,9 +121,17 @@ test.each(Array.from({ length: 20 }, (_, seed) => seed))(
     network.setLoss(0);
     network.heal();
     for (const { serf } of nodes) serf.join(addresses, false, () => undefined);
-    await run(90_000);
+    await run(70_000);
+    // These changes overtake lists that are on their way, and nothing after them would repair a view.
+    network.setLoss(0.2);
+    for (const index of [0, 1, 2, 3, 4].flatMap((one) => [one, one])) {
+      nodes[index]!.set(draw(false));
+      network.run(random.below(300));
+    }
+    network.setLoss(0);
+    await run(40_000);
     const truth = nodes.flatMap(({ name, declared }) =>
-      declared.map((one) => `${name} ${one.id} ${closed.has(one.port) ? "down" : "up"}`),
+      declared.map((one) => `${name} ${one.id} ${!one.check ? "unchecked" : closed.has(one.port) ? "down" : "up"}`),
     );
     for (const { serf, catalog, listed } of nodes) {
       expect(listed().map((one) => `${one.node} ${one.id} ${one.outdated ?? one.why}`)).toEqual(truth.sort());
@@ -232,7 +244,7 @@ test("the tag for older readers shows an instance at the member's address that t
 
 test("flap damping does not hold out a member for its announced restarts", () => {
   const cluster = new SerfCluster(1);
-  const seed = cluster.start("seed", { flapDampingMs: 3_600_000 });
+  const seed = cluster.start("seed", { memberlist: { flapDampingMs: 3_600_000 } });
   for (let starts = 0; starts < 3; starts++) {
     const web = cluster.start("web", { tags: { "serf.restarting": "" } }, "10.0.1.1");
     cluster.join(web, seed);

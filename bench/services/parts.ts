@@ -19,7 +19,8 @@ export const parts: Readonly<Record<string, Part>> = { haproxy, reader, idle, dn
 const rounds = 7;
 /** Longer than the time in which agents merge events. */
 const quietMs = 1_200;
-const idleMs = 15_000;
+/** A multiple of the intervals of push/pulls (90 s) and of TCP keep-alives (60 s). */
+const idleMs = 180_000;
 const members = 100;
 const instancesEach = 100;
 /** Consul closes a connection after 128. */

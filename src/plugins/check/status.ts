@@ -4,6 +4,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { type CheckStatus, statusOf } from "../../checks/status.ts";
+import { table } from "../shared/table.ts";
 import type { TaggedCheckOptions } from "./options.ts";
 import type { ServiceTag } from "./service-tag.ts";
 
@@ -37,16 +38,4 @@ function describe(check: HealthCheck<TaggedCheckOptions>, tags: readonly Service
   const waitMs = tag?.isUp === false && tag.areAllUp ? tag.waitMs(nowMs) : 0;
   const owned = tag?.values.key === "role" && tag.values.down === undefined && { role: tag.values.up };
   return { ...statusOf(check, waitMs), ...owned, tag: value === undefined ? null : `${tag?.values.key}=${value}` };
-}
-
-function table(rows: readonly (readonly string[])[]): string {
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map((row) => row[column]!.length)));
-  return rows
-    .map((row) =>
-      row
-        .map((cell, column) => cell.padEnd(widths[column]!))
-        .join("  ")
-        .trimEnd(),
-    )
-    .join("\n");
 }

@@ -48,6 +48,10 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
     description: "Checks services by HTTP, TCP or command. Load balancers and DNS leave out nodes that fail",
     load: () => import("./check/index.ts"),
   },
+  docker: {
+    description: "Registers Docker and Podman containers as instances of services, by their labels",
+    load: () => import("./docker/index.ts"),
+  },
   nginx: {
     description: "Balances requests between members with nginx",
     needsUnix: true,

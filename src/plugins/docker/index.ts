@@ -1,0 +1,134 @@
+/** Registers the containers of this machine as instances of services. */
+
+import { isAbsolute } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { formatEndpoint } from "../../base/address.ts";
+import { option, text } from "../../base/options.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { announcedBy } from "../../services/instances.ts";
+import { definePlugin, type PluginContext, type PluginServiceOptions } from "../plugin.ts";
+import { table } from "../shared/table.ts";
+import { instancesIn } from "./container.ts";
+import { ContainerWatch } from "./container-watch.ts";
+import { Engine } from "./engine.ts";
+
+/** A failing check is not reported as a problem for this long after the container's start. */
+const startMs = 10_000;
+
+export const plugin = definePlugin({
+  name: "docker",
+  description: "Registers Docker and Podman containers as instances of services, by their labels",
+  options: { socket: option(text(4096), "/var/run/docker.sock", "Path of the Unix socket of Docker or Podman.") },
+  checkOptions: ({ socket }) =>
+    isAbsolute(socket) ? undefined : "socket must be an absolute path, such as /run/podman/podman.sock",
+  actions: {
+    list: {
+      usage: "",
+      doc: "Reads the containers now, registers them, and shows their instances and problems.",
+      open: true,
+    },
+  },
+  async start(context) {
+    const registrar = new Registrar(context);
+    // At the start of a machine, the engine can come later than the agent.
+    if (context.pools?.cause === "restart") context.scheduler.after(0, () => registrar.watch.readAll());
+    else await registrar.list();
+    return { actions: { list: () => registrar.list() } };
+  },
+});
+
+interface Entry {
+  readonly name: string;
+  readonly state: string;
+  readonly startedMs: number;
+  readonly instances: readonly PluginServiceOptions[];
+  readonly problems: readonly string[];
+}
+
+class Registrar {
+  readonly watch: ContainerWatch;
+  private readonly context: PluginContext;
+  private entries: readonly Entry[] | undefined;
+  private refusals = new Map<PluginServiceOptions, string>();
+  private reported = new Set<string>();
+  private turn = Promise.resolve();
+
+  constructor(context: PluginContext<{ readonly socket: string }>) {
+    this.context = context;
+    this.watch = new ContainerWatch(new Engine(context.options.socket, context.signal), context.scheduler, () => {
+      this.turn = this.turn.then(() => this.register()).then(() => this.report());
+      return this.turn;
+    });
+  }
+
+  async list() {
+    await this.watch.readAll();
+    if (this.watch.problem !== undefined) throw new Error(this.watch.problem);
+    const json = this.describe();
+    const rows = json.flatMap(({ name, state, instances, problems }) => {
+      const lines = [...instances.map((one) => `${one.service} at ${formatEndpoint(one)}`), ...problems];
+      return (lines.length > 0 ? lines : ["-"]).map((line) => [name, state, line].map(escapeUnprintable));
+    });
+    const head = ["Container", "State", "Instance or problem"];
+    return { json, text: rows.length > 0 ? table([head, ...rows]) : "No running container has the label serf.service" };
+  }
+
+  private async register(): Promise<void> {
+    const { members, services, signal } = this.context;
+    const entries = this.watch.containers?.map(({ name, state, container, failure }): Entry => {
+      const { instances = [], problems = [] } = container
+        ? instancesIn(container, name, state, members.self().address)
+        : {};
+      return {
+        name,
+        state,
+        startedMs: container?.State.StartedAt ?? 0,
+        instances,
+        problems: problems.concat(failure ?? []),
+      };
+    });
+    if (entries === undefined || signal.aborted) return;
+    if (this.refusals.size === 0 && isDeepStrictEqual(entries, this.entries)) return;
+    // A container that has restarted between two readings must not inherit the verdict of its former process.
+    const starts = new Map(this.entries?.map(({ name, startedMs }) => [name, startedMs]));
+    const lasting = entries.filter(({ name, startedMs }) => (starts.get(name) ?? startedMs) === startedMs);
+    if (lasting.length < entries.length) await services!.set(lasting.flatMap(({ instances }) => instances));
+    const all = entries.flatMap(({ instances }) => instances);
+    const problems = await services!.set(all);
+    this.refusals = new Map(problems.flatMap((problem, index) => (problem ? [[all[index]!, problem]] : [])));
+    this.entries = entries;
+  }
+
+  private describe() {
+    const self = this.context.members.self();
+    const verdicts = new Map(announcedBy(self.inPools ?? self).map((one) => [`${one.service}/${one.id}`, one.verdict]));
+    return (this.entries ?? []).map(({ name, state, startedMs, ...entry }) => {
+      const problems = [...entry.problems, ...entry.instances.flatMap((one) => this.refusals.get(one) ?? [])];
+      const instances = entry.instances
+        .filter((one) => !this.refusals.has(one))
+        .map(({ name: service, address = self.address, port }) => ({ service, id: name, address, port }));
+      if (state === "unhealthy") problems.push(`its own health check fails. "docker inspect ${name}" shows why`);
+      else if (Date.now() - startedMs > startMs)
+        for (const one of instances.filter(({ service }) => verdicts.get(`${service}/${name}`) === "down"))
+          problems.push(
+            `${one.service} fails its check at ${formatEndpoint(one)}. Check the label's port and path, and that the program listens on 0.0.0.0`,
+          );
+      return { name, state, instances, problems };
+    });
+  }
+
+  private report(): void {
+    const { context, watch } = this;
+    if (context.signal.aborted) return;
+    const containers = this.describe();
+    const named = containers.flatMap(({ name, problems }) =>
+      problems.map((problem) => `container ${name}: ${problem}`),
+    );
+    const problems = new Set([watch.problem ?? [], named].flat().map(escapeUnprintable));
+    for (const problem of problems) if (!this.reported.has(problem)) context.logger.warn(problem);
+    this.reported = problems;
+    context.setProblem([...problems].join("; ") || undefined);
+    const count = containers.flatMap(({ instances }) => instances).length;
+    context.setStatus(this.entries ? `${count} instance${count === 1 ? "" : "s"}` : "waiting for the engine");
+  }
+}

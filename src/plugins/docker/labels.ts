@@ -1,0 +1,43 @@
+/** Reads the labels of a container. Images carry labels too, so none can choose a command, a file or another host. */
+
+import type { ServiceOptions } from "../../base/service-instance.ts";
+import { readService } from "../../services/declaration.ts";
+import { weightMax } from "../../services/instances.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+/** An empty value cancels a label of the image. */
+function ownLabels(labels: Labels) {
+  return Object.entries(labels).filter(([key, value]) => key.startsWith("serf.") && value !== "");
+}
+
+/** A container of `docker compose run` has the labels of its service, but another job. */
+export function isLabelled(labels: Labels): boolean {
+  return ownLabels(labels).length > 0 && labels["com.docker.compose.oneoff"] !== "True";
+}
+
+/** The services have the ports inside the container. */
+export function readLabels(labels: Labels): { services: ServiceOptions[]; problems: string[] } {
+  const own = ownLabels(labels);
+  const weight = labels["serf.weight"];
+  if (weight && !(/^\d+$/.test(weight) && Number(weight) <= weightMax))
+    return { services: [], problems: [`invalid label serf.weight: use a whole number from 0 to ${weightMax}`] };
+  const tags = own.flatMap(([key, value]) => (/^serf\.tag\../.test(key) ? [[key.slice(9), value]] : []));
+  const shared = { tags: Object.fromEntries(tags), ...(weight && { weight: Number(weight) }) };
+  const services: ServiceOptions[] = [];
+  const problems: string[] = [];
+  for (const [key, value] of own) {
+    if (/^serf\.service($|\.)/.test(key)) {
+      const read = /^[^{:]*:\d+(\/\S*)?$/.test(value)
+        ? readService(value)
+        : { problem: "use NAME:PORT/PATH or NAME:PORT" };
+      if ("problem" in read) problems.push(`invalid label ${key}=${value.slice(0, 80)}: ${read.problem}`);
+      else {
+        const { service: name, port, check } = read.value;
+        services.push({ name, port, check: check ? { http: check.http } : {}, ...shared });
+      }
+    } else if (!/^serf\.(weight$|network$|tag\..)/.test(key))
+      problems.push(`unknown label ${key}: use serf.service, serf.weight, serf.tag.KEY or serf.network`);
+  }
+  return { services, problems };
+}

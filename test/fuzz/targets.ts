@@ -34,6 +34,7 @@ import { anyExchange, anyMessage } from "../properties/wire-arbitraries.ts";
 import { channelTargets } from "./channel-targets.ts";
 import { fileTargets } from "./file-targets.ts";
 import type { FuzzTarget } from "./fuzz.ts";
+import { labelTargets } from "./label-targets.ts";
 import { asPacket, asStream, nodeTarget } from "./node-targets.ts";
 import { runTargets } from "./run-targets.ts";
 
@@ -119,6 +120,7 @@ export const targets: Readonly<Record<string, FuzzTarget>> = {
   },
   ...channelTargets,
   ...runTargets,
+  ...labelTargets,
   ...fileTargets,
   "rpc-frame": {
     inputBytesMax: 16_384,

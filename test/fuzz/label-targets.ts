@@ -1,0 +1,34 @@
+/** Fuzzing of the labels of containers, which the author of an image can choose. */
+
+import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
+import { assert } from "../../src/base/errors.ts";
+import { readLabels } from "../../src/plugins/docker/labels.ts";
+import { checkAt, readService } from "../../src/services/declaration.ts";
+import type { FuzzTarget } from "./fuzz.ts";
+
+export const labelTargets: Readonly<Record<string, FuzzTarget>> = {
+  "container-labels": {
+    inputBytesMax: 4_096,
+    seeds: [
+      "service=shop:8000/health\nservice.db=db:5432\nweight=2\ntag.version=1.2\nnetwork=back",
+      "service=shop:8000//a@192.0.2.2/\ntag.__proto__=x",
+      'service={"name":"a","port":1,"check":{"http":"http://192.0.2.2/"}}',
+    ].map(utf8Encode),
+    decode,
+    isRefusal: (problems) => (problems as string[]).length > 0,
+    resultBytesMax: (bytes) => 1000 + 100 * bytes,
+  },
+};
+
+/** Each line is a label without "serf.". Returns the problems. */
+function decode(input: Uint8Array): readonly string[] {
+  const lines = [...utf8Decode(input).matchAll(/^([^=\n]*)=([^\n]*)/gm)];
+  const { services, problems } = readLabels(Object.fromEntries(lines.map(([, key, value]) => [`serf.${key}`, value!])));
+  for (const read of services.map((service) => readService(JSON.stringify(service)))) {
+    if ("problem" in read) continue;
+    const { http, tcp, command, tls, ca } = checkAt(read.value.check!, "192.0.2.1", 1234);
+    assert(!(command || tls || ca || read.value.address), "a label chooses no command, file or address");
+    assert((http ? new URL(http).host : tcp) === "192.0.2.1:1234", "the check goes to the container");
+  }
+  return problems;
+}

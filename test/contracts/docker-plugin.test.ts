@@ -37,8 +37,8 @@ test("labels give services, checks, a weight and tags, and the container's name 
   await bench.start();
   const shared = { id: "blue", port: 32_000, weight: 0, tags: { version: "1.2" } };
   expect(bench.services).toEqual([
-    { name: "shop", check: { http: "/health" }, ...shared },
-    { name: "raw", check: {}, ...shared },
+    { name: "shop", check: { fall: 2, http: "/health" }, ...shared },
+    { name: "raw", check: { fall: 2 }, ...shared },
   ]);
   expect([bench.status, bench.problem]).toEqual(["2 instances", undefined]);
 });

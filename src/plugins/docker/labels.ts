@@ -6,6 +6,9 @@ import { weightMax } from "../../services/instances.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
+/** One failed check is not enough: a restart of Docker with live-restore interrupts published ports for a moment. */
+const fall = 2;
+
 /** An empty value cancels a label of the image. */
 function ownLabels(labels: Labels) {
   return Object.entries(labels).filter(([key, value]) => key.startsWith("serf.") && value !== "");
@@ -34,7 +37,7 @@ export function readLabels(labels: Labels): { services: ServiceOptions[]; proble
       if ("problem" in read) problems.push(`invalid label ${key}=${value.slice(0, 80)}: ${read.problem}`);
       else {
         const { service: name, port, check } = read.value;
-        services.push({ name, port, check: check ? { http: check.http } : {}, ...shared });
+        services.push({ name, port, check: { fall, ...(check && { http: check.http }) }, ...shared });
       }
     } else if (!/^serf\.(weight$|network$|tag\..)/.test(key))
       problems.push(`unknown label ${key}: use serf.service, serf.weight, serf.tag.KEY or serf.network`);

@@ -101,14 +101,14 @@ test.each([
   ["invalid label serf.weight", { "serf.weight": "257" }],
   ["at most 512 bytes", { "serf.tag.long": "x".repeat(600) }],
   ["one of: front, back, six", { "serf.network": "192.0.2.1" }],
-])("the mistake '%s' is logged once with the container's name, and harms no other", async (expected, labels) => {
+])("the mistake '%s' is reported with the container's name, and harms no other", async (expected, labels) => {
   const { engine, bench, ids } = await setUp();
   engine.add("wrong", labels);
   engine.add("good");
   await bench.start();
   await bench.action("list");
   expect(bench.problem).toMatch(new RegExp(`^container wrong: [ -~]*${expected}[ -~]*$`));
-  expect([ids(), bench.log]).toEqual(["good", [`WARN ${bench.problem}`]]);
+  expect([ids(), bench.log]).toEqual(["good", []]);
   engine.containers.delete("wrong");
   await bench.action("list");
   expect(bench.problem).toBeUndefined();
@@ -237,7 +237,7 @@ test("at the agent's start, the plugin waits for the engine and declares nothing
   await engine.stop();
   await bench.start();
   await bench.advance(10_000);
-  expect([bench.status, bench.failure, bench.log.length]).toEqual(["waiting for the engine", undefined, 1]);
+  expect([bench.status, bench.failure]).toEqual(["waiting for the engine", undefined]);
   engine.add("blue");
   await engine.start();
   await bench.advance(1000);

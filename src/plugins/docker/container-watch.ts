@@ -112,7 +112,7 @@ export class ContainerWatch {
     try {
       const container = await this.engine.inspect(id);
       const [was, is] = [before?.container?.State, container?.State];
-      // After a restart with live-restore, Docker reports "starting" until its next health check.
+      // After a restart with live-restore, newer Dockers restart the health check too (moby#47051).
       if (is?.Health.Status === "starting" && was?.StartedAt === is.StartedAt && was.Health.Status)
         is.Health = was.Health;
       return { name, container };

@@ -50,7 +50,6 @@ class Registrar {
   private readonly context: PluginContext;
   private entries: readonly Entry[] | undefined;
   private refusals = new Map<PluginServiceOptions, string>();
-  private reported = new Set<string>();
   private turn = Promise.resolve();
 
   constructor(context: PluginContext<{ readonly socket: string }>) {
@@ -124,10 +123,9 @@ class Registrar {
     const named = containers.flatMap(({ name, problems }) =>
       problems.map((problem) => `container ${name}: ${problem}`),
     );
-    const problems = new Set([watch.problem ?? [], named].flat().map(escapeUnprintable));
-    for (const problem of problems) if (!this.reported.has(problem)) context.logger.warn(problem);
-    this.reported = problems;
-    context.setProblem([...problems].join("; ") || undefined);
+    // The agent logs the text, and cuts a long one.
+    if (named.length > 1) named.unshift(`${named.length} problems, which "serf plugin ${context.instance} list" shows`);
+    context.setProblem([watch.problem ?? [], named].flat().map(escapeUnprintable).join("; ") || undefined);
     const count = containers.flatMap(({ instances }) => instances).length;
     context.setStatus(this.entries ? `${count} instance${count === 1 ? "" : "s"}` : "waiting for the engine");
   }

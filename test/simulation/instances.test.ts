@@ -111,7 +111,7 @@ test.each(Array.from({ length: 20 }, (_, seed) => seed))(
       (index) => [nodes[index]!.announceRestart(), restart(index)][1],
       (index) => closed.delete(80 + index) || closed.add(80 + index),
       (index) => network.partition(addresses.slice(0, index), addresses.slice(index)),
-      () => network.setLoss(random.fraction() * 0.3),
+      () => network.setConditions({ loss: random.fraction() * 0.3, streamLoss: random.fraction() * 0.3 }),
       () => network.heal(),
     ];
     for (let step = 0; step < 60; step++) {
@@ -123,7 +123,7 @@ test.each(Array.from({ length: 20 }, (_, seed) => seed))(
     for (const { serf } of nodes) serf.join(addresses, false, () => undefined);
     await run(70_000);
     // These changes overtake lists that are on their way, and nothing after them would repair a view.
-    network.setLoss(0.2);
+    network.setConditions({ loss: 0.2, streamLoss: 0.2 });
     for (const index of [0, 1, 2, 3, 4].flatMap((one) => [one, one])) {
       nodes[index]!.set(draw(false));
       network.run(random.below(300));

@@ -95,7 +95,7 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     ].map((text) => utf8Encode(`# Written by the plugin web of serf from the members\n${text}`)),
     decode: (input) => {
       const text = utf8Decode(input);
-      mayHaveOtherChoice(text, "", { pools: [], problems: [], servers: new Set() });
+      mayHaveOtherChoice(text, "", { pools: [], problems: [], servers: new Map() });
       return readWrittenServers(text);
     },
     isRefusal: (result) => result === undefined,

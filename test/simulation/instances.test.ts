@@ -97,6 +97,7 @@ test.each(Array.from({ length: 20 }, (_, seed) => seed))(
     const nodes = Array.from({ length: 6 }, (_, index) => start(index, draw()));
     for (const node of nodes) node.catalog.follow();
     await run(3_000);
+    const places = nodes.map(({ host }) => host);
     const addresses = nodes.map(({ host }) => host.address);
     const restart = async (index: number) => {
       await run(100);
@@ -110,7 +111,7 @@ test.each(Array.from({ length: 20 }, (_, seed) => seed))(
       ...[change, change, change, restart],
       (index) => [nodes[index]!.announceRestart(), restart(index)][1],
       (index) => closed.delete(80 + index) || closed.add(80 + index),
-      (index) => network.partition(addresses.slice(0, index), addresses.slice(index)),
+      (index) => network.partition(places.slice(0, index), places.slice(index)),
       () => network.setConditions({ loss: random.fraction() * 0.3, streamLoss: random.fraction() * 0.3 }),
       () => network.heal(),
     ];

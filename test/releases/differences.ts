@@ -24,12 +24,6 @@ const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s
 
 export const differences: readonly Difference[] = [
   {
-    versions: ["0.4.0"],
-    reason: "wording",
-    what: "A balancer that starts on a full disk also shows its number of servers, and names the file.",
-    failures: [["test/interop/pools.test.ts", /running +1 server in 1 pool.*cannot write .*ENOSPC/]],
-  },
-  {
     versions: ["0.1.0", "0.2.0", "0.3.0"],
     reason: "a corrected wrong result",
     what: "A mistake in a balancer's template froze its servers. They follow the members.",

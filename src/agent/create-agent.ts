@@ -14,8 +14,6 @@ import type { AgentOptions } from "./options/agent-options.ts";
 import { asText } from "./options/events.ts";
 import { startAgent } from "./start-agent.ts";
 
-export type { ServiceOptions };
-
 /** The options of `serf agent`. */
 export interface CreateAgentOptions extends Partial<Omit<AgentOptions, "services">> {
   /** `"api:9000"`, `"api:9000/health"`, or objects. */

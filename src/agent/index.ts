@@ -14,7 +14,13 @@ export type { MissedEvents, Subscription } from "../async/subscription.ts";
 export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type { JoinState, JoinStatus } from "../base/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
-export type { InstanceStanding, ListedInstance, ListedService, ServiceHealth } from "../base/service-instance.ts";
+export type {
+  InstanceStanding,
+  ListedInstance,
+  ListedService,
+  ServiceHealth,
+  ServiceOptions,
+} from "../base/service-instance.ts";
 export type {
   CallHandler,
   CallOptions,
@@ -37,7 +43,6 @@ export {
   type CreateAgentOptions,
   type CreateAgentSurroundings,
   createAgent,
-  type ServiceOptions,
 } from "./create-agent.ts";
 export type { LogBuffer, LogListener } from "./log/log-buffer.ts";
 export type { AgentOptions } from "./options/agent-options.ts";

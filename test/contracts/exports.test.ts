@@ -14,8 +14,8 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 /** Names as they are exported: "type X" for what exists in TypeScript alone. */
 const promised: Readonly<Record<string, string>> = {
   ".": `
-    type Accuser, type Answer, type Answerer, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type Endpoint, type ErrorCode, type EventOf, type Host, type JoinFailure,
-    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedService, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
+    type Accuser, type Answer, type Answerer, type CallHandler, type CallOptions, type Coordinate, type CreateSerfOptions, type Endpoint, type ErrorCode, type EventOf, type Host, type InstanceStanding, type JoinFailure,
+    type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedService, type LogLevel, type Logger, type MemberEvent, type MemberEventKind, type MemberStatus,
     type MemberStream, type MemberlistOptions, type MemberlistProfile, type MethodLogger, type Metrics, type MissedEvents, type NodeEmitter, type NodeEnd, type NodeEvent,
     type NodeHost, type NodeHostOptions, type Payload, type QueryAnswer, type QueryEnd, type QueryEvent, type QueryOptions, type QueryParams, type QueryResults,
     type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type ReconnectTimeoutOverride, type RespondResult,
@@ -31,26 +31,26 @@ const promised: Readonly<Record<string, string>> = {
   `,
   "./agent": `
     type Agent, type AgentConfig, type AgentOptions, type AgentStats, type CallHandler, type CallOptions, type CreateAgentOptions, type CreateAgentSurroundings, type ErrorCode,
-    type EventFilter, type EventScript, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedService, type LogBuffer,
+    type EventFilter, type EventScript, type InstanceStanding, type JoinFailure, type JoinOptions, type JoinResult, type JoinState, type JoinStatus, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedService, type LogBuffer,
     type LogListener, type MemberEvent, type MemberEventKind, type MemberStatus, type MemberStream, type MissedEvents, type NodeEnd, type NodeEvent, type Payload,
     type QueryAnswer, type QueryOptions, type QueryResults, type ReceivedAnswer, type ReceivedCall, type ReceivedQuery, type ReceivedStream, type ReceivedUserEvent, type RespondResult,
     SerfError, type SerfEvent, type SerfMember, type ServeOptions, type ServiceHealth, type ServiceOptions, type StreamHandler, type Subscription, type Tags, type UserEvent, createAgent,
   `,
   "./client": `
     type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type ClientEvent, type ClientEventOf,
-    type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type KeyOperation, type KeyReport, KeysError, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
+    type ConnectOptions, type ConnectionEnd, type Coordinate, type ErrorCode, type EventsOptions, type InstanceChange, type InstanceStanding, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,
     type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions,
     type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProgress, type RunReport, type RunResult, type RunState,
-    type RunStatus, type RunTargets, type SerfClient, SerfError, type ServiceHealth, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
+    type RunStatus, type RunTargets, type SerfClient, SerfError, type ServiceHealth, type ServiceOptions, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
   `,
   "./plugins": `
     type BenchMember, type Checked, type CheckedFile, type ErrorCode, type FileOutcome, type Option,
     type OptionDeclarations, type OptionType, type Plugin, type PluginAction, type PluginAgent, type PluginApi,
     type PluginBench, type PluginBenchOptions, type PluginContext, type PluginEnding, type PluginEvents, type PluginLogger,
     type PluginMember, type PluginMemberEvent, type PluginMembers, type PluginProcesses, type PluginQueries,
-    type PluginQuery, type PluginQueryOptions, type PluginQueryResult, type PluginScheduler, type PluginSignal,
+    type PluginQuery, type PluginQueryOptions, type PluginQueryResult, type PluginScheduler, type PluginServiceOptions, type PluginServices, type PluginSignal,
     type PluginTags, type PluginUserEvent, type ProcessResult, type RecordsType, type RemoteApi,
     type ResolvedOptions, type RpcAccess, type RunOptions, type RunningPlugin, SerfError, type StartOptions, type StartedProcess, boolean, choice,
     createPluginBench, definePlugin, durationMs, integer, pairs, records, secret, text, texts, writeFileChecked,

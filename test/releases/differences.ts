@@ -24,6 +24,17 @@ const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s
 
 export const differences: readonly Difference[] = [
   {
+    versions: ["0.4.0"],
+    reason: "an addition",
+    what: "Listings of services also have the ID, weight and tags of an instance, and whether it gets requests.",
+    failures: [
+      [
+        "test/contracts/dashboard-health.test.ts > a service that goes down",
+        /^(?![\s\S]*\n- {2})[\s\S]*\n\+ +"id": "api"/,
+      ],
+    ],
+  },
+  {
     versions: ["0.1.0", "0.2.0", "0.3.0"],
     reason: "a corrected wrong result",
     what: "A mistake in a balancer's template froze its servers. They follow the members.",

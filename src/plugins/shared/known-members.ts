@@ -136,10 +136,12 @@ export class KnownMembers {
     return shown.length === live.length ? live : shown.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** The saved members after the wait, while the agent has met none. Only its gossip may be blocked. */
+  /** The saved members after the wait, while the agent has met none or a pool keeps them. Only gossip may be blocked. */
   unmet(): readonly PluginMember[] {
     const isAlone = !this.isWaiting && !this.isCutShort && this.context.members.list().length === 1;
-    return isAlone ? this.savedBesides(this.list()) : [];
+    if (!isAlone && this.keptNames.size === 0) return [];
+    const isUnmet = ({ name }: PluginMember) => isAlone || (this.keptNames.has(name) && this.unfetched.has(name));
+    return this.savedBesides(this.list()).filter(isUnmet);
   }
 
   /** The end of the wait is a change too. Its time counts from this call, so that the listener cannot miss it. */

@@ -18,7 +18,10 @@ export async function awaitChange(
   });
   if (isAddition && !saved)
     terminal.printError("A restart of the agent undoes this. To keep it, start the agent with -data-dir.");
-  const why = whyNotJoined(await client.stats());
+  const stats = await client.stats();
+  const [members, failed, left] = ["members", "failed", "left"].map((key) => Number(stats["serf"]?.[key]));
+  const isCutOff = failed! > 0 && members === failed! + left! + 1;
+  const why = whyNotJoined(stats) ?? (isCutOff ? "has marked all others as failed" : undefined);
   if (why !== undefined) terminal.printError(`No other member knows this: the agent ${why}.`);
   return why === undefined;
 }

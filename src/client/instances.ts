@@ -1,6 +1,7 @@
 /** The calls of a client that read and change instances of services. */
 
 import { expectText } from "../async/arguments.ts";
+import { SerfError } from "../base/errors.ts";
 import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
@@ -38,22 +39,28 @@ export class InstanceCalls {
   }
 
   /** Removes an instance that `register` has added. */
-  async deregister(service: string, { id = "" }: { readonly id?: string } = {}): Promise<InstanceChange> {
+  async deregister(service: string, { id }: { readonly id?: string } = {}): Promise<InstanceChange> {
     expectText("service", service);
-    expectText("id", id);
-    return { saved: (await this.link.call("deregister", { ID: id, Service: service })).Saved };
+    return { saved: (await this.link.call("deregister", { ID: checkId(id), Service: service })).Saved };
   }
 
   /** Begins or ends the maintenance of one instance. Without `id`, it is that of all instances of the service on the node. */
   async setMaintenance(
     service: string,
     enable: boolean,
-    { id = "", reason = "" }: { readonly id?: string; readonly reason?: string } = {},
+    { id, reason = "" }: { readonly id?: string; readonly reason?: string } = {},
   ): Promise<InstanceChange> {
-    for (const [what, text] of Object.entries({ service, id, reason })) expectText(what, text);
-    const request = { Enable: enable, ID: id, Reason: reason, Service: service };
+    for (const [what, text] of Object.entries({ service, reason })) expectText(what, text);
+    const request = { Enable: enable, ID: checkId(id), Reason: reason, Service: service };
     return { saved: (await this.link.call("maintenance", request)).Saved };
   }
+}
+
+/** An empty ID is usually an unset variable, and must not select other instances. */
+function checkId(id: string | undefined): string {
+  if (id === "") throw new SerfError("INVALID_OPTION", "id must not be empty");
+  if (id !== undefined) expectText("id", id);
+  return id ?? "";
 }
 
 /** @internal */

@@ -59,8 +59,8 @@ export class Catalog {
   }
 
   /** Calls `done`, perhaps at once, when the lists that are due now have arrived or failed. */
-  whenComplete(done: () => void): void {
-    const awaited = new Set(this.lists.awaited);
+  whenComplete(done: () => void, isWanted: (member: SerfMember) => boolean = () => true): void {
+    const awaited = new Set(this.lists.awaited.flatMap((member) => (isWanted(member) ? member.name : [])));
     if (awaited.size === 0) return void done();
     const release = this.follow();
     const end = (): void => {
@@ -107,7 +107,7 @@ export class Catalog {
     const { awaited } = this.lists;
     this.lists.stop();
     this.restarts.stop();
-    for (const name of awaited) this.notify(name);
+    for (const { name } of awaited) this.notify(name);
   }
 
   private receiveChange(name: string): void {

@@ -47,8 +47,8 @@ export class MemberLists {
   }
 
   /** The members whose lists are due or on their way. */
-  get awaited(): string[] {
-    return [...this.due, ...this.fetching].map(({ member }) => member.name);
+  get awaited(): SerfMember[] {
+    return [...this.due, ...this.fetching].map(({ member }) => member);
   }
 
   isAwaited(name: string): boolean {

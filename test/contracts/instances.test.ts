@@ -66,12 +66,16 @@ test("a refused change names its cause and changes nothing", async () => {
     "register -weight 300 shop:80": "0 to 256",
     "register api:81": "comes from the configuration",
     "deregister api": "comes from the configuration",
+    "deregister -id= shop": "must not be empty",
+    "maint -enable -service=": "must not be empty",
+    "maint -enable -service=shop -id=": "must not be empty",
     "deregister shop": "It has blue",
     "maint -enable -service shp": '"shop"',
     "tags -delete serf.instances": "Only the agent",
   }))
-    expect(await serf(line)).toMatch(new RegExp(`^1 .*${cause}`));
+    expect(await serf(line)).toMatch(new RegExp(`^1 .*${cause}`, "s"));
   await expect(client.register("good:80", "bad")).rejects.toThrow("use NAME:PORT");
+  await expect(client.setMaintenance("shop", true, { id: "" })).rejects.toThrow("must not be empty");
   rmSync(`${dataDir}/instances`);
   mkdirSync(`${dataDir}/instances`);
   expect(await serf("register blog:80")).toMatch(/^1 .*Failed to write/);
@@ -96,4 +100,19 @@ test("commands, runs and embedded nodes see all 1,000 instances of a member, and
 test("a machine with the weight 0 gets no requests, whatever its instances weigh", async () => {
   const { serf } = await start({ tags: { weight: "0" }, services: [{ name: "api", port: 80, weight: 5 }] });
   expect(await serf("services api")).toBe("0 api a 127.0.0.1:80 unchecked weight=0 (gets no requests)\n");
+});
+
+test("serf register says that an instance stays at its former port until the new one passes", async () => {
+  const { serf } = await start();
+  await serf("register shop:80");
+  expect(await serf(`register shop:${await sandbox.port()}/health`)).toMatch(/^0 .*stays at 127.0.0.1:80 until/s);
+});
+
+test("serf deregister reports no success while all other members are marked as failed", async () => {
+  const a = await start({ profile: "local" });
+  const b = await start({ nodeName: "b", startJoin: [a.seed] });
+  await a.serf("register shop:80");
+  await b.agent.shutdown();
+  await waitFor(() => a.agent.serf.member("b")?.status === "failed", { what: "the failure" });
+  expect(await a.serf("deregister shop")).toMatch(/^1 .*No other member knows this/s);
 });

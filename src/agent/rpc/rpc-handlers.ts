@@ -138,7 +138,8 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
       const members = catalog ? found.map((member) => catalog.describe(member)) : found;
       return { error: "", body: membersBody(members, agent.serf.memberlist.suspects()) };
     };
-    return catalog ? new Promise<void>((resolve) => catalog.whenComplete(resolve)).then(list) : list();
+    if (catalog === undefined) return list();
+    return new Promise<void>((resolve) => catalog.whenComplete(resolve, (one) => filter.matches(one))).then(list);
   },
 
   monitor(client, { LogLevel }, sequence) {

@@ -35,9 +35,17 @@ export const maintCommand = defineCommand({
       default: "",
       doc: "Only the instances of this service.",
       flag: "service",
+      refusesEmpty: true,
       valueName: "name",
     },
-    id: { type: text(), default: "", doc: "With -service: only this instance.", flag: "id", valueName: "id" },
+    id: {
+      type: text(),
+      default: "",
+      doc: "With -service: only this instance.",
+      flag: "id",
+      refusesEmpty: true,
+      valueName: "id",
+    },
     // A wrong format is refused before anything changes.
     format: { ...formatOption("Output format: text or json."), type: choice("text", "json") },
     ...rpcOptions,
@@ -50,7 +58,7 @@ export const maintCommand = defineCommand({
     if (id !== "" && service === "") return fail("Use -id only with -service.", terminal);
     if (service !== "")
       return withAgent(options, terminal, "Error setting maintenance", async (client) => {
-        const change = enable !== disable && client.setMaintenance(service, enable, { id, reason });
+        const change = enable !== disable && client.setMaintenance(service, enable, { ...(id && { id }), reason });
         const isKnown = !change || (await awaitChange(change, client, terminal, enable));
         printReport(maintenanceReport(await client.stats(), service, id), options.format, terminal);
         return isKnown ? 0 : 1;

@@ -1,12 +1,15 @@
+import { formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { choice, pairs, text } from "../../base/options.ts";
-import { readService, serviceToJson } from "../../services/declaration.ts";
+import type { SerfClient } from "../../client/client.ts";
+import { type Declaration, readService, serviceToJson } from "../../services/declaration.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
-import { instanceKey, weightMax } from "../../services/instances.ts";
+import { instanceKey, instancesOf, weightMax } from "../../services/instances.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange } from "../instance-change.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
+import { exactly } from "../run/summary.ts";
 import { withAgent } from "../with-agent.ts";
 
 const id = {
@@ -14,8 +17,9 @@ const id = {
   default: "",
   doc: "Distinguishes the instances of a service on this node. Default: the name of the service.",
   flag: "id",
+  refusesEmpty: true,
   valueName: "id",
-};
+} as const;
 const format = { ...formatOption("Output format: text or json."), type: choice("text", "json") };
 
 export const registerCommand = defineCommand({
@@ -34,6 +38,7 @@ export const registerCommand = defineCommand({
       default: "",
       doc: "Its IP address. Default: that of the node.",
       flag: "address",
+      refusesEmpty: true,
       valueName: "ip",
     },
     weight: {
@@ -41,6 +46,7 @@ export const registerCommand = defineCommand({
       default: "",
       doc: `Its share of the requests, 0 to ${weightMax}. Default: the node's tag weight, or 1.`,
       flag: "weight",
+      refusesEmpty: true,
       valueName: "number",
     },
     tags: { type: pairs(), default: {}, doc: "Tag of the instance. Repeatable.", flag: "tag", valueName: "key=value" },
@@ -65,6 +71,9 @@ export const registerCommand = defineCommand({
     return withAgent(options, terminal, "Error registering", async (client) => {
       // An agent that has not joined yet announces it later, so a unit can register at boot.
       await awaitChange(client.register(given), client, terminal, true);
+      const former = await findFormerPlace(client, read.value);
+      if (former)
+        terminal.printError(`It stays at ${former} until the new address passes its check, for a minute at most.`);
       if (isLocalAddress(read.value.address ?? ""))
         terminal.printError(`Other machines ignore an instance at ${read.value.address}.`);
       return printReport(report(read.value, true), options.format, terminal);
@@ -78,7 +87,7 @@ export const deregisterCommand = defineCommand({
   synopsis: "Remove an instance that was registered",
   description: [
     "Remove an instance that serf register has added. Load balancers follow a moment later, and let its requests finish.",
-    "The exit code is 1 while the agent has not met its cluster, because others may still send requests.",
+    "The exit code is 1 while the agent is cut off from its cluster, because others may still send requests.",
   ],
   example: "deregister -id blue shop",
   options: { id, format, ...rpcOptions },
@@ -94,6 +103,15 @@ export const deregisterCommand = defineCommand({
     });
   },
 });
+
+async function findFormerPlace(client: SerfClient, wanted: Declaration): Promise<string | undefined> {
+  if (wanted.check === undefined) return undefined;
+  const [self] = await client.members({ name: exactly((await client.stats())["agent"]!["name"]!), instances: true });
+  const shown = self && instancesOf(self, wanted.service).find(({ id }) => id === wanted.id);
+  return shown && !isSameEndpoint(shown, { address: wanted.address ?? self.address, port: wanted.port })
+    ? formatEndpoint(shown)
+    : undefined;
+}
 
 function report({ service, id }: { readonly service: string; readonly id: string }, registered: boolean): Report {
   return {

@@ -169,7 +169,7 @@ export const catalog = {
   maintenance: note("Members are in maintenance", "When the work is done, run serf maint -disable there."),
   "instance-maintenance": note(
     "Instances are in maintenance",
-    "When the work is done, run serf maint -disable -service NAME -id ID there.",
+    "When the work is done, run serf maint -disable -service NAME there.",
   ),
   "no-encryption": note(
     "Traffic is not encrypted",

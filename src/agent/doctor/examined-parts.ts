@@ -1,6 +1,5 @@
 import type { Host } from "../../base/host.ts";
 import type { Serf } from "../../serf/serf.ts";
-import type { Catalog } from "../../services/catalog.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
@@ -11,7 +10,6 @@ export interface ExaminedParts {
   readonly agent: {
     readonly serf: Serf;
     readonly rpcAddress: string;
-    readonly catalog: Pick<Catalog, "ownList">;
     readonly health: AgentHealth;
     readonly plugins: AgentPlugins | undefined;
   };

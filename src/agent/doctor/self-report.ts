@@ -96,13 +96,12 @@ function accessFaults({ plugins, rpcAddress }: ExaminedParts["agent"], config: A
 
 /** The plugin `check` reports its failing checks as its own problem. They are listed only once. */
 async function checkAndPluginFaults(
-  { catalog, health, plugins, serf }: ExaminedParts["agent"],
+  { health, plugins, serf }: ExaminedParts["agent"],
   isTrusted: boolean,
 ): Promise<Fault[]> {
   const kind = "check-failed";
-  const resting = new Set(catalog.ownList()?.flatMap((one) => (one.maintenance === undefined ? [] : instanceKey(one))));
   const all = await health.checks();
-  const down = all.filter((check) => check.state === "down" && !resting.has(keyOf(check)));
+  const down = all.filter(({ state }) => state === "down");
   const warning = all.filter(({ state }) => state === "warning");
   const checks = [...checkFaults(down, kind, "is down"), ...checkFaults(warning, "check-warning", "has a warning")];
   const others = await findPluginFaults(plugins, isTrusted, stepLimitMs(serf.memberlist));

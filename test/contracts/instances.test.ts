@@ -116,3 +116,13 @@ test("serf deregister reports no success while all other members are marked as f
   await waitFor(() => a.agent.serf.member("b")?.status === "failed", { what: "the failure" });
   expect(await a.serf("deregister shop")).toMatch(/^1 .*No other member knows this/s);
 });
+
+test("a run for a service names a failed member whose list is unknown, and is no success", async () => {
+  const a = await start({ profile: "local", services: ["shop:80"], eventHandlers: ["run:x=true"] });
+  const services = [{ name: "shop", port: 80, address: "127.0.0.9" }];
+  const b = await start({ nodeName: "b", startJoin: [a.seed], services });
+  await waitFor(() => a.agent.serf.member("b")?.status === "alive", { what: "the join" });
+  await b.agent.shutdown();
+  await waitFor(() => a.agent.serf.member("b")?.status === "failed", { what: "the failure" });
+  expect(await a.serf("run -service shop -batch 1 x")).toMatch(/^1 .*1 ok: a\n1 unreachable: b/s);
+});

@@ -65,14 +65,15 @@ export async function select(link: AgentLink, { nodes = [], service, tags = {} }
   };
 }
 
-/** Rejects if a living member may have the service in a list that cannot be fetched. A run without it would look complete. */
+/** A member whose list is unknown may have the service. If it has failed, it is a target. If it is alive, this rejects. */
 async function withService(link: AgentLink, members: readonly MemberRecord[], service: string) {
   const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
   const listed = new Map((hasLists ? await membersWithInstances(link) : []).map((one) => [one.name, one]));
   return members.filter(({ Name, Status, Tags }) => {
     const { instances, outdated } = listed.get(Name) ?? {};
     if (serviceNamesIn(Tags).includes(service) || instances?.some((one) => one.service === service)) return true;
-    if (Status !== "alive" || outdated === undefined || (outdated === "" && instances !== undefined)) return false;
+    if (Status !== "alive") return outdated !== undefined;
+    if (outdated === undefined || (outdated === "" && instances !== undefined)) return false;
     throw new SerfError(
       "AGENT_ERROR",
       `cannot fetch the instances of ${Name}: ${outdated || "no answer in time"}. Run "serf doctor", or choose the members with -node`,

@@ -11,6 +11,9 @@ const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster
 const unprivileged =
   "test/interop/{balancer-scripts,balancers,documentation,haproxy,haproxy-agent,runnable-pages}.test.ts";
 
+/** Its DNS clients wait 5 seconds for an agent's restart. Beside other files, the agent can wait longer for a processor. */
+const alone = "test/interop/pools.test.ts";
+
 const fixedSeed = "test/support/runner/fixed-seed.ts";
 const noIo = "test/support/runner/no-io.ts";
 
@@ -53,7 +56,12 @@ const projects: Record<string, TestUserConfig> = {
   "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"], testTimeout: 600_000 },
   contracts: { ...realTime, include: ["test/contracts/**/*.test.ts"] },
   interop: { ...realProcesses, include: [quickInterop] },
-  "interop-slow": { ...realProcesses, include: ["test/interop/**/*.test.ts"], exclude: [quickInterop, unprivileged] },
+  "interop-slow": {
+    ...realProcesses,
+    include: ["test/interop/**/*.test.ts"],
+    exclude: [quickInterop, unprivileged, alone],
+  },
+  "pools-slow": { ...realProcesses, include: [alone], sequence: { groupOrder: 2 } },
   "interop-slow-unprivileged": { ...realProcesses, include: [unprivileged] },
 };
 

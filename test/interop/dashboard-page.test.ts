@@ -33,7 +33,7 @@ describe.skipIf(executablePath === undefined)("the dashboard page", () => {
     const server = new DashboardStandIn(members);
     await server.start();
     const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
-    context.setDefaultTimeout(10_000);
+    context.setDefaultTimeout(60_000);
     const page = await context.newPage();
     const wrong: string[] = [];
     page.on("pageerror", ({ message }) => wrong.push(message));

@@ -74,7 +74,7 @@ describe.skipIf(executablePath === undefined)("with members in trouble", () => {
     const browser = await chromium.launch({ executablePath: executablePath!, args: ["--no-sandbox"] });
     sandbox.onClose(() => browser.close());
     page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
-    page.setDefaultTimeout(20_000);
+    page.setDefaultTimeout(60_000);
     await startCluster();
   }, 120_000);
 

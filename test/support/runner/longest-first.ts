@@ -8,7 +8,6 @@ const longest = [
   "properties/fuzz",
   "interop/balancer-refusals",
   "interop/production-guide",
-  "interop/pools",
   "interop/container-image",
   "interop/network-faults",
   "interop/clusters-meet",

@@ -46,6 +46,17 @@ export type RunPhase = "waiting" | "draining" | "running" | "restarting" | "chec
 
 export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running", "restarting", "checking"];
 
+/** The reasons that callers act on, or their beginnings. Released versions send and expect these texts. */
+export const runReasons = {
+  cancelledBy: "cancelled by ",
+  draining: "draining",
+  held: "held",
+  noRecord: "no record",
+  noTicket: "the signed order is for another member, was used before, or the agent has restarted since",
+  running: "still running",
+  wouldRun: "dry run: has the handler",
+} as const;
+
 /** "ready" asks the calling agent for the payload, and does not reach clients. "result" is the last record. */
 type RecordType = "ready" | "started" | "output" | "restarting" | "checking" | "entry" | "result";
 

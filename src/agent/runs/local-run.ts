@@ -11,7 +11,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { OutputTail } from "../../base/output-tail.ts";
 import { bootIdentity } from "../../host/processes.ts";
-import { type RunRecord, type RunStatus, runHealthTimeoutMsDefault, runRecord } from "../../rpc/runs.ts";
+import { type RunRecord, type RunStatus, runHealthTimeoutMsDefault, runReasons, runRecord } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { readNotes } from "../scripts/lasting-script.ts";
 import { type startScript, survivorsText } from "../scripts/script-process.ts";
@@ -134,7 +134,7 @@ export class LocalRun {
       return ["refused", "-wait-restart needs a record in data_dir, which cannot be written"];
     this.isSaved = isOnDisk || records.lastingFiles(record) !== undefined;
     await this.unlessStopping();
-    if (record.cancelledBy !== "") return ["skipped", `cancelled by ${record.cancelledBy}`];
+    if (record.cancelledBy !== "") return ["skipped", runReasons.cancelledBy + record.cancelledBy];
     this.tell("started");
     const ending = await this.follow(this.start(script, payload));
     const outcome = this.judge(ending);
@@ -183,7 +183,9 @@ export class LocalRun {
     const { record } = this;
     const { cancelledBy, isLate, plan } = record;
     if (isLate || cancelledBy !== "") {
-      const why = isLate ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded` : `cancelled by ${cancelledBy}`;
+      const why = isLate
+        ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded`
+        : runReasons.cancelledBy + cancelledBy;
       return ending?.survives ? ["unknown", `${why}, ${survivorsText}`] : [isLate ? "timeout" : "failed", why];
     }
     if (ending === undefined) return ["unknown", "the agent restarted, and the script has left no exit code"];
@@ -198,7 +200,7 @@ export class LocalRun {
     this.tell("restarting");
     await this.wait(record.plan.restartMs);
     await this.unlessStopping();
-    if (record.cancelledBy !== "") return ["failed", `cancelled by ${record.cancelledBy}`];
+    if (record.cancelledBy !== "") return ["failed", runReasons.cancelledBy + record.cancelledBy];
     return outcome === ok
       ? ["failed", `the agent did not restart within ${formatDuration(record.plan.restartMs)}`]
       : outcome;
@@ -225,7 +227,7 @@ export class LocalRun {
       .untilPassed(over.signal, record.wasInMaintenance || record.plan.drainMs > 0)
       .finally(() => over.abort());
     await this.unlessStopping();
-    if (record.cancelledBy !== "") return ["failed", `cancelled by ${record.cancelledBy}`];
+    if (record.cancelledBy !== "") return ["failed", runReasons.cancelledBy + record.cancelledBy];
     if (serf.state !== "alive") return ["unknown", "the agent stopped before its checks passed"];
     if (!passed) return ["failed", `not healthy after ${formatDuration(limitMs)}: ${problem}`];
     return checks === 0 && record.plan.healthMs > 0 ? ["failed", "the checks were removed during the run"] : ok;

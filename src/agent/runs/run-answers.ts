@@ -1,6 +1,6 @@
 /** What a target tells about its runs. */
 
-import { type RunFacts, type RunRecord, resultRecord } from "../../rpc/runs.ts";
+import { type RunFacts, type RunRecord, resultRecord, runReasons } from "../../rpc/runs.ts";
 import type { Hold } from "./holds.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 
@@ -24,7 +24,7 @@ export function factsOf(run: StoredRun, isHeld: boolean): RunFacts {
 /** Without the output. Callers of 0.3.0 know a run under way as "unknown". */
 export function answerOf(run: StoredRun, isHeld: boolean): RunRecord {
   const common = { Cancelled: run.cancelledBy !== "", Run: factsOf(run, isHeld), Targets: run.targets };
-  if (run.phase !== "done") return resultRecord("unknown", "still running", common);
+  if (run.phase !== "done") return resultRecord("unknown", runReasons.running, common);
   return resultRecord(run.status, run.reason, { ...common, DurationMs: run.durationMs, ExitCode: run.exitCode });
 }
 

@@ -6,7 +6,14 @@ import { messageOf } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { hashOf, hasTicket, orderText } from "../../rpc/run-orders.ts";
-import { describeCaller, type RunRecord, type RunRequest, resultRecord, runDrainLeaseMs } from "../../rpc/runs.ts";
+import {
+  describeCaller,
+  type RunRecord,
+  type RunRequest,
+  resultRecord,
+  runDrainLeaseMs,
+  runReasons,
+} from "../../rpc/runs.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler, whyTaken } from "./admission.ts";
 import { HeldDrains } from "./held-drains.ts";
@@ -27,7 +34,7 @@ export type Order = RunRequest & { readonly from: string };
 
 /** The longest text of a caller that a record keeps. */
 const textLengthMax = 500;
-const noRecord = "no record: it did not start here, or the agent has forgotten it";
+const noRecord = `${runReasons.noRecord}: it did not start here, or the agent has forgotten it`;
 
 export class RunTarget {
   private readonly deps: RunTargetDeps;
@@ -67,9 +74,7 @@ export class RunTarget {
     if (handler.signers === undefined || isAnnouncement) return "";
     const verified = await verifyOrder(handler.signers, orderText(order), order.Signature);
     if ("problem" in verified) return this.refuse(order, verified.problem);
-    return this.takesOrder(order)
-      ? verified.signer
-      : this.refuse(order, "the signed order is for another member, was used before, or the agent has restarted since");
+    return this.takesOrder(order) ? verified.signer : this.refuse(order, runReasons.noTicket);
   }
 
   async dryRun(order: Order): Promise<RunRecord> {
@@ -78,22 +83,22 @@ export class RunTarget {
     // Another run can have come during the checks.
     const handler = this.handlerFor(order);
     if ("Type" in handler) return handler;
-    if (!order.Hold) return resultRecord("skipped", "dry run: has the handler");
+    if (!order.Hold) return resultRecord("skipped", runReasons.wouldRun);
     const hold = this.holds.get(order.ID) ?? this.newHold(order, randomBytes(16).toString("hex"), true);
     hold.signer ||= signer;
     hold.blocks = handler.signers === undefined || hold.signer !== "";
     this.holds.keep(hold);
-    return resultRecord("skipped", "dry run: has the handler", { Nonce: hold.nonce });
+    return resultRecord("skipped", runReasons.wouldRun, { Nonce: hold.nonce });
   }
 
   /** The answer says how long the drain has lasted. The caller looks at the cluster meanwhile, and can take it back. */
   async drain(order: Order): Promise<RunRecord> {
     const signer = await this.admit(order);
     const held = typeof signer === "string" ? this.renew(order) : signer;
-    if (held.Reason !== "held") return held;
+    if (held.Reason !== runReasons.held) return held;
     const problem = await this.drains.begin(order.ID, runDrainLeaseMs(order.Targets)).catch(messageOf);
     if (problem !== undefined) return this.refuse(order, problem);
-    return resultRecord("skipped", "draining", { DurationMs: Math.floor(this.drains.lastedMs(order.ID)) });
+    return resultRecord("skipped", runReasons.draining, { DurationMs: Math.floor(this.drains.lastedMs(order.ID)) });
   }
 
   undrain(order: Order): RunRecord {
@@ -142,7 +147,7 @@ export class RunTarget {
     hold.blocks = handler.signers === undefined || hold.signer !== "";
     this.holds.keep(hold);
     this.drains.extend(order.ID, runDrainLeaseMs(order.Targets));
-    return resultRecord("skipped", "held");
+    return resultRecord("skipped", runReasons.held);
   }
 
   /** The caller's verdict goes into the record, so that no later look finds a success that it has taken back. */
@@ -179,7 +184,7 @@ export class RunTarget {
     if ("problem" in verified || refusal)
       return { ...this.refuse({ ...order, Name: known.name }, refusal || ""), Targets: known.targets };
     const by = describeCaller({ From: order.from, Signer: verified.signer, User: order.User }).slice(0, textLengthMax);
-    const record = records.get(order.ID) ?? this.skip(known, `cancelled by ${by}`);
+    const record = records.get(order.ID) ?? this.skip(known, runReasons.cancelledBy + by);
     const active = this.running.get(order.ID);
     record.cancelledBy ||= by;
     this.holds.release(order.ID);
@@ -215,7 +220,8 @@ export class RunTarget {
     const { host, records, scripts, serf } = this.deps;
     const { Action: action, ID: id, Name: name } = order;
     const record = records.get(id);
-    if (record?.cancelledBy) return resultRecord("skipped", `cancelled by ${record.cancelledBy}`, { Cancelled: true });
+    if (record?.cancelledBy)
+      return resultRecord("skipped", runReasons.cancelledBy + record.cancelledBy, { Cancelled: true });
     if ((record !== undefined && action !== "renew") || !this.isOfCaller(order))
       return this.refuse(order, `run ${id} has already started here`);
     const handler = chooseHandler(scripts(), name, serf.localMember);

@@ -2,7 +2,7 @@
 
 import { StringDecoder } from "node:string_decoder";
 import { OutputTail } from "../../base/output-tail.ts";
-import { type RunRecord, type RunRequest, resultRecord, runPhases, runStatuses } from "../../rpc/runs.ts";
+import { type RunRecord, type RunRequest, resultRecord, runPhases, runReasons, runStatuses } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunResult } from "./types.ts";
 
@@ -64,7 +64,7 @@ export class MemberOutput {
     const rest = this.decoder.end();
     if (rest !== "") this.show(rest);
     // Targets of 0.3.0 tell it only in the reason.
-    const named = record.Run?.Phase ?? (record.Reason === "still running" ? "running" : "");
+    const named = record.Run?.Phase ?? (record.Reason === runReasons.running ? "running" : "");
     const phase = runPhases.find((one) => one === named);
     return {
       node,

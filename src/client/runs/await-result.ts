@@ -1,5 +1,5 @@
 import { formatDuration } from "../../base/duration.ts";
-import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
+import { type RunRecord, type RunRequest, runReasons } from "../../rpc/runs.ts";
 import type { SideLink } from "./side-link.ts";
 
 const askEveryMs = 250;
@@ -28,7 +28,7 @@ export async function awaitResult(
       const lacking = Math.max(facts.OutputBytes - seenBytes, facts.LateBytes);
       return { ...answer, Cut: lacking > output.length, Output: output.subarray(Math.max(0, output.length - lacking)) };
     }
-    if (answer.Reason.startsWith("no record"))
+    if (answer.Reason.startsWith(runReasons.noRecord))
       return { ...lost, Reason: "the member is back, but has no record of the run" };
     if (facts !== undefined) heardMs = performance.now();
     else if (performance.now() - heardMs >= limitMs)

@@ -5,7 +5,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
-import { type RunRecord, type RunRequest, runHealthTimeoutMsDefault, runRequest, whyTooOld } from "../../rpc/runs.ts";
+import {
+  type RunRecord,
+  type RunRequest,
+  runHealthTimeoutMsDefault,
+  runReasons,
+  runRequest,
+  whyTooOld,
+} from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { membersWithInstances } from "../instances.ts";
 import { agentLost, askMember, MemberOutput } from "./ask-member.ts";
@@ -158,7 +165,8 @@ export class CalledRun {
         sleep: (ms) => wait(ms, this.left.signal),
       });
     }
-    if (answer.Cancelled) this.stop.abort(/^cancelled by /.test(answer.Reason) ? answer.Reason : "cancelled");
+    if (answer.Cancelled)
+      this.stop.abort(answer.Reason.startsWith(runReasons.cancelledBy) ? answer.Reason : "cancelled");
     return output.conclude(node, answer);
   }
 
@@ -173,9 +181,9 @@ export class CalledRun {
         const { Cancelled, DurationMs, Reason, Status } = await ask("drain", node);
         if (Cancelled) this.stop.abort(Reason);
         const leftMs = this.request.DrainMs - DurationMs;
-        if (Reason === "draining" && isAgain && leftMs > 0)
+        if (Reason === runReasons.draining && isAgain && leftMs > 0)
           this.notify({ kind: "waiting", reason: `the drain of ${node} was interrupted, and has begun anew` });
-        if (Reason === "draining") return leftMs;
+        if (Reason === runReasons.draining) return leftMs;
         this.reservations.draining.delete(node);
         return emptyResult(node, Status === "refused" || Status === "skipped" ? Status : "unreachable", Reason);
       },
@@ -192,20 +200,13 @@ export class CalledRun {
   private createGate(): HealthGate {
     const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
     const { results, side } = this;
-    const checksOf = (Node: string) =>
-      side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks));
     return new HealthGate({
-      ...{ drains: Boolean(drainMs), limitMs, minAvailable, service, targets: this.order.targets.nodes },
+      ...{ drains: Boolean(drainMs), limitMs, minAvailable, service, targets: new Set(this.order.targets.nodes) },
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use(membersWithInstances),
-      failedCheck: async (node) => {
-        const failed = (await checksOf(node))?.find(({ state }) => state === "down");
-        return failed && `${failed.name} is down: ${failed.result}`;
-      },
-      awaitsResult: async (node) =>
-        (await checksOf(node))?.some((check) => check.service === "" && check.state === "starting") === true,
-      lostRole: async (node) => (await checksOf(node))?.find(({ role }) => role !== undefined)?.role,
+      checks: async (Node) =>
+        (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
       deployed: () => [...results.values()].flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         this.fallen += 1;

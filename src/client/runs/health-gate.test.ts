@@ -3,22 +3,22 @@ import { type GateDeps, HealthGate } from "./health-gate.ts";
 
 type Tags = Record<string, string>;
 
+const failed = { name: "disk", service: "", state: "down", result: "full", sinceMs: 0 } as const;
+
 function setUp(tags: Record<string, Tags>, deployed: string[] = [], more: Partial<GateDeps> = {}) {
   const failing = new Set<string>();
   const fallen: string[] = [];
   let nowMs = 0;
   const gate = new HealthGate({
-    ...{ limitMs: 1_000, minAvailable: undefined, service: undefined, targets: ["a", "b"] },
+    ...{ limitMs: 1_000, minAvailable: undefined, service: undefined, targets: new Set(["a", "b"]) },
     nowMs: () => nowMs,
     sleep: async (ms) => {
       nowMs += ms;
     },
     members: async () => Object.entries(tags).map(([name, own]) => ({ name, address: "", status: "alive", tags: own })),
-    failedCheck: async (node) => (failing.has(node) ? "down" : undefined),
+    checks: async (node) => (failing.has(node) ? [failed] : []),
     deployed: () => deployed.filter((node) => !fallen.includes(node)),
     fall: (node) => fallen.push(node),
-    lostRole: async () => undefined,
-    awaitsResult: async () => false,
     noteWait: () => {},
     warn: () => {},
     ...more,
@@ -83,11 +83,11 @@ test.each([
   async (check, expected) => {
     const tags: Record<string, Tags> = { a: { role: "web" }, b: { role: "web" } };
     let asked = 0;
-    const awaitsResult = async () => {
+    const checks = async () => {
       if (++asked === 3) tags["b"] = { role: "web", check };
-      return asked < 3;
+      return asked < 3 ? [{ ...failed, state: "starting" } as const] : [];
     };
-    const { gate } = setUp(tags, [], { awaitsResult });
+    const { gate } = setUp(tags, [], { checks });
     expect([String(await gate.choose(["a"], 1, () => false)), asked]).toEqual([expect.stringMatching(expected), 3]);
   },
 );
@@ -125,8 +125,8 @@ test.each([
     const warnings: string[] = [];
     const more = {
       drains: true,
-      targets: ["a"],
-      lostRole: async () => role,
+      targets: new Set(["a"]),
+      checks: async () => [{ ...failed, role }],
       warn: (text: string) => warnings.push(text),
     };
     const { gate } = setUp({ a: { role: "web" }, b: {} }, [], more);
@@ -173,11 +173,11 @@ test.each([
   ["service", [], up],
   ["role", ["b"], { role: "web" }],
 ])("a batch that empties a %s asks %j for a lost role, and begins at once if there is none", async (_, asked, tags) => {
-  const lostRole = vi.fn(async () => undefined);
+  const checks = vi.fn(async () => []);
   const members = async () => [member("a", tags), member("b", {}), member("c", {}, "failed")];
-  const { gate, nowMs } = setUp({}, [], { lostRole, members });
+  const { gate, nowMs } = setUp({}, [], { checks, members });
   expect(await gate.choose(["a"], 1, never)).toEqual(["a"]);
-  expect([lostRole.mock.calls.flat(), nowMs()]).toEqual([asked, 0]);
+  expect([checks.mock.calls.flat(), nowMs()]).toEqual([asked, 0]);
 });
 
 test("a member still counts in its former role if it reports no lost role", async () => {
@@ -228,10 +228,10 @@ test("a deployed member whose tags show it as down holds up the batch, but has n
 });
 
 test("a deployed member is asked for its checks once, and only if it is alive and not in maintenance", async () => {
-  const failedCheck = vi.fn(async () => undefined);
+  const checks = vi.fn(async () => []);
   const members = async () => [member("a", up), member("b", { "serf.maint": "" }), member("c", up, "failed")];
-  await setUp({}, ["a", "b", "c"], { failedCheck, members }).gate.pause(1_000, never);
-  expect(failedCheck.mock.calls).toEqual([["a"]]);
+  await setUp({}, ["a", "b", "c"], { checks, members }).gate.pause(1_000, never);
+  expect(checks.mock.calls).toEqual([["a"]]);
 });
 
 test("a deployed member counts as failed if it is forgotten", async () => {

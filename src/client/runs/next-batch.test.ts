@@ -1,5 +1,10 @@
 import { expect, test } from "vitest";
-import { chooseBatch, type Situation, whyNotHealthy } from "./next-batch.ts";
+import type { ServiceProvider } from "../../services/instances.ts";
+import { chooseBatch } from "./next-batch.ts";
+import { observe, type Plan, whyNotHealthy } from "./tracked.ts";
+
+type Situation = Omit<Plan, "targets"> &
+  Record<"members" | "former", ServiceProvider[]> & { targets: string[]; pending: string[]; size: number };
 
 const inMaintenance = (reason: string) => ({ "serf.maint": reason, check: "down", weight: "0" });
 const tagsOf: Record<string, Record<string, string>> = {
@@ -39,15 +44,16 @@ function choose(letters: string, given: Partial<Situation>) {
     tags: tagsOf[letter]!,
   }));
   const targets = members.map(({ name }) => name);
-  return chooseBatch({
-    members,
-    targets,
-    pending: targets,
-    size: 1,
-    minAvailable: undefined,
-    service: undefined,
-    ...given,
-  });
+  const plan = { minAvailable: undefined, service: undefined, ...given, targets: new Set(given.targets ?? targets) };
+  const all = (given.members ?? members).map((one, at) =>
+    observe(given.former?.[at] && observe(undefined, given.former[at], plan), one, plan),
+  );
+  return chooseBatch(all, plan, given.pending ?? targets, given.size ?? 1);
+}
+
+function judge(deployed: ServiceProvider, service: string | undefined) {
+  const plan = { minAvailable: undefined, service, targets: new Set(["0"]) };
+  return whyNotHealthy(observe(undefined, deployed, plan), plan);
 }
 
 const first = { pending: ["0"] };
@@ -137,15 +143,26 @@ test.each([
 });
 
 test.each([
-  ["is forgotten", "not a member", undefined],
+  ["is forgotten", "not a member", member("0", "+", "forgotten")],
   ["has failed", "marked as failed", member("0", "u", "failed")],
   ["has a starting service", "web is starting", member("0", "s")],
   ["has a failed check", "it has the tag check=down", member("0", "-")],
 ])("a deployed member that %s is unhealthy with the reason '%s'", (_, reason, deployed) => {
-  expect(whyNotHealthy(deployed, undefined)).toBe(reason);
+  expect(judge(deployed, undefined)).toBe(reason);
 });
 
 test("a deployed member is healthy if the selected service is up or in maintenance", () => {
-  expect(whyNotHealthy(member("0", "u"), "web")).toBeUndefined();
-  expect(whyNotHealthy(member("0", "m"), "web")).toBeUndefined();
+  expect(judge(member("0", "u"), "web")).toBeUndefined();
+  expect(judge(member("0", "m"), "web")).toBeUndefined();
+});
+
+const blueAndGreen = ["blue", "green"].map((id) => ({ service: "web", id, port: 80, verdict: "up" as const }));
+
+test.each([
+  ["counts each instance of a member", { instances: blueAndGreen }, 2, "batch"],
+  ["counts no instance of an outdated list", { instances: blueAndGreen, outdated: "timeout" }, 1, "waitsFor"],
+  ["counts a failed target with an unknown list as down", { status: "failed", outdated: "" }, undefined, "waitsFor"],
+])("a rolling run %s", (_, other, minAvailable, expected) => {
+  const members = [member("0", "u"), { ...member("1", "+"), ...other }];
+  expect(choose("uu", { ...first, members, minAvailable, service: "web" })).toHaveProperty(expected);
 });

@@ -1,0 +1,101 @@
+/** What a rolling run knows of one member. Pools only grow, and only a passed check ends "down". Pure. */
+
+import { drainReason, hasFailedCheck, healthTag, isServing, maintenanceOf } from "../../base/services.ts";
+import { isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
+
+export interface Plan {
+  readonly targets: ReadonlySet<string>;
+  readonly minAvailable: number | undefined;
+  /** The service that the operator has selected. */
+  readonly service: string | undefined;
+  /** A drain asks for no outage. A member that has left the cluster then counts as down, and not as gone. */
+  readonly drains?: boolean;
+}
+
+/** A member's part in one pool. */
+export interface Seat {
+  readonly available: number;
+  /** Also true if only a drain, a restart of its agent or an outdated list hides its instances. */
+  readonly mayServe: boolean;
+}
+
+export interface Tracked {
+  /** Its status is "forgotten" if the agent no longer lists it. */
+  readonly member: ServiceProvider;
+  /** By pool. In a pool that it has lost, it is down, so that the rest does not pass for a single server. */
+  readonly seats: ReadonlyMap<string, Seat>;
+  readonly hasLostPool: boolean;
+  /** A check of the whole node has failed. A restart of its agent removes the tag, but does not change this. */
+  readonly isDown: boolean;
+  readonly isDeployed: boolean;
+  /** For a member of the last batch: its record from before its drain. */
+  readonly whenChosen?: Tracked | undefined;
+}
+
+export const rolePrefix = "the role ";
+const poolOfTargets = "the targets";
+const down: Seat = { available: 0, mayServe: false };
+
+/** `isOk`: its script has succeeded. */
+export function observe(before: Tracked | undefined, member: ServiceProvider, plan: Plan, isOk = false): Tracked {
+  const { whenChosen, hasLostPool, isDown: wasDown = false, isDeployed: wasDeployed = false } = before ?? {};
+  const isAlive = member.status === "alive";
+  const isDown = hasFailedCheck(member) || (wasDown && member.tags[healthTag] !== "up" && !whenChosen);
+  const isDrained = isAlive && isInDrain(member, whenChosen);
+  const isDeployed = wasDeployed || (isOk && isAlive && !isDrained);
+  // Without a drain, its own script may move it to other pools.
+  const hasMoved = isDeployed && !wasDeployed && !hasLostPool && !plan.drains;
+  const former = hasMoved ? [] : [...(before?.seats.keys() ?? [])];
+  const seats = seatsOf(member, plan, former);
+  const isOut = isDown || member.tags["weight"] === "0";
+  if (isDrained || isOut) for (const pool of seats.keys()) seats.set(pool, { available: 0, mayServe: isDrained });
+  const lost = former.filter((pool) => !seats.has(pool));
+  for (const pool of lost) seats.set(pool, down);
+  return { member, seats, hasLostPool: lost.length > 0, isDown, isDeployed, whenChosen };
+}
+
+/** For a role that a failed check had removed before the run began. */
+export function withLostRole(one: Tracked, role: string): Tracked {
+  return { ...one, seats: new Map(one.seats).set(rolePrefix + role, down), hasLostPool: true };
+}
+
+/** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
+export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string | undefined {
+  if (member.status !== "alive") return member.status === "forgotten" ? "not a member" : `marked as ${member.status}`;
+  const instances = servicesOf(member);
+  if (plan.service !== undefined && !instances.some(({ service }) => service === plan.service))
+    return `it has no service ${plan.service}`;
+  if (maintenanceOf(member) !== undefined) return undefined;
+  const lacking = instances.find((one) => !isAvailable(one) && one.health !== "maintenance");
+  if (lacking !== undefined) return `${lacking.service} is ${lacking.health}`;
+  return isServing(member) && !isDown ? undefined : "it has the tag check=down";
+}
+
+/** The reason of a drain is empty if the tags have no room for it. */
+function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): boolean {
+  const reason = maintenanceOf(member);
+  const isNew = whenChosen !== undefined && maintenanceOf(whenChosen.member) === undefined;
+  return reason === drainReason || (reason === "" && isNew);
+}
+
+/** A balancer can select by service or by role, so a member counts in both. Targets that have neither are one pool. */
+function seatsOf(given: ServiceProvider, plan: Plan, former: readonly string[]): Map<string, Seat> {
+  const member = plan.drains && given.status === "left" ? { ...given, status: "failed" } : given;
+  if (member.status === "left") return new Map();
+  const isTarget = plan.targets.has(member.name);
+  // The list of a failed target can be unknown.
+  const seats = new Map(isTarget && plan.service !== undefined ? [[plan.service, down]] : []);
+  for (const { service, available, health, outdated, weight } of servicesOf(member)) {
+    const seat = seats.get(service) ?? down;
+    const serves = available && weight > 0;
+    const mayServe = seat.mayServe || serves || health === "starting";
+    seats.set(service, { available: seat.available + Number(serves && !outdated), mayServe });
+  }
+  const { role = "" } = member.tags;
+  const serves = member.status === "alive" && isServing(member);
+  const seat = { available: Number(serves), mayServe: serves };
+  if (role !== "") seats.set(rolePrefix + role, seat);
+  else if (isTarget && seats.size === 0 && former.every((pool) => pool === poolOfTargets))
+    seats.set(poolOfTargets, seat);
+  return seats;
+}

@@ -105,6 +105,7 @@ export const catalog = {
     "An event handler is not executable",
     "Run chmod +x on it, and check that the agent's user can read it.",
   ),
+  "handler-refuses": problem("A signed handler refuses all runs", "Correct it, and check with serf validate there."),
   "handler-failing": problem(
     "The last run of an event handler failed",
     "Run serf monitor -log-level=debug on the member to see its output.",

@@ -12,6 +12,7 @@ import { isAnyAddress, isLoopback } from "../../host/advertised-address.ts";
 import { describeFileFailure } from "../../host/file-failure.ts";
 import { checkMulticastInterface } from "../../host/interface-address.ts";
 import { commandRefusal, isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
 import { checkNodeName } from "../../serf/members/node-names.ts";
 import { memberlistOptionsOf, serfOptions } from "../../serf/options.ts";
 import { checkRoom } from "../../services/announced-tags.ts";
@@ -20,7 +21,7 @@ import { declaredIn } from "../../services/sources.ts";
 import { type AgentNetwork, decideAdvertised, resolveNetwork } from "../addresses.ts";
 import { readSources } from "../data-dir/instances-file.ts";
 import { readMaintenance } from "../data-dir/maintenance-file.ts";
-import { checkHandlerFiles } from "../doctor/handler-faults.ts";
+import { checkHandlerFiles, findRefusingHandlers } from "../doctor/handler-faults.ts";
 import { addressToListen } from "../rpc/rpc-listener.ts";
 import { createSerfOptions } from "../serf-options.ts";
 import { type RestoredState, restoreState } from "../state-files.ts";
@@ -65,21 +66,22 @@ export async function validateConfig(config: AgentConfig): Promise<Validation> {
   for (const check of checks) await attempt<unknown>(check);
   if (restored?.keys.length === 0 && network !== undefined && !isLoopback(network.bind.address))
     warnings.push("There is no key, so everyone who reaches the agent's port can join");
-  return { problems, warnings: [...warnings, ...(await reviewFiles(config))] };
+  return { problems, warnings: [...warnings, ...(await reviewFiles({ ...config, tags: (restored ?? config).tags }))] };
 }
 
 /** The agent starts without these files, but a part of it does not work. */
-async function reviewFiles({ dataDir, eventScripts }: AgentConfig): Promise<string[]> {
+async function reviewFiles({ dataDir, eventScripts, tags }: AgentConfig): Promise<string[]> {
   const warnings: string[] = [];
   const unwritable = dataDir === "" ? undefined : whyNoAccess(nearestExisting(resolve(dataDir)), constants.W_OK);
   if (unwritable !== undefined) warnings.push(`Nothing can be saved in data_dir: ${unwritable}`);
-  for (const { script, signers } of eventScripts) {
+  for (const { script } of eventScripts) {
     const fault = await checkHandlerFiles(script);
     if (fault !== undefined && fault.kind !== "handler-unexamined")
       warnings.push(`A handler cannot run: ${fault.detail}`);
-    const unreadable = signers ? whyNoAccess(signers, constants.R_OK) : undefined;
-    if (unreadable !== undefined) warnings.push(`A handler refuses all runs without its signers: ${unreadable}`);
   }
+  // Handlers select members only by their tags.
+  for (const { detail } of await findRefusingHandlers(eventScripts, { tags } as SerfMember))
+    warnings.push(`A handler refuses all runs: ${detail}`);
   return [...new Set(warnings)];
 }
 

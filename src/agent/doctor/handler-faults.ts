@@ -4,6 +4,10 @@ import { execFile } from "node:child_process";
 import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import type { Fault } from "../../rpc/examination.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
+import { chooseHandler } from "../runs/admission.ts";
+import { whyNoSigner } from "../runs/signers.ts";
+import type { EventScript } from "../scripts/event-handler.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 
 /** A queue counts as backed up from this length or age. */
@@ -37,6 +41,20 @@ export async function findHandlerFaults(
     faults.push({ kind: "handler-backed-up", detail });
   }
   return faults;
+}
+
+/** Finds the signed handlers of this node that refuse every run. */
+export async function findRefusingHandlers(scripts: readonly EventScript[], self: SerfMember): Promise<Fault[]> {
+  const ofFiles = new Map<string, string | undefined>();
+  const details = new Set<string>();
+  for (const { filter, members, signers } of scripts) {
+    if (signers === undefined || members?.matches(self) === false) continue;
+    if (!ofFiles.has(signers)) ofFiles.set(signers, await whyNoSigner(signers));
+    const chosen = chooseHandler(scripts, filter.name, self);
+    const reason = typeof chosen === "string" ? chosen : ofFiles.get(signers);
+    if (reason !== undefined) details.add(`run:${filter.name}: ${reason}`);
+  }
+  return [...details].map((detail) => ({ kind: "handler-refuses", detail }));
 }
 
 /** Returns the first program of a command line, and its script if it is an interpreter. Empty if only a run can tell. */

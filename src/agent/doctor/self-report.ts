@@ -14,7 +14,7 @@ import type { AgentConfig } from "../config/config.ts";
 import { opensPluginsToStrangers } from "../rpc/client-identity.ts";
 import { restoreKeys } from "../state-files.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
-import { findHandlerFaults } from "./handler-faults.ts";
+import { findHandlerFaults, findRefusingHandlers } from "./handler-faults.ts";
 import { stepLimitMs } from "./network-tests.ts";
 import { findPluginFaults } from "./plugin-faults.ts";
 import { testSeeds } from "./seed-tests.ts";
@@ -53,6 +53,7 @@ export async function reportSelf(parts: ExaminedParts, isTrusted: boolean): Prom
       config.eventScripts.map(({ script }) => script),
       parts.scripts,
     ),
+    findRefusingHandlers(config.eventScripts, serf.localMember),
     checkAndPluginFaults(parts.agent, isTrusted),
   ]);
   return { ...state, faults: faults.flat(), surroundings: await describeSurroundings(parts, await seeds) };

@@ -3,7 +3,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describeFileFailure } from "../../host/file-failure.ts";
+import { describeFileFailure, explainFileFailure } from "../../host/file-failure.ts";
 import { readTextFile } from "../../host/read-file.ts";
 import { signatureNamespace } from "../../rpc/run-orders.ts";
 import { sshKeygen } from "../../rpc/ssh-keygen.ts";
@@ -13,24 +13,69 @@ export type Verification = { readonly signer: string } | { readonly problem: str
 const keygenMs = 10_000;
 /** A line of authorized_keys, which lacks the name in front. */
 const bareKey = /^[ \t]*(ssh-|ecdsa-|sk-)\S+[ \t]+AAAA/m;
+const noMatch = /(\. )?No principal matched\.?/;
+/** A key and its signature of the empty text, which is not an order. Its private half was discarded. */
+const sampleKey =
+  "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBAEvdgRv+KhGyfG5hdOLSdkPIigBSMlrQmEMQwFCGR3M0G4p8QFeL7V+vHWnNatkhe+a2Fax6AbZOxG8ypHhzCI=";
+const sampleSignature =
+  "-----BEGIN SSH SIGNATURE-----\nU1NIU0lHAAAAAQAAAGgAAAATZWNkc2Etc2hhMi1uaXN0cDI1NgAAAAhuaXN0cDI1NgAAAE\nEEAS92BG/4qEbJ8bmF04tJ2Q8iKAFIyWtCYQxDAUIZHczQbinxAV4vtX68dac1q2SF75rY\nVrHoBtk7EbzKkeHMIgAAAAhzZXJmLXJ1bgAAAAAAAAAGc2hhNTEyAAAAYwAAABNlY2RzYS\n1zaGEyLW5pc3RwMjU2AAAASAAAACBvE8u1Co/RwtD2B05LRQK6cXiWBggxArgbcYInQ6qt\nLQAAACAWrUxB4sArVM+g0lSG5c5YSUvs9ecegay+6N7MCElKNQ==\n-----END SSH SIGNATURE-----\n";
+/** Each key takes several processes. A file with more keys passes. */
+const triedKeysMax = 16;
 
 /** Never rejects. It reads the file each time, so a change takes effect at once. */
 export async function verifyOrder(signersPath: string, order: string, signature: string): Promise<Verification> {
   if (signature === "") return { problem: "the handler runs only signed orders. Use -sign KEY" };
-  let folder: string | undefined;
   try {
     const read = readTextFile(signersPath);
     if ("problem" in read) return { problem: `${signersPath}: ${read.problem}` };
+    const verified = await verifyWith(read.text, order, signature);
+    if ("signer" in verified || !noMatch.test(verified.problem)) return verified;
+    return { problem: `the key is not in ${signersPath}, or is not valid now${hintFor(read.text)}` };
+  } catch (error) {
+    return { problem: `cannot check the signers: ${describeFileFailure(error)}` };
+  }
+}
+
+/** Returns why no signature can pass. ssh-keygen itself judges the file, with the sample in the place of each key. */
+export async function whyNoSigner(path: string): Promise<string | undefined> {
+  const problemWith = (text: string) =>
+    verifyWith(text, "", sampleSignature).then((result) => ("problem" in result ? result.problem : ""));
+  try {
+    const read = readTextFile(path);
+    if ("problem" in read) return `${path}: ${read.problem}`;
+    // The sample is not a certificate.
+    const text = read.text.replace(/,cert-authority|(?<=\s)cert-authority[,\s]/gi, "");
+    let problem = await problemWith(text);
+    if (!noMatch.test(problem)) return problem || undefined;
+    const keys = new Set(text.match(/(?<!\S)\S+[ \t]+AAAA\S+/g));
+    if (keys.size > triedKeysMax) return undefined;
+    for (const key of keys) {
+      const isIntact = (await problemWith(`name ${key}`)).search(noMatch) === 0;
+      if (isIntact) problem = await problemWith(text.replaceAll(key, sampleKey));
+      if (problem === "") return undefined;
+    }
+    const lines = problem.replace(noMatch, "").match(/(?<=signers:)\d+: .*?(?=\. |$)/g);
+    const reason = lines ? `line ${lines.join(", line ")}` : "no line has a name and a key that is valid now";
+    return `${path}: ${reason}${hintFor(text)}. Correct the file. Its lines look like "NAME ssh-ed25519 AAAA..."`;
+  } catch (error) {
+    return `${explainFileFailure("read", path, error as Error)}. Give the agent's user a readable file of signers`;
+  }
+}
+
+function hintFor(text: string): string {
+  return bareKey.test(text) ? ". A line there lacks the signer's name before its key" : "";
+}
+
+async function verifyWith(text: string, order: string, signature: string): Promise<Verification> {
+  let folder: string | undefined;
+  try {
     // In memory if possible, so that a full disk does not lock the operator out.
     folder = await mkdtemp("/dev/shm/serf-ts-").catch(() => mkdtemp(join(tmpdir(), "serf-ts-")));
     const [signers, signatureFile] = [join(folder, "signers"), join(folder, "signature")];
-    await Promise.all([writeFile(signers, read.text.replace(/\r\n?/g, "\n")), writeFile(signatureFile, signature)]);
+    await Promise.all([writeFile(signers, text.replace(/\r\n?/g, "\n")), writeFile(signatureFile, signature)]);
     const files = ["-f", signers, "-s", signatureFile];
     const found = await sshKeygen(["find-principals", ...files], "", keygenMs);
-    if ("output" in found) return await verifyAs(found.output.split("\n").filter(Boolean), files, order);
-    if (!found.problem.includes("No principal matched")) return found;
-    const hint = bareKey.test(read.text) ? ". A line there lacks the signer's name before its key" : "";
-    return { problem: `the key is not in ${signersPath}, or is not valid now${hint}` };
+    return "problem" in found ? found : await verifyAs(found.output.split("\n").filter(Boolean), files, order);
   } catch (error) {
     return { problem: `cannot check the signers: ${describeFileFailure(error)}` };
   } finally {

@@ -25,8 +25,9 @@ const advice: readonly (readonly [error: RegExp, advice: string])[] = [
 ];
 
 /** Prints the error to stdout and the advice to stderr. Returns the exit code. */
-export function fail(problem: string, terminal: Terminal): number {
+export function fail(problem: string, terminal: Terminal, hint?: string): number {
   terminal.print(problem);
+  if (hint !== undefined) terminal.printError(hint);
   for (const [error, text] of advice) if (error.test(problem)) terminal.printError(text);
   return 1;
 }

@@ -1,12 +1,16 @@
-import { messageOf } from "../base/errors.ts";
+import { messageOf, SerfError } from "../base/errors.ts";
 import type { ResolvedOptions } from "../base/options.ts";
 import type { SerfClient } from "../client/client.ts";
 import { connectSerf } from "../client/connect.ts";
-import type { ReconnectOptions } from "../client/options.ts";
+import type { ConnectOptions, ReconnectOptions } from "../client/options.ts";
+import { rpcAddressDefault } from "../rpc/address.ts";
 import { addressIn, keyIn } from "../rpc/run-variables.ts";
 import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
+
+/** The socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. sudo and ssh drop SERF_RPC_ADDR. */
+const packagedAddress = "unix:///var/lib/serf/rpc.sock";
 
 /** A failed request whose message is complete. */
 class CallFailed extends Error {}
@@ -18,9 +22,22 @@ export function failed(failing: string): (error: unknown) => never {
   };
 }
 
-/** Returns the address of the agent from the flag, the environment or the default. */
+/** Returns the address of the agent from the flag or the environment, or else "". */
 export function agentAddress({ rpcAddress }: ResolvedOptions<typeof rpcOptions>, { environment }: Terminal): string {
   return rpcAddress || addressIn(environment);
+}
+
+/** Without an address, it tries the default and then the packaged agent. A client reconnects only to the one it found. */
+export async function findAgent(options: ConnectOptions): Promise<{ client: SerfClient; address: string }> {
+  const reach = async (address: string) => ({ client: await connectSerf({ ...options, address }), address });
+  return reach(options.address || rpcAddressDefault).catch((first) => {
+    if (options.address || first.code !== "CONNECTION_FAILED") throw first;
+    return reach(packagedAddress).catch((second) => {
+      if (second.cause?.code !== "EACCES") throw second.code === "CONNECTION_FAILED" ? first : second;
+      const hint = `You have no permission to open ${packagedAddress}. If the agent listens there, use sudo.`;
+      throw new SerfError("CONNECTION_FAILED", first.message, { hint });
+    });
+  });
 }
 
 /** Returns the agent's key from the flag, the environment or the run that has started this command. */
@@ -37,24 +54,21 @@ export async function withAgent(
   options: ResolvedOptions<typeof rpcOptions>,
   terminal: Terminal,
   failing: string,
-  use: (client: SerfClient) => Promise<number>,
+  use: (client: SerfClient, address: string) => Promise<number>,
   reconnect: boolean | ReconnectOptions = false,
 ): Promise<number> {
-  let client: SerfClient;
+  const given = { address: agentAddress(options, terminal), authKey: agentKey(options, terminal), reconnect };
+  const found = await findAgent(given).catch((error) => failToConnect(error, terminal));
+  if (typeof found === "number") return found;
   try {
-    client = await connectSerf({
-      address: agentAddress(options, terminal),
-      authKey: agentKey(options, terminal),
-      reconnect,
-    });
-  } catch (error) {
-    return fail(`Error connecting to Serf agent: ${messageOf(error)}`, terminal);
-  }
-  try {
-    return await use(client);
+    return await use(found.client, found.address);
   } catch (error) {
     return fail(error instanceof CallFailed ? error.message : `${failing}: ${messageOf(error)}`, terminal);
   } finally {
-    client.close();
+    found.client.close();
   }
+}
+
+export function failToConnect(error: unknown, terminal: Terminal): number {
+  return fail(`Error connecting to Serf agent: ${messageOf(error)}`, terminal, (error as SerfError).hint);
 }

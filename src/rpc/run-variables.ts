@@ -5,8 +5,6 @@
  * agent would keep the old address against the new configuration, perhaps one that is open to the network.
  */
 
-import { rpcAddressDefault } from "./address.ts";
-
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const names = ["SERF_RUN_RPC_ADDR", "SERF_RUN_RPC_AUTH", "SERF_RUN_INHERITED_ADDR"] as const;
@@ -24,10 +22,10 @@ export function runVariables(
   };
 }
 
-/** The address for a command without -rpc-addr. In a run, SERF_RPC_ADDR counts only if the script has changed it. */
+/** The address without -rpc-addr, or "". In a run, SERF_RPC_ADDR counts only if the script has changed it. */
 export function addressIn(environment: Environment): string {
   const { SERF_RPC_ADDR: given = "", SERF_RUN_RPC_ADDR: ofRun, SERF_RUN_INHERITED_ADDR: inherited } = environment;
-  return (given === inherited ? ofRun : given) || rpcAddressDefault;
+  return (given === inherited ? ofRun : given) || "";
 }
 
 /** The key for a command without -rpc-auth. That of a run goes only to its agent. */

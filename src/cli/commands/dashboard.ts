@@ -6,7 +6,7 @@ import { reconnect } from "../../dashboard/limits.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { openBrowser } from "../open-browser.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { agentAddress, agentKey, failed, withAgent } from "../with-agent.ts";
+import { agentKey, failed, withAgent } from "../with-agent.ts";
 
 const options = {
   httpAddress: {
@@ -78,7 +78,13 @@ export const dashboardCommand = defineCommand({
   example: "dashboard -rpc-addr=10.0.0.5:7373",
   options,
   run: ({ options }, terminal) =>
-    withAgent(options, terminal, "Error", (client) => serve(client, options, terminal), reconnect),
+    withAgent(
+      options,
+      terminal,
+      "Error",
+      (client, rpcAddress) => serve(client, { ...options, rpcAddress }, terminal),
+      reconnect,
+    ),
 });
 
 async function serve(client: SerfClient, flags: DashboardFlags, terminal: Terminal): Promise<number> {
@@ -103,7 +109,7 @@ async function start(client: SerfClient, flags: DashboardFlags, terminal: Termin
   return startDashboard({
     cluster: client,
     listen: httpAddress,
-    rpcAddress: agentAddress(flags, terminal),
+    rpcAddress: flags.rpcAddress,
     rpcAuthKey: agentKey(flags, terminal),
     dataDirectory: flags.dataDirectory,
     warn: (message) => terminal.printError(message),

@@ -1,11 +1,8 @@
-import { messageOf } from "../../base/errors.ts";
 import { text } from "../../base/options.ts";
-import { connectSerf } from "../../client/connect.ts";
-import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { readRpcAddress } from "../rpc-address-file.ts";
 import { rpcOptions } from "../rpc-options.ts";
-import { agentAddress } from "../with-agent.ts";
+import { agentAddress, failToConnect, findAgent } from "../with-agent.ts";
 
 export const healthcheckCommand = defineCommand({
   name: "healthcheck",
@@ -29,12 +26,10 @@ export const healthcheckCommand = defineCommand({
   async run({ options }, terminal) {
     const rpcAddress = options.rpcAddress || readRpcAddress(options.dataDir);
     const address = agentAddress({ rpcAddress, rpcAuthKey: "" }, terminal);
-    try {
-      (await connectSerf({ address, authKey: "", reconnect: false })).close();
-    } catch (error) {
-      return fail(`Error connecting to Serf agent: ${messageOf(error)}`, terminal);
-    }
-    terminal.print(`The agent at ${address} answers`);
+    const found = await findAgent({ address }).catch((error) => failToConnect(error, terminal));
+    if (typeof found === "number") return found;
+    found.client.close();
+    terminal.print(`The agent at ${found.address} answers`);
     return 0;
   },
 });

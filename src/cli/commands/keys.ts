@@ -3,8 +3,10 @@ import { messageOf } from "../../base/errors.ts";
 import { type KeyOperation, type KeyReport, KeysError } from "../../base/key-report.ts";
 import { boolean, text } from "../../base/options.ts";
 import { plural } from "../../base/plural.ts";
+import { decodeText } from "../../base/text-encoding.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
+import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { warnIfNotJoined } from "../not-joined.ts";
 import { columnize } from "../output.ts";
@@ -47,6 +49,7 @@ export const keysCommand = defineCommand({
   description: [
     "List or change the encryption keys of all live members.",
     "To replace the key without an interruption, run -install with the new key, then -use, then -remove with the old key. Start each step after the previous one has succeeded on all members.",
+    "Give - as the key to read it from standard input. That keeps it out of the process list and the log of sudo.",
     "The exit code is 0 only if all members answered and succeeded. Members that are down keep their keys. Do not remove a key that they need to rejoin.",
   ],
   example: "keys -install=$(serf keygen)",
@@ -82,12 +85,14 @@ export const keysCommand = defineCommand({
       terminal.print("Only one of -install, -use, -remove, or -list allowed");
       return 1;
     }
-    const [[operation, key] = ["list", ""] as const] = given as [KeyOperation, string][];
-    if (key === "" && !list) {
+    const [[operation, word] = ["list", ""] as const] = given as [KeyOperation, string][];
+    if (word === "" && !list) {
       terminal.print(help);
       return 1;
     }
     const { begin, failing } = operationTexts[operation];
+    const key = word === "-" ? await readKey() : word;
+    if (key === undefined) return fail(`${failing}: standard input must have exactly one key, in base64`, terminal);
     return withAgent(options, terminal, failing, async (client) => {
       terminal.print(`==> ${begin}`);
       const code = await perform(client, operation, key, terminal);
@@ -97,6 +102,16 @@ export const keysCommand = defineCommand({
     });
   },
 });
+
+async function readKey(): Promise<string | undefined> {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of process.stdin) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length > 1_024) return undefined;
+  }
+  const decoded = decodeText(bytes);
+  return "text" in decoded ? /^\S+$/.exec(decoded.text.trim())?.[0] : undefined;
+}
 
 async function perform(client: SerfClient, operation: KeyOperation, key: string, terminal: Terminal): Promise<number> {
   const { done, failing } = operationTexts[operation];

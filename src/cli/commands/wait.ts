@@ -5,16 +5,15 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { boolean, choice, durationMs, integer, text, texts } from "../../base/options.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { connectSerf } from "../../client/connect.ts";
 import type { ConnectOptions } from "../../client/options.ts";
-import { parseRpcAddress } from "../../rpc/address.ts";
+import { parseRpcAddress, rpcAddressDefault } from "../../rpc/address.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { printableJson } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { separateTags } from "../tags.ts";
 import { findMissing, type WaitConditions } from "../wait-conditions.ts";
-import { agentAddress, agentKey } from "../with-agent.ts";
+import { agentAddress, agentKey, findAgent } from "../with-agent.ts";
 
 const askEveryMs = 200;
 /** The last attempt gets this time, even if that exceeds the timeout. */
@@ -79,7 +78,7 @@ export const waitCommand = defineCommand({
     const authKey = agentKey(options, terminal);
     let missing: readonly string[];
     try {
-      parseRpcAddress(address);
+      if (address !== "") parseRpcAddress(address);
       separateTags(options.tags);
       missing = await waitFor(options, { address, authKey }, (line) => {
         if (terminal.screen !== undefined) terminal.printError(`Waiting: ${line}`);
@@ -105,14 +104,15 @@ async function waitFor(
   let client: SerfClient | undefined;
   const ask = async (signal: AbortSignal): Promise<readonly string[]> => {
     try {
-      const connected = client ?? (await connectSerf({ ...agent, signal }));
+      const connected = client ?? (await findAgent({ ...agent, signal })).client;
       client = connected;
       return await untilAborted(signal, () => findMissing(connected, conditions));
     } catch (error) {
       if (error instanceof SerfError && error.code === "AGENT_ERROR") throw error;
       client?.close();
       client = undefined;
-      return [`no agent answers at ${agent.address}${signal.aborted ? "" : ` (${messageOf(error)})`}`];
+      const cause = [messageOf(error), (error as SerfError).hint].filter(Boolean).join(". ");
+      return [`no agent answers at ${agent.address || rpcAddressDefault}${signal.aborted ? "" : ` (${cause})`}`];
     }
   };
   try {

@@ -10,11 +10,13 @@ import { waitFor } from "../wait-for.ts";
 
 const isRoot = process.getuid?.() === 0;
 const ip = requirePeer("ip");
+/** Root's commands without an address would find the packaged agent of this machine. */
+const hideSocket = isRoot ? "{ [ ! -d /var/lib/serf ] || mount -t tmpfs none /var/lib/serf; }" : "true";
 /** An ordinary user has the right to set up the network only until the shell starts. */
 const isolation = [
   ...(isRoot ? [] : ["--map-current-user", "--keep-caps"]),
-  ...["--net", "--pid", "--fork", "--kill-child"],
-  ...["sh", "-c", `${ip} link set lo up && exec setpriv --inh-caps=-all "$@"`, "sh"],
+  ...["--net", "--mount", "--pid", "--fork", "--kill-child"],
+  ...["sh", "-c", `${ip} link set lo up && ${hideSocket} && exec setpriv --inh-caps=-all "$@"`, "sh"],
 ];
 const mark = "\u0001";
 

@@ -148,3 +148,21 @@ tests:
             exp_annotations:
               summary: "The cluster is not observed"
               description: "`serf dashboard` or its agent does not answer. Check both services on named."
+  # The shop stays mixed, the deploy of the blog ends, and the api has one version.
+  - interval: 1m
+    input_series:
+      - { series: 'serf_service_version_instances{service="shop",version="1.2"}', values: "2x40" }
+      - { series: 'serf_service_version_instances{service="shop"}', values: "1x40" }
+      - { series: 'serf_service_version_instances{service="blog",version="1"}', values: "1x25 stale" }
+      - { series: 'serf_service_version_instances{service="blog",version="2"}', values: "1x40" }
+      - { series: 'serf_service_version_instances{service="api",version="1"}', values: "3x40" }
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: SerfServiceVersionsDiffer
+      - eval_time: 35m
+        alertname: SerfServiceVersionsDiffer
+        exp_alerts:
+          - exp_labels: { severity: warning, service: shop }
+            exp_annotations:
+              summary: "The versions of shop differ"
+              description: "This is normal during a deploy or a canary. `serf services shop` shows who has which. Choose one, and run `serf deploy shop VERSION`."

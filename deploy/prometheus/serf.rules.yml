@@ -67,6 +67,14 @@ groups:
         annotations:
           summary: "No instance of {{ $labels.service }} is available"
           description: "Its page in the dashboard shows the instances, or how to retire it if all have left."
+      - alert: SerfServiceVersionsDiffer
+        expr: count without (version) (serf_service_version_instances) > 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The versions of {{ $labels.service }} differ"
+          description: "This is normal during a deploy or a canary. `serf services {{ $labels.service }}` shows who has which. Choose one, and run `serf deploy {{ $labels.service }} VERSION`."
       - alert: SerfMemberFlapping
         expr: serf_member_recent_failures > 2
         for: 1m

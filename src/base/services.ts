@@ -12,7 +12,7 @@
  * ```
  */
 
-import type { AnnouncedInstance, ServiceVerdict } from "./service-instance.ts";
+import type { AnnouncedInstance, KnownInstances, ServiceVerdict } from "./service-instance.ts";
 
 type Tags = Readonly<Record<string, string>>;
 
@@ -52,6 +52,11 @@ export function maintenanceOf({ tags }: Tagged): string | undefined {
 /** Returns whether a member has found out that no other can connect to it. */
 export function isCutOff({ tags }: Tagged): boolean {
   return Object.hasOwn(tags, unreachableTag);
+}
+
+/** The tags of such a member show only a part of its instances. An agent before 0.5.0 lacks all lists. */
+export function lacksList({ instances, status, tags }: Tagged & KnownInstances & { readonly status: string }): boolean {
+  return status === "alive" && Object.hasOwn(tags, listTag) && instances === undefined;
 }
 
 export function isRestarting({ tags }: Tagged): boolean {

@@ -6,6 +6,7 @@ import { whyNotJoined } from "../base/join-state.ts";
 import { isRestarting } from "../base/services.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
+import { countVersions } from "../services/versions.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
 import type { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";
@@ -165,6 +166,7 @@ export class ClusterMetrics {
         "Instances of a service that take requests.",
         services.map(({ available, name }) => ({ labels: { service: name }, value: available })),
       ),
+      versionGauge(members),
       gauge(
         "serf_service_down",
         "Instances of a service on a member whose checks fail.",
@@ -194,6 +196,13 @@ export class ClusterMetrics {
     this.observed = places;
     for (const { ms } of roundTripTimes(places, this.watch.selfName)) this.roundTrips.observe(ms / 1000);
   }
+}
+
+function versionGauge(members: readonly Member[]): Family {
+  const samples = [...countVersions(members)].flatMap(([service, versions]) =>
+    versions.map(([version, all]) => ({ labels: { service, version }, value: all.length })),
+  );
+  return gauge("serf_service_version_instances", "Instances on living members by version, if any has one.", samples);
 }
 
 function numberIn(text: string | undefined): readonly Sample[] {

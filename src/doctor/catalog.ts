@@ -121,6 +121,10 @@ export const catalog = {
     "Failed members stay in pools, because their services answer",
     "Open the gossip port between these machines, for UDP and TCP. To remove one now, run serf force-leave NAME there.",
   ),
+  "service-versions-differ": problem(
+    "The versions of a service differ",
+    "This is normal during a deploy or a canary. Otherwise choose a version, and run serf deploy SERVICE VERSION. It skips the members that have it.",
+  ),
   "check-warning": problem("A health check has a warning", "Remove its cause before the check fails."),
   other: problem("A newer agent reports a problem", "Run serf doctor on the member."),
   "agent-unsupported": unexamined(

@@ -2,10 +2,11 @@
 
 import { untilAborted } from "../async/abort.ts";
 import { KeysError } from "../base/key-report.ts";
+import { lacksList } from "../base/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
-import { type Facts, lacksList } from "./facts.ts";
+import type { Facts } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";
 

@@ -1,4 +1,3 @@
-import { listTag } from "../base/services.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
 
@@ -21,11 +20,6 @@ export interface Facts {
   readonly keyCounts: { readonly answered: number; readonly holders: readonly number[] } | undefined;
   /** Only if the agent lacks a list of instances: the names of its enabled plugins. */
   readonly plugins?: readonly string[] | undefined;
-}
-
-/** The tags of such a member show only a part of its instances. An agent before 0.5.0 lacks all lists. */
-export function lacksList({ instances, status, tags }: AgentMember): boolean {
-  return status === "alive" && Object.hasOwn(tags, listTag) && instances === undefined;
 }
 
 export function reportsOf({ examinations }: Facts): (SelfReport & { readonly name: string })[] {

@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { drainReason } from "../base/services.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { judge } from "./judge.ts";
 
@@ -51,4 +52,49 @@ test("the doctor names an older agent only if it may miss an instance that shoul
 test("hundreds of failing instances of a member without a report take one line", () => {
   const instances = Array.from({ length: 300 }, (_, i) => ({ ...blue, id: `i${i}`, verdict: "down" as const }));
   expect(evidenceOf("check-failed", { instances })).toMatch(/^b: shop\/i0, .* and 295 more are down$/);
+});
+
+describe("versions of a service", () => {
+  const id = "service-versions-differ";
+  const having = (version: string, more = {}) => ({ instances: [{ ...blue, tags: { version }, ...more }] });
+  const findingOf = (...all: readonly Partial<AgentMember>[]) => {
+    const common = { address: "10.0.0.1", status: "alive", tags, versions: {} };
+    const members = all.map((one, i) => ({ ...common, name: "abcd"[i], port: i, ...one }) as AgentMember);
+    const facts = { agent: "a", stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
+    return judge(facts).findings.find((one) => one.id === id);
+  };
+
+  test("the doctor shows who has which version or none, and chooses no version", () => {
+    expect(findingOf(having("1.2"), having("1.1"), having("1.2"), { tags: { "svc.shop": "1" } })).toMatchObject({
+      severity: "problem",
+      evidence: ["a, c: shop 1.2", "b: shop 1.1", "d: shop without a version"],
+      remedy: expect.stringContaining("serf deploy SERVICE VERSION"),
+    });
+  });
+
+  test("the doctor quotes a version for the shell", () => {
+    expect(findingOf(having("$(id)'\x1b"), having("1"))?.evidence[0]).toBe(
+      String.raw`a: shop '$(id)'\'''"$(printf '\33')"''`,
+    );
+  });
+
+  test.each<[string, Partial<AgentMember>]>([
+    ["has the same version", having("1.2")],
+    ["has failed", { ...having("1.1"), status: "failed" }],
+    ["has another service", having("1.1", { service: "blog" })],
+    ["has a list that has not arrived", { outdated: "" }],
+    ["has a drained instance", having("1.1", { maintenance: drainReason })],
+    ["is drained", { ...having("1.1"), tags: { ...tags, "serf.maint": drainReason } }],
+  ])("the doctor reports nothing if the second member %s", (_, second) => {
+    expect(findingOf(having("1.2"), second)).toBeUndefined();
+  });
+
+  test("other maintenance, and the deploy of another service, do not hide mixed versions", () => {
+    const blog = having("1", { service: "blog", maintenance: drainReason });
+    expect(findingOf(having("1.2"), having("1.1", { maintenance: "disk" }), blog)?.members).toEqual(["a", "b"]);
+  });
+
+  test("the tag version of a member is not the version of its services", () => {
+    expect(findingOf(...["1", "2"].map((version) => ({ tags: { "svc.shop": "1", version } })))).toBeUndefined();
+  });
 });

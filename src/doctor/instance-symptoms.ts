@@ -2,10 +2,13 @@
 
 import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/service-instance.ts";
+import { drainReason, lacksList } from "../base/services.ts";
+import { shellQuote } from "../base/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
+import { countVersions } from "../services/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
-import { type Facts, lacksList, reportsOf } from "./facts.ts";
+import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames } from "./names.ts";
 
 const readingPlugins = ["haproxy", "nginx", "dns", "template", "monitoring"];
@@ -15,6 +18,7 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
   return [
     ...alive.flatMap((one) => unfetched(one, facts.agent)),
     ...resting(alive),
+    ...mixedVersions(alive),
     ...weightless(facts),
     ...missed(facts, alive),
   ];
@@ -32,6 +36,17 @@ function resting(alive: readonly AgentMember[]): Symptom[] {
     return keys.length === 0 ? [] : [[listNames(keys), name] as const];
   });
   return grouped("instance-maintenance", pairs);
+}
+
+function mixedVersions(alive: readonly AgentMember[]): Symptom[] {
+  const pairs = [...countVersions(alive)].flatMap(([service, versions]) => {
+    const isDeploying = versions.some(([, all]) => all.some(({ reason }) => reason === drainReason));
+    if (versions.length === 1 || isDeploying) return [];
+    return versions.flatMap(([version, all]) =>
+      all.map(({ node }) => [`${service} ${version ? shellQuote(version) : "without a version"}`, node] as const),
+    );
+  });
+  return grouped("service-versions-differ", pairs);
 }
 
 function weightless({ members }: Facts): Symptom[] {

@@ -1,9 +1,9 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { isCutOff, isServing, maintenanceOf } from "../base/services.ts";
+import { isCutOff, isServing, lacksList, maintenanceOf } from "../base/services.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
-import { type Facts, lacksList, reportsOf } from "./facts.ts";
+import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
 
 /** One lost probe can raise the score by 3, and each good one lowers it by 1. */

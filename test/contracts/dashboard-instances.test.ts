@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { startBrokenShop, startInstancePair } from "../support/agents/instance-pair.ts";
 import { member } from "../support/fakes/agent-stand-in.ts";
 import { ask, askJson, serveDashboard } from "../support/fakes/dashboard.ts";
@@ -111,4 +112,27 @@ test("announced restarts do not count for the alert about flapping", async () =>
   await expect
     .poll(() => metrics(url, "serf_member_recent"), soon)
     .toEqual(['serf_member_recent_failures{member="crashed"} 1']);
+});
+
+test("metrics and serf services show the versions of a service, once an instance has one", async () => {
+  const { client, reader, url } = await start();
+  const versions = () => metrics(url, "serf_service_version");
+  const list = (...args: string[]) => commandHere(["services", `-rpc-addr=${reader.rpcAddress}`, ...args]);
+  expect([await versions(), (await list()).stderr]).toEqual([[], ""]);
+  await client.register({ ...blue, tags: { version: '1"2' } }, { name: "blog", port: 8003 });
+  await expect
+    .poll(versions, soon)
+    .toEqual([
+      'serf_service_version_instances{service="shop",version=""} 1',
+      'serf_service_version_instances{service="shop",version="1\\"2"} 1',
+    ]);
+  expect(await list()).toEqual({
+    code: 0,
+    stdout: expect.stringContaining('version=1"2'),
+    stderr: 'The versions of shop differ: 1"2 (1 instance), no version (1 instance)\n',
+  });
+  expect((await list("blog")).stderr).toBe("");
+  await client.register(...[blue, green].map((one) => ({ ...one, tags: { version: "2" } })));
+  await expect.poll(versions, soon).toEqual(['serf_service_version_instances{service="shop",version="2"} 2']);
+  expect((await list()).stderr).toBe("");
 });

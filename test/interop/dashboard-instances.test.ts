@@ -19,12 +19,13 @@ test.skipIf(executablePath === undefined)("the page follows many instances, and 
   const expectRow = (text: RegExp) => page.locator(".rows li", { hasText: text }).waitFor({ timeout: 15_000 });
 
   await client.register(
-    { name: "shop", id: "blue", port: 8001, weight: 2, tags: { note: "<b>new</b>" } },
+    { name: "shop", id: "blue", port: 8001, weight: 2, tags: { note: "<b>new</b>", version: "<i>2" } },
     { ...(await startBrokenShop(sandbox)).broken, id: "red" },
     ...Array.from({ length: 998 }, (_, i) => ({ name: "shop", id: `i${i}`, port: 9000 + i })),
   );
   await expectRow(/owner · blue.*weight 2 · note=<b>new<\/b>/);
   expect(await page.locator(".rows li").count()).toBe(100);
+  await page.getByText("Versions: no version (999 instances), <i>2 (1 instance)").waitFor({ timeout: 15_000 });
   await client.setMaintenance("shop", true, { id: "i997", reason: "new disk" });
   await expectRow(/i997.*No requests: new disk/);
   await page.goto(`${url}/#/members/owner`);

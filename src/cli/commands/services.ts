@@ -4,9 +4,10 @@ import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
 import type { ListedInstance, ServiceInstance } from "../../base/service-instance.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
-import { isAvailable, listServices } from "../../services/instances.ts";
+import { isAvailable, listServices, type ServiceProvider } from "../../services/instances.ts";
+import { countVersions, describeVersions } from "../../services/versions.ts";
 import { fail } from "../advice.ts";
-import { defineCommand } from "../command.ts";
+import { defineCommand, type Terminal } from "../command.ts";
 import { formatOption, padColumns, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -16,7 +17,7 @@ export const servicesCommand = defineCommand({
   usage: "[options] [name]",
   synopsis: "List the services of the cluster",
   description: [
-    "List the instances of all services, with node, address, port and health. ID, weight and tags follow if they are set.",
+    "List the instances of all services, with node, address, port and health. ID, weight and tags, such as the version, follow if they are set.",
     "With a name, the exit code is 1 if no instance of that service is available. It is also 1 while the agent has not met its cluster.",
   ],
   example: "services -format=json api",
@@ -48,6 +49,7 @@ export const servicesCommand = defineCommand({
         terminal.printError(
           escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
         );
+      noteVersions(members, name, terminal);
       const problem = why ? `The list is incomplete: the agent ${why}. ${adviseWait(stats)}.` : problemOf(name, all);
       if (problem !== undefined) terminal.printError(problem);
       else if (all.length === 0) terminal.printError(`No member has a service. ${declareAdvice}`);
@@ -55,6 +57,12 @@ export const servicesCommand = defineCommand({
     });
   },
 });
+
+function noteVersions(members: readonly ServiceProvider[], name: string | undefined, terminal: Terminal): void {
+  for (const [service, versions] of countVersions(members))
+    if (versions.length > 1 && (name ?? service) === service)
+      terminal.printError(escapeUnprintable(`The versions of ${service} differ: ${describeVersions(versions)}`));
+}
 
 const declareAdvice = 'Declare one with "serf agent -service NAME:PORT".';
 

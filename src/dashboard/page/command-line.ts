@@ -1,6 +1,6 @@
 /** The `serf` command lines that do the same as the page. */
 
-import { disturbing } from "./disturbing.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
 
 const rpcAddressDefault = "127.0.0.1:7373";
 
@@ -61,16 +61,5 @@ function rpcFlag(address: string): readonly string[] {
 function commandLine(flags: readonly string[], args: readonly string[]): string {
   const given = args.at(-1) === "" ? args.slice(0, -1) : args;
   const separator = given.some((arg) => arg.startsWith("-")) ? ["--"] : [];
-  return ["serf", ...flags, ...separator, ...given].map(quote).join(" ");
-}
-
-/** Quotes for a POSIX shell what it would change. */
-function quote(word: string): string {
-  return /^[\w.,:/=@%+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''").replace(disturbing, spell)}'`;
-}
-
-/** A terminal would obey a pasted control character, also between quotes. */
-function spell(character: string): string {
-  const bytes = Array.from(new TextEncoder().encode(character), (byte) => `\\${byte.toString(8)}`);
-  return `'"$(printf '${bytes.join("")}')"'`;
+  return ["serf", ...flags, ...separator, ...given].map(shellQuote).join(" ");
 }

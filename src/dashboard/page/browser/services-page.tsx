@@ -3,6 +3,7 @@ import { useMemo } from "preact/hooks";
 import { formatEndpoint } from "../../../base/address.ts";
 import type { ListedInstance } from "../../../base/service-instance.ts";
 import { instanceKey } from "../../../services/instances.ts";
+import { countVersions, describeVersions } from "../../../services/versions.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
 import type { AgentInfo } from "./api.ts";
@@ -30,6 +31,7 @@ interface ServicesPageProps {
 /** Which members provide each service, those in trouble first. */
 export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.Element {
   const all = useMemo(() => groupServices(members), [members]);
+  const versions = useMemo(() => countVersions(members), [members]);
   const [services, more] = useRows(name === undefined ? all : all.filter((one) => one.name === name), 30);
   return (
     <div>
@@ -45,6 +47,9 @@ export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.E
             <h2 class="above">
               <ServiceLink name={service.name} /> <Availability service={service} />
             </h2>
+            {versions.has(service.name) && (
+              <p class="muted text">Versions: {describeVersions(versions.get(service.name)!)}</p>
+            )}
             {service.left.length > 0 ? (
               <RetireService service={service} all={all} agent={agent} />
             ) : (

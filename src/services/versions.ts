@@ -1,0 +1,26 @@
+/** Which versions of a service run. A version is the tag `version` of an instance, never that of its member. */
+
+import { plural } from "../base/plural.ts";
+import type { ListedInstance } from "../base/service-instance.ts";
+import { lacksList } from "../base/services.ts";
+import { listServices, type ServiceProvider } from "./instances.ts";
+
+/** The most common version comes first. Instances without one have "". */
+type Versions = readonly (readonly [version: string, instances: readonly ListedInstance[]])[];
+
+/** Returns the services of which an instance has a version. Only live members with known instances count. */
+export function countVersions(members: readonly ServiceProvider[]): ReadonlyMap<string, Versions> {
+  const services = new Map<string, Map<string, ListedInstance[]>>();
+  for (const instance of listServices(members.filter((one) => one.status === "alive" && !lacksList(one)))) {
+    const { version = "" } = instance.tags;
+    const groups = services.get(instance.service) ?? new Map<string, ListedInstance[]>();
+    if (!groups.has(version)) services.set(instance.service, groups.set(version, []));
+    groups.get(version)!.push(instance);
+  }
+  const versioned = [...services].filter(([, groups]) => groups.size > 1 || !groups.has(""));
+  return new Map(versioned.map(([name, groups]) => [name, [...groups].sort(([, a], [, b]) => b.length - a.length)]));
+}
+
+export function describeVersions(versions: Versions): string {
+  return versions.map(([version, all]) => `${version || "no version"} (${plural(all.length, "instance")})`).join(", ");
+}

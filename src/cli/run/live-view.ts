@@ -23,13 +23,17 @@ export class LiveView {
   private notOk = 0;
   /** Set while the line of progress is shown. */
   private ticker: NodeJS.Timeout | undefined;
+  /** Until the first step of a signed run, `ssh-keygen` may be asking at the terminal. */
+  private isSigning: boolean;
 
-  constructor(name: string, terminal: Terminal) {
+  constructor(name: string, terminal: Terminal, isSigned = false) {
+    this.isSigning = isSigned;
     this.title = escapeUnprintable(name);
     this.terminal = terminal;
   }
 
   show(progress: RunProgress): void {
+    if (progress.kind === "started") this.isSigning = false;
     if (progress.kind === "targets") this.begin(progress.id, progress.nodes);
     else if (progress.kind === "output") this.addOutput(progress.node, progress.text);
     else if (progress.kind === "result") {
@@ -43,6 +47,7 @@ export class LiveView {
   }
 
   notice(notice: RunNotice): void {
+    this.isSigning = false;
     if (notice.kind === "waiting") this.note(escapeUnprintable(`Waiting: ${notice.reason}`));
     else if (notice.kind === "warning") this.note(escapeUnprintable(`Warning: ${notice.reason}`));
     else if (notice.kind === "phase" && notice.phase === "waiting") this.active.delete(notice.node);
@@ -93,7 +98,7 @@ export class LiveView {
   }
 
   private drawProgress(): void {
-    if (this.ticker === undefined) return;
+    if (this.ticker === undefined || this.isSigning) return;
     const seconds = Math.round((performance.now() - this.startedMs) / 1000);
     const names = [...this.active].slice(0, 3).map(([node, state]) => escapeUnprintable(node) + state);
     if (this.active.size > 3) names.push(`${this.active.size - 3} more`);

@@ -1,11 +1,16 @@
 /** Signs an order with `ssh-keygen`. It is loaded on demand, because node:crypto would slow the start of every command. */
 
-import { homedir } from "node:os";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { homedir, tmpdir } from "node:os";
+import { join } from "node:path";
+import { isatty } from "node:tty";
 import { concatBytes } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import { hashOf, orderText, signatureNamespace, signedTargetsMax, ticketOf } from "../../rpc/run-orders.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
-import { sshKeygen } from "../../rpc/ssh-keygen.ts";
+import { type KeygenResult, sshKeygen } from "../../rpc/ssh-keygen.ts";
 
 /** Returns the request with its signature for these targets. Rejects with INVALID_OPTION. */
 export async function signRun(
@@ -23,7 +28,26 @@ export async function signRun(
 export async function signRequest(request: RunRequest, key: string): Promise<RunRequest> {
   // A shell leaves the tilde in -sign=~/.ssh/id_ed25519.
   const path = key.replace(/^~(?=\/)/, () => homedir());
-  const signed = await sshKeygen(["sign", "-f", path, "-n", signatureNamespace], orderText(request));
+  const sign = isatty(0) ? signAtTerminal : sshKeygen;
+  const signed = await sign(["sign", "-f", path, "-n", signatureNamespace], orderText(request));
   if ("problem" in signed) throw new SerfError("INVALID_OPTION", `cannot sign with ${key}: ${signed.problem}`);
   return { ...request, Signature: signed.output };
+}
+
+/** As git does, it passes a file. With the order on standard input, `ssh-keygen` asks in a window, or not at all. */
+async function signAtTerminal(args: readonly string[], order: string): Promise<KeygenResult> {
+  let folder: string | undefined;
+  try {
+    folder = await mkdtemp(join(tmpdir(), "serf-order-"));
+    const file = join(folder, "order");
+    await writeFile(file, order);
+    const child = spawn("ssh-keygen", ["-q", "-Y", ...args, file], { stdio: ["inherit", "ignore", "inherit"] });
+    const [code] = await once(child, "exit");
+    return code === 0 ? { output: await readFile(`${file}.sig`, "utf8") } : { problem: "ssh-keygen failed" };
+  } catch {
+    // This needs no disk, and names a missing program.
+    return await sshKeygen(args, order);
+  } finally {
+    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+  }
 }

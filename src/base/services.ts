@@ -26,6 +26,11 @@ export const healthTag = "check";
 export const maintenanceTag = "serf.maint";
 /** The reason while a run keeps the node out of its pools. It is empty if the tags have no room for this. */
 export const drainReason = "serf run -drain";
+/** The reason while a deploy keeps an instance out of its pools. */
+export const deployReason = "serf deploy";
+/** The tag of an instance that a deploy sets, and its value from the start of the script until its success. */
+export const versionTag = "version";
+export const unknownVersion = "?";
 /** The tag of a node that no member can connect to. */
 export const unreachableTag = "serf.unreachable";
 /** The tag of an agent that ends without leaving, because its supervisor restarts it. */
@@ -37,6 +42,11 @@ const serviceTagPrefix = "svc.";
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
 export function isServiceName(name: string): boolean {
   return /^[a-z0-9]([a-z0-9_-]{0,60}[a-z0-9])?$/.test(name);
+}
+
+/** Scripts put a version into paths and commands, so it is one word without a slash. */
+export function isVersion(text: string): boolean {
+  return /^[A-Za-z0-9][\w.+~:@-]{0,127}$/.test(text);
 }
 
 /** Returns the tag that announces a service. */

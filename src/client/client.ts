@@ -36,7 +36,7 @@ import {
 import { toQueryRequest } from "./query-request.ts";
 import { Runs } from "./runs/runs.ts";
 import type { Connect } from "./runs/side-link.ts";
-import type { RunList, RunOptions, RunReport, RunTargets } from "./runs/types.ts";
+import type { DeployOptions, RunList, RunOptions, RunReport, RunTargets } from "./runs/types.ts";
 import { subscribe } from "./subscribe.ts";
 
 export type { QueryAnswer } from "../async/answers.ts";
@@ -294,6 +294,11 @@ export class SerfClient extends InstanceCalls {
     return this.runs.run(name, payload, options);
   }
 
+  /** Deploys a version of one service, as `serf deploy` does. Check `ok`. Rejects as `run` does. */
+  deploy(service: string, version: string, options: DeployOptions = {}): Promise<RunReport> {
+    return this.runs.deploy(service, version, options);
+  }
+
   /** Asks members for their results of an earlier run, with the last 64 KiB of output. Rejects as `run` does. */
   runResult(id: string, targets: RunTargets = {}): Promise<RunReport> {
     return this.runs.result(id, targets);
@@ -306,7 +311,12 @@ export class SerfClient extends InstanceCalls {
 
   /** Stops a run and its scripts. The report is ok if all its targets have confirmed that. Rejects as `run` does. */
   cancelRun(id: string, options: RunTargets & Pick<RunOptions, "sign" | "user"> = {}): Promise<RunReport> {
-    return this.runs.cancel(id, options);
+    return this.runs.cancel("cancel", id, options);
+  }
+
+  /** As `cancelRun`, but scripts that have begun continue. */
+  stopRun(id: string, options: RunTargets & Pick<RunOptions, "sign" | "user"> = {}): Promise<RunReport> {
+    return this.runs.cancel("stop", id, options);
   }
 
   /**

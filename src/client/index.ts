@@ -43,6 +43,7 @@ export type {
   StreamOptions,
 } from "./options.ts";
 export type {
+  DeployOptions,
   ListedRun,
   RunList,
   RunNotice,

@@ -2,7 +2,7 @@
 
 import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/service-instance.ts";
-import { drainReason, lacksList } from "../base/services.ts";
+import { deployReason, drainReason, lacksList } from "../base/services.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
@@ -32,7 +32,7 @@ function unfetched({ instances, name, outdated }: AgentMember, agent: string): S
 
 function resting(alive: readonly AgentMember[]): Symptom[] {
   const pairs = alive.flatMap(({ instances = [], name }) => {
-    const keys = instances.filter(({ maintenance }) => maintenance !== undefined).map(instanceKey);
+    const keys = instances.filter(({ maintenance }) => (maintenance ?? deployReason) !== deployReason).map(instanceKey);
     return keys.length === 0 ? [] : [[listNames(keys), name] as const];
   });
   return grouped("instance-maintenance", pairs);
@@ -40,7 +40,9 @@ function resting(alive: readonly AgentMember[]): Symptom[] {
 
 function mixedVersions(alive: readonly AgentMember[]): Symptom[] {
   const pairs = [...countVersions(alive)].flatMap(([service, versions]) => {
-    const isDeploying = versions.some(([, all]) => all.some(({ reason }) => reason === drainReason));
+    const isDeploying = versions.some(([, all]) =>
+      all.some(({ reason }) => reason === deployReason || reason === drainReason),
+    );
     if (versions.length === 1 || isDeploying) return [];
     return versions.flatMap(([version, all]) =>
       all.map(({ node }) => [`${service} ${version ? shellQuote(version) : "without a version"}`, node] as const),

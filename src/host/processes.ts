@@ -71,11 +71,19 @@ export async function endSession(leader: number, graceMs: number, hurry: AbortSi
   }
 }
 
+/** Returns "sh (712), sleep (713)", or "" if it has no processes. Their arguments can be secrets. */
+export function describeSession(leader: number): string {
+  const own = listProcesses().filter(({ session }) => session === leader);
+  const names = own.slice(0, 8).map(({ pid }) => `${readOfProcess(pid, "comm").trim()} (${pid})`);
+  return names.join(", ") || (signalSession(leader, 0) ? `process group ${leader}` : "");
+}
+
 /** Returns whether it has processes. Programs such as `timeout` leave the process group, but not the session. */
 function signalSession(leader: number, signal: NodeJS.Signals | 0): boolean {
   const all = listProcesses();
-  if (all.length === 0) return signalProcess(-leader, signal);
   const own = all.filter(({ session }) => session === leader);
+  // Other systems have no list, and `hidepid` hides the processes of other users.
+  if (own.length === 0 && !all.some(({ pid }) => pid === 1)) return signalProcess(-leader, signal);
   return own.map(({ pid }) => signalProcess(pid, signal)).includes(true);
 }
 

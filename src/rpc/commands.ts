@@ -6,6 +6,7 @@
 
 import * as v from "valibot";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
+import { isServiceName, isVersion } from "../base/services.ts";
 import { withAnyKey } from "./any-key.ts";
 import type { FrameValue } from "./framing.ts";
 
@@ -155,7 +156,14 @@ const readKeyList = body(keyListRecord);
 const keyChange = { request: body(v.object({ Key: text })), response: readKeyReport };
 
 /** What a target knows about a run, besides its result. */
+const deployRecord = v.object({
+  Force: flag,
+  Service: v.pipe(text, v.check(isServiceName, "is not the name of a service")),
+  Version: v.pipe(text, v.check(isVersion, "is not a version")),
+});
+
 const runFactsRecord = v.object({
+  Deploy: v.exactOptional(deployRecord),
   From: text,
   Held: flag,
   ID: text,
@@ -274,7 +282,19 @@ export const commands = {
   run: {
     request: body(
       v.object({
-        Action: v.picklist(["run", "dry-run", "result", "renew", "release", "drain", "undrain", "cancel", "list"]),
+        Action: v.picklist([
+          "run",
+          "dry-run",
+          "result",
+          "renew",
+          "release",
+          "drain",
+          "undrain",
+          "cancel",
+          "stop",
+          "list",
+        ]),
+        Deploy: v.exactOptional(deployRecord),
         DrainMs: natural,
         HealthTimeoutMs: natural,
         HeldMs: number,
@@ -298,6 +318,7 @@ export const commands = {
       v.object({
         Cancelled: flag,
         Cut: flag,
+        Deployed: v.exactOptional(v.object({ Saved: flag, Version: text })),
         DurationMs: number,
         ExitCode: number,
         Nonce: text,

@@ -30,3 +30,10 @@ test("a ticket is valid only for its member with that member's nonce", () => {
     [..."abc"].filter((node) => hasTicket(runRequest("run", "7", { Nonce, Tickets }), node));
   expect([..."123"].map(holders)).toEqual([["a"], ["b"], []]);
 });
+
+test("a signature covers the service and the version of a deploy, and whether it is forced", () => {
+  const texts = [{}, { Service: "blog" }, { Version: "2" }, { Force: true }].map((change) =>
+    orderText(runRequest("run", "1", { Deploy: { Force: false, Service: "shop", Version: "1", ...change } })),
+  );
+  expect(new Set(texts).size).toBe(4);
+});

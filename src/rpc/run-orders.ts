@@ -10,7 +10,7 @@ import type { RunRequest } from "./runs.ts";
 
 /** Keeps these signatures apart from those for git or files. */
 export const signatureNamespace = "serf-run";
-/** Their tickets fill half of a request. */
+/** The tickets of this many targets fill half of a request. */
 export const signedTargetsMax = 4_096;
 const ticketBytes = 16;
 
@@ -35,7 +35,8 @@ export function hasTicket({ Nonce, Tickets }: RunRequest, node: string): boolean
 /** Has every field that decides what a target runs, and how. `HeldMs` grows after the signing, so it is not here. */
 export function orderText(request: RunRequest): string {
   const { DrainMs, HealthTimeoutMs, ID, Name, PayloadHash, RestartTimeoutMs, Targets, TimeoutMs, User } = request;
-  if (request.Action === "cancel") return JSON.stringify({ Order: "cancel", ID });
+  const { Action, Deploy } = request;
+  if (Action === "cancel" || Action === "stop") return JSON.stringify({ Order: Action, ID });
   const limits = { DrainMs, HealthTimeoutMs, RestartTimeoutMs, TimeoutMs };
   return JSON.stringify({
     Order: "run",
@@ -46,5 +47,6 @@ export function orderText(request: RunRequest): string {
     Targets,
     User,
     Tickets: hashOf(request.Tickets),
+    Deploy: Deploy && [Deploy.Service, Deploy.Version, Deploy.Force],
   });
 }

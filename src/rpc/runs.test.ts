@@ -10,3 +10,8 @@ test.each([
   expect(whyTooOld(request, 0)).toContain(`${flag} needs serf-ts 0.4.0`);
   expect([whyTooOld(request, 2), whyTooOld(runRequest("run", "1"), 0)]).toEqual([undefined, undefined]);
 });
+
+test("a target that would take a deploy for a plain run does not get it", () => {
+  const request = runRequest("run", "1", { Deploy: { Force: false, Service: "shop", Version: "1" } });
+  expect([whyTooOld(request, 2), whyTooOld(request, 3)]).toEqual(["a deploy needs serf-ts 0.5.0 or later", undefined]);
+});

@@ -9,7 +9,10 @@ export type RunRecord = RecordOf<"run">;
 export type RunFacts = NonNullable<RunRecord["Run"]>;
 
 /** serf-ts 0.3.0 sends no version, and removes it from the records that it passes on. */
-export const runVersion = 2;
+export const runVersion = 3;
+/** The first versions with holds, and with deploys, `stop` and channels that serve several renewals. */
+export const runVersions = { holds: 2, deploys: 3 } as const;
+export const deployDrainMsDefault = 10_000;
 /** A target keeps a handler for a rolling run this long after the caller's last word. */
 export const runHoldMs = 25_000;
 /** A drain that nobody watches can empty a pool, so it lapses sooner. A caller with many targets renews less eagerly. */
@@ -50,6 +53,7 @@ export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running",
 export const runReasons = {
   cancelledBy: "cancelled by ",
   draining: "draining",
+  hasVersion: "skipped: it already has this version",
   held: "held",
   noRecord: "no record",
   noTicket: "the signed order is for another member, was used before, or the agent has restarted since",
@@ -80,13 +84,14 @@ export function runRequest(Action: RunRequest["Action"], ID: string, fields: Par
 
 /** Returns the reason for a refusal if the request needs more than the version of an agent on its way can do. */
 export function whyTooOld(request: RunRequest, version: number): string | undefined {
+  if (request.Deploy !== undefined && version < runVersions.deploys) return "a deploy needs serf-ts 0.5.0 or later";
   const flags = {
     "-drain": request.DrainMs > 0,
     "-wait-restart": request.RestartTimeoutMs > 0,
     "-sign": request.Signs,
   };
   const [flag] = Object.entries(flags).find(([, isUsed]) => isUsed) ?? [];
-  return flag === undefined || version >= runVersion
+  return flag === undefined || version >= runVersions.holds
     ? undefined
     : `${flag} needs serf-ts 0.4.0 or later, on the target and on the local agent`;
 }

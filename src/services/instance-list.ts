@@ -5,7 +5,7 @@ import { canonicalIp } from "../base/address.ts";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
 import type { Checked } from "../base/options.ts";
 import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { isServiceName } from "../base/services.ts";
+import { isServiceName, isVersion, unknownVersion, versionTag } from "../base/services.ts";
 import { instanceKey, weightMax } from "./instances.ts";
 
 /** The name of the channels that carry lists. */
@@ -83,5 +83,8 @@ function isBetween(value: unknown, min: number, max: number): boolean {
 function isTags(tags: unknown): boolean {
   if (typeof tags !== "object" || tags === null || Array.isArray(tags)) return false;
   const areStrings = Object.values(tags).every((value) => typeof value === "string");
-  return areStrings && utf8Encode(JSON.stringify(tags)).length <= tagsBytesMax;
+  // A deploy can always add its version.
+  const { [versionTag]: version = "", ...others } = tags as Record<string, string>;
+  const counted = areStrings && (isVersion(version) || version === unknownVersion) ? others : tags;
+  return areStrings && utf8Encode(JSON.stringify(counted)).length <= tagsBytesMax;
 }

@@ -21,6 +21,8 @@ const gatherMs = 50;
 export interface OwnInstancesDeps extends Pick<Host, "timers" | "logger">, Pick<WatchDeps, "probe"> {
   /** The node's other tags. */
   tags(): Tags;
+  /** Adds what deploys have done. */
+  amend?(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[];
 }
 
 export class OwnInstances {
@@ -43,12 +45,16 @@ export class OwnInstances {
     return this.current?.list;
   }
 
-  /** An instance in maintenance of its own is expected to fail, so its check is left out. */
   get checks(): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
     return this.declared.flatMap((one) => {
       const check = this.watches.get(instanceKey(one))?.check;
-      return check === undefined || one.maintenance !== undefined ? [] : [[one, check] as const];
+      return check === undefined ? [] : [[one, check] as const];
     });
+  }
+
+  /** Returns the instances of a service as they are announced next. */
+  of(service: string): readonly AnnouncedInstance[] {
+    return this.instances.filter((one) => one.service === service);
   }
 
   /** Returns the tags that the node must start with. */
@@ -92,9 +98,9 @@ export class OwnInstances {
   }
 
   /** Begins checks anew, because their programs may have been replaced. */
-  forgetVerdicts(): void {
+  forgetVerdicts(service?: string): void {
     const { declared } = this;
-    this.set([]);
+    this.set(declared.filter((one) => service !== undefined && one.service !== service));
     this.set(declared);
   }
 
@@ -117,10 +123,11 @@ export class OwnInstances {
   }
 
   private get instances(): readonly AnnouncedInstance[] {
-    return this.declared.map((one) => ({
+    const own = this.declared.map((one) => ({
       ...(this.watches.get(instanceKey(one))?.announced ?? toAnnounced(one)),
       maintenance: one.maintenance,
     }));
+    return this.deps.amend?.(own) ?? own;
   }
 
   private receiveVerdict(one: Declaration, check: HealthCheck | undefined): void {

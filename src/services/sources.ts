@@ -4,6 +4,7 @@ import { SerfError } from "../base/errors.ts";
 import { suggestWord } from "../base/nearest-word.ts";
 import type { Checked } from "../base/options.ts";
 import { type Declaration, expectFewInstances, readService, serviceToJson } from "./declaration.ts";
+import type { Deployed } from "./deployed.ts";
 import { instancesMax, reasonLengthMax } from "./instance-list.ts";
 import { instanceKey } from "./instances.ts";
 
@@ -20,9 +21,16 @@ export interface Sources {
   readonly plugins: ReadonlyMap<string, readonly Declaration[]>;
   /** It outlasts its instance, because a container that restarts is gone for a moment. */
   readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
+  readonly deployed: readonly Deployed[];
 }
 
-export const noSources: Sources = { configured: [], registered: new Map(), plugins: new Map(), maintenance: [] };
+export const noSources: Sources = {
+  configured: [],
+  registered: new Map(),
+  plugins: new Map(),
+  maintenance: [],
+  deployed: [],
+};
 
 /** If sources have the same instance, the configuration wins. Throws INVALID_OPTION if there are too many. */
 export function declaredIn({ configured, registered, plugins, maintenance }: Sources): readonly Declaration[] {
@@ -54,12 +62,23 @@ export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sou
   const key = instanceKey(choice);
   const registered = new Map(sources.registered);
   const owner = otherOwners(sources).get(key);
-  if (!registered.delete(key))
+  const isKnown = registered.delete(key);
+  const isLast = !declaredIn({ ...sources, registered }).some(({ service }) => service === choice.service);
+  // A deploy's script may deregister the last instance too, so only a second call forgets a service in doubt.
+  const deployed = sources.deployed.filter(
+    ({ service, isInDoubt }) => service !== choice.service || !isLast || (isInDoubt && isKnown),
+  );
+  if (!isKnown && deployed.length === sources.deployed.length)
     throw owner
       ? invalid(`${key} comes from ${owner}. Remove it there, or use "serf maint"`)
       : unknown(sources, choice);
   const maintenance = sources.maintenance.filter((one) => owner !== undefined || !isChosen(one, choice));
-  return { ...sources, registered, maintenance };
+  return { ...sources, registered, maintenance, deployed };
+}
+
+export function withDeployed(sources: Sources, last: Deployed): Sources {
+  const others = sources.deployed.filter(({ service }) => service !== last.service);
+  return { ...sources, deployed: [...others, last].slice(-instancesMax) };
 }
 
 /** Without a reason, it ends the maintenance. */

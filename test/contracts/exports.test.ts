@@ -42,7 +42,7 @@ const promised: Readonly<Record<string, string>> = {
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,
     type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions,
-    type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProgress, type RunReport, type RunResult, type RunState,
+    type DeployOptions, type RunList, type RunNotice, type RunOptions, type RunPhase, type RunProgress, type RunReport, type RunResult, type RunState,
     type RunStatus, type RunTargets, type SerfClient, SerfError, type ServiceHealth, type ServiceOptions, type StreamOptions, type Subscription, connectSerf, distanceSeconds,
   `,
   "./plugins": `

@@ -46,6 +46,25 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     expect(await reasonWith("ann")).toBe("");
   });
 
+  test("a dry run tries the key at each target, and runs nothing", async () => {
+    const { path, serf } = await setUp();
+    const tryKey = (name: string) => serf("-dry-run", `-sign=${path(name)}`, "job");
+    expect(await tryKey("ann")).toMatchObject({ code: 0, stdout: expect.stringContaining("2 would run") });
+    expect(await tryKey("eve")).toMatchObject({ code: 1, stdout: expect.stringContaining("the key is not in") });
+    expect([(await tryKey("none")).code, existsSync(path("ran"))]).toEqual([1, false]);
+  });
+
+  test("only a signer can stop a signed run", async () => {
+    const { client, openGate, path, untilFile } = await setUp(`touch began; ${gate}`);
+    const running = client.run("job", "", { sign: path("ann"), batch: 1 });
+    await untilFile("began");
+    const { id, stoppable } = (await client.listRuns()).runs[0]!;
+    expect([stoppable, (await client.stopRun(id)).ok]).toEqual([undefined, false]);
+    expect((await client.stopRun(id, { sign: path("ann") })).ok).toBe(true);
+    openGate();
+    expect(statuses(await running)).toBe("ok skipped");
+  });
+
   test("a handler with signers refuses a run that was altered, replayed or meant for another member", async () => {
     const { agents, path, restart } = await setUp();
     const payload = Buffer.from("v2\n");
@@ -67,6 +86,7 @@ describe.skipIf(!hasOpenSsh)("signed runs", () => {
     const changes = [
       { TimeoutMs: 1 },
       { DrainMs: 1 },
+      { Deploy: { Force: false, Service: "shop", Version: "2" } },
       { Targets: 2 },
       { User: "x" },
       { PayloadHash: "0" },

@@ -3,6 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { KeptChannels } from "../../src/agent/runs/kept-channels.ts";
 import { callRun } from "../../src/agent/runs/run-caller.ts";
 import { runService } from "../../src/agent/runs/run-messages.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
@@ -50,7 +51,7 @@ function setUp(seed: number) {
         ask: (Node, Action) =>
           new Promise((resolve) =>
             callRun(
-              nodes[0]!.serf,
+              new KeptChannels(nodes[0]!.serf),
               runRequest(Action, "1", { Name: "job", Node, Targets: 6 }),
               emptyBytes,
               ({ Type, Status, Reason }) => {

@@ -1,4 +1,4 @@
-/** Keeps registered instances, and the maintenance of instances, over a restart. */
+/** Keeps registered instances, the maintenance of instances, and deployed versions over a restart. */
 
 import { join } from "node:path";
 import * as v from "valibot";
@@ -17,6 +17,11 @@ const file = {
     version: v.literal(1),
     registered: v.array(v.unknown()),
     maintenance: v.array(v.object({ service: v.string(), id: v.string(), reason })),
+    deployed: v.optional(
+      v.array(
+        v.object({ service: v.string(), version: v.string(), isInDoubt: v.boolean(), overrides: v.array(v.string()) }),
+      ),
+    ),
   }),
   hint: "Correct the file, or delete it and register the instances again.",
 };
@@ -25,10 +30,10 @@ const file = {
 export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" | "services">): Sources {
   const configured = readServices(services);
   const path = join(dataDir, fileName);
-  const { registered = [], maintenance = [] } = (dataDir !== "" && readStateFile(path, file)) || {};
+  const { registered = [], maintenance = [], deployed = [] } = (dataDir !== "" && readStateFile(path, file)) || {};
   const texts = registered.map((one) => JSON.stringify(one));
   try {
-    return { ...withRegistered(noSources, texts), configured, maintenance };
+    return { ...withRegistered(noSources, texts), configured, maintenance, deployed };
   } catch (error) {
     const message = `Failed to read the ${file.what}: ${path}: ${messageOf(error)}`;
     throw new SerfError("STATE_FILE_FAILED", message, { hint: file.hint });
@@ -36,11 +41,11 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
 }
 
 /** Throws STATE_FILE_FAILED. */
-export function saveSources(dataDir: string, { registered, maintenance }: Sources): void {
-  const content = { version: 1, registered: [...registered.values()].map(({ given }) => given), maintenance };
+export function saveSources(dataDir: string, { registered, maintenance, deployed }: Sources): void {
+  const content = { version: 1, registered: [...registered.values()].map(({ given }) => given), maintenance, deployed };
   const problem = writeStateFile(
     join(dataDir, fileName),
-    registered.size + maintenance.length > 0 ? content : undefined,
+    registered.size + maintenance.length + deployed.length > 0 ? content : undefined,
   );
   if (problem !== undefined) throw new SerfError("STATE_FILE_FAILED", `Failed to write the ${file.what}: ${problem}`);
 }

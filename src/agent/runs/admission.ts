@@ -1,4 +1,4 @@
-/** Whether a run may use a handler on this node. Both functions are pure. */
+/** Whether a run may use a handler on this node. Pure. */
 
 import { nearestWord } from "../../base/nearest-word.ts";
 import { describeCaller } from "../../rpc/runs.ts";
@@ -31,22 +31,36 @@ export interface Claim {
   readonly id: string;
   readonly name: string;
   readonly concurrency: number;
+  /** Of a deploy. */
+  readonly service?: string | undefined;
   /** Since when the run has held the handler, and the present, by this node's wall clock. */
   readonly sinceMs: number;
   readonly nowMs: number;
 }
 
-/** Returns the reason for a refusal if other runs have the handler. */
+/** Returns the reason for a refusal if other runs have the handler, or another deploy has the service. */
 export function whyTaken(claim: Claim, runs: readonly StoredRun[], holds: readonly Hold[]): string | undefined {
-  const isRival = ({ id, name }: Hold | StoredRun) => name === claim.name && id !== claim.id;
-  const busy = runs.filter((run) => isRival(run) && run.phase !== "done").map(({ id }) => id);
-  const held = holds.filter((hold) => isRival(hold) && !busy.includes(hold.id));
+  const hasHandler = ({ id, name }: Hold | StoredRun) => id !== claim.id && name === claim.name;
+  const hasService = ({ id, deploy }: Hold | StoredRun) =>
+    id !== claim.id && deploy && deploy.service === claim.service;
+  return (
+    findRival(claim, runs.filter(hasHandler), holds.filter(hasHandler)) ??
+    findRival({ ...claim, concurrency: 1 }, runs.filter(hasService), holds.filter(hasService))
+  );
+}
+
+function findRival(claim: Claim, runs: readonly StoredRun[], holds: readonly Hold[]): string | undefined {
+  const busy = runs.filter(({ phase, survivors }) => phase !== "done" || survivors);
+  const held = holds.filter((hold) => !busy.some(({ id }) => id === hold.id));
   if (busy.length + held.length >= claim.concurrency) {
     const [first] = held;
-    if (busy.length > 0 || first === undefined) return `busy with run ${busy.join(", ")}`;
+    const named = busy.map(({ id, survivors }) =>
+      survivors ? `${id}, which has left ${survivors.names} running` : id,
+    );
+    if (busy.length > 0 || first === undefined) return `busy with run ${named.join(", ")}`;
     return `held by the rolling run ${first.id} of ${describeCaller({ From: first.from, Signer: first.signer, User: first.user })}`;
   }
   // The hold had lapsed meanwhile. To go on would put an older version over a newer one.
-  const later = runs.find((run) => isRival(run) && run.scriptMs > claim.sinceMs && run.scriptMs <= claim.nowMs);
+  const later = runs.find((run) => run.scriptMs > claim.sinceMs && run.scriptMs <= claim.nowMs);
   return later === undefined || claim.concurrency > 1 ? undefined : `overtaken by run ${later.id}`;
 }

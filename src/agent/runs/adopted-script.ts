@@ -9,7 +9,7 @@ const pollMs = 100;
 /** The keeper writes its file when the script's output has closed. */
 const keeperMs = 200;
 
-export type ScriptEnding = Pick<ScriptResult, "exitCode" | "problem" | "survives">;
+export type ScriptEnding = Pick<ScriptResult, "exitCode" | "problem" | "survives" | "session">;
 
 export interface FollowedScript {
   /** Resolves to undefined if the script is gone without an exit code. */
@@ -27,7 +27,8 @@ export function adoptScript(files: LastingFiles | undefined, leader: ProcessFact
   let stopped: Promise<boolean> | undefined;
   const follow = async (): Promise<ScriptEnding | undefined> => {
     while (runs() && stopped === undefined && !left.signal.aborted) await sleep(pollMs, undefined, { ref: false });
-    if (stopped !== undefined && !(await stopped)) return { exitCode: undefined, problem: undefined, survives: true };
+    if (stopped !== undefined && !(await stopped))
+      return { exitCode: undefined, problem: undefined, survives: true, session: leader?.pid };
     await sleep(keeperMs);
     const ending = files && readNotes(files).ending;
     return ending && { exitCode: ending.code ?? undefined, problem: describeExit(ending.code, ending.signal) };

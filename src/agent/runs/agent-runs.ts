@@ -5,11 +5,15 @@ import { isLoopback } from "../../host/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
 import { startAsRun } from "../../host/process-origin.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
+import type { RunRequest } from "../../rpc/runs.ts";
+import { pingQueryName } from "../../serf/queries/internal-queries.ts";
 import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-process.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { ClientHolds } from "./client-holds.ts";
+import { KeptChannels } from "./kept-channels.ts";
+import { OwnVersions } from "./own-versions.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
@@ -23,12 +27,15 @@ interface Served {
   readonly rpcAddress: string;
 }
 
+const changing: readonly RunRequest["Action"][] = ["run", "drain", "release", "cancel", "stop"];
+const pingMs = 2_000;
+
 /** Call it before the tags are first announced: a node that a run has drained stays out of its pools. */
 export function restoreRuns({ dataDir }: AgentConfig, tags: OwnTags, logger: Logger): RunRecords {
   const records = new RunRecords(dataDir, (message) => logger.log("WARN", `agent: ${escapeUnprintable(message)}`));
-  for (const { id, phase, plan } of records.all()) {
+  for (const { id, deploy, phase, plan } of records.all()) {
     try {
-      if (phase !== "done" && plan.drainMs > 0) tags.beginDrain(id);
+      if (phase !== "done" && plan.drainMs > 0) tags.beginDrain(id, deploy?.service);
     } catch {
       // The configuration has more tags now, and no room for maintenance.
     }
@@ -50,20 +57,41 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
     return startAsRun(() => startScript(script, trigger, self, { ...options, variables }));
   };
   const given = { scripts: () => config().eventScripts, isInMaintenance: () => tags.maintenance !== undefined };
-  const target = new RunTarget({ health, host, records, serf, tags, startScript: start, ...given }, isReady);
+  const versions = new OwnVersions(tags, serf);
+  const target = new RunTarget({ health, host, records, serf, tags, versions, startScript: start, ...given }, isReady);
   const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
   serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
+  const channels = new KeptChannels(serf);
+  const noteChange = pingAfterChanges(serf);
   const holds = new ClientHolds(async (request) => {
-    if (serf.state === "alive") await new Promise((resolve) => callRun(serf, request, emptyBytes, resolve));
+    if (serf.state === "alive") await new Promise((resolve) => callRun(channels, request, emptyBytes, resolve));
   });
   return {
     call: (client, request, payload, receive) =>
-      callRun(serf, request, payload, (record) => {
+      callRun(channels, request, payload, (record) => {
         if (record.Type === "result") holds.note(client, request, record);
+        if (changing.includes(request.Action) && record.Type !== "output") noteChange();
         receive(record);
       }),
     release: (client) => holds.release(client),
     noteReady,
     stop: () => target.stop(),
+  };
+}
+
+/** Dashboards list the runs anew after a ping. Agents of every version pass it on, and start no handler for it. */
+function pingAfterChanges(serf: Serf): () => void {
+  let isDue = false;
+  const ping = (): void => {
+    isDue = false;
+    try {
+      serf.query(pingQueryName, emptyBytes, {}, {});
+    } catch {
+      // The node has stopped, or has too many queries. Lists also expire.
+    }
+  };
+  return () => {
+    if (!isDue) setTimeout(ping, pingMs).unref();
+    isDue = true;
   };
 }

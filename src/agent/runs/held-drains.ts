@@ -1,4 +1,4 @@
-/** Keeps this node out of its pools before its turn in a run, but only while the run's caller keeps asking for it. */
+/** Keeps this node or a service out of its pools before its turn in a run, but only while the run's caller keeps asking for it. */
 
 import type { Host, Timer } from "../../base/host.ts";
 import type { OwnTags } from "../services/own-tags.ts";
@@ -33,9 +33,9 @@ export class HeldDrains {
   }
 
   /** Does nothing if it has begun. Rejects if the tags have no room, or cannot be sent. */
-  async begin(id: string, leaseMs: number): Promise<void> {
+  async begin(id: string, leaseMs: number, service?: string): Promise<void> {
     if (this.has(id)) return;
-    this.tags.beginDrain(id);
+    this.tags.beginDrain(id, service);
     const drain: Drain = { sinceMs: Infinity };
     this.drains.set(id, drain);
     this.extend(id, leaseMs);

@@ -4,6 +4,7 @@
  */
 
 import { runHoldMs } from "../../rpc/runs.ts";
+import type { StoredRun } from "./run-records.ts";
 
 /** Lapsed ones stay for a caller that comes back, until there are this many. */
 const holdsMax = 256;
@@ -14,6 +15,7 @@ export interface Hold {
   readonly user: string;
   readonly from: string;
   readonly targets: number;
+  readonly deploy?: StoredRun["deploy"];
   /** Only its caller knows it. */
   readonly nonce: string;
   /** In milliseconds since 1970. */

@@ -10,13 +10,14 @@ import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { OutputTail } from "../../base/output-tail.ts";
-import { bootIdentity } from "../../host/processes.ts";
+import { bootIdentity, describeSession } from "../../host/processes.ts";
 import { type RunRecord, type RunStatus, runHealthTimeoutMsDefault, runReasons, runRecord } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { readNotes } from "../scripts/lasting-script.ts";
 import { type startScript, survivorsText } from "../scripts/script-process.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { adoptScript, type FollowedScript, type ScriptEnding } from "./adopted-script.ts";
+import type { OwnVersions } from "./own-versions.ts";
 import { factsOf } from "./run-answers.ts";
 import { recordOutputBytesMax } from "./run-messages.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
@@ -25,6 +26,7 @@ export interface LocalRunDeps {
   readonly host: Pick<Host, "clock" | "timers" | "logger">;
   readonly records: RunRecords;
   readonly tags: Pick<OwnTags, "announce" | "beginDrain" | "endDrain" | "forgetVerdicts">;
+  readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly serf: Pick<Serf, "localMember" | "state">;
   readonly startScript: typeof startScript;
   readonly health: {
@@ -33,6 +35,7 @@ export interface LocalRunDeps {
     untilPassed(
       signal: AbortSignal,
       allowsMaintenance: boolean,
+      service?: string,
     ): Promise<{ passed: boolean; checks: number; problem: string }>;
   };
 }
@@ -135,6 +138,7 @@ export class LocalRun {
     this.isSaved = isOnDisk || records.lastingFiles(record) !== undefined;
     await this.unlessStopping();
     if (record.cancelledBy !== "") return ["skipped", runReasons.cancelledBy + record.cancelledBy];
+    if (record.deploy) this.deps.versions.doubt(record.deploy.service);
     this.tell("started");
     const ending = await this.follow(this.start(script, payload));
     const outcome = this.judge(ending);
@@ -143,9 +147,10 @@ export class LocalRun {
   }
 
   private start(script: string, payload: Uint8Array): FollowedScript {
-    const { id, name, from, signer, user } = this.record;
+    const { id, name, from, signer, user, deploy } = this.record;
     const { host, records, serf } = this.deps;
-    return this.deps.startScript(script, { kind: "run", name, id, from, signer, user, payload }, serf.localMember, {
+    const input = deploy ? { service: deploy.service, payload: utf8Encode(`${deploy.version}\n`) } : { payload };
+    return this.deps.startScript(script, { kind: "run", name, id, from, signer, user, ...input }, serf.localMember, {
       detached: true,
       lasting: records.lastingFiles(this.record),
       outputBytesMax: 0,
@@ -186,7 +191,10 @@ export class LocalRun {
       const why = isLate
         ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded`
         : runReasons.cancelledBy + cancelledBy;
-      return ending?.survives ? ["unknown", `${why}, ${survivorsText}`] : [isLate ? "timeout" : "failed", why];
+      if (!ending?.survives) return [isLate ? "timeout" : "failed", why];
+      const { session } = ending;
+      if (session !== undefined) record.survivors = { session, names: describeSession(session) };
+      return ["unknown", `${why}, ${survivorsText}${record.survivors ? `: ${record.survivors.names}` : ""}`];
     }
     if (ending === undefined) return ["unknown", "the agent restarted, and the script has left no exit code"];
     record.exitCode = ending.exitCode ?? -1;
@@ -212,7 +220,7 @@ export class LocalRun {
     if (drainMs === 0 && (outcome !== ok || healthMs === 0)) return outcome;
     record.phase = "checking";
     if (outcome === ok) this.tell("checking");
-    if (drainMs > 0) this.deps.tags.forgetVerdicts();
+    if (drainMs > 0) this.deps.tags.forgetVerdicts(record.deploy?.service);
     const limitMs = outcome === ok ? healthMs || runHealthTimeoutMsDefault : verdictMs;
     const checked = await this.awaitChecks(limitMs).catch((error): Outcome => ["failed", messageOf(error)]);
     return outcome === ok ? checked : outcome;
@@ -224,7 +232,7 @@ export class LocalRun {
     const over = new AbortController();
     void this.wait(limitMs, over.signal).then(() => over.abort());
     const { passed, checks, problem } = await health
-      .untilPassed(over.signal, record.wasInMaintenance || record.plan.drainMs > 0)
+      .untilPassed(over.signal, record.wasInMaintenance || record.plan.drainMs > 0, record.deploy?.service)
       .finally(() => over.abort());
     await this.unlessStopping();
     if (record.cancelledBy !== "") return ["failed", runReasons.cancelledBy + record.cancelledBy];
@@ -234,11 +242,12 @@ export class LocalRun {
   }
 
   /** A service whose check has not passed stays out of its pools by that check. */
-  private async finish([status, reason]: Outcome): Promise<void> {
+  private async finish(outcome: Outcome): Promise<void> {
     const { record } = this;
     const { host, records, serf, tags } = this.deps;
-    if (record.plan.drainMs > 0) {
-      tags.endDrain(record.id);
+    tags.endDrain(record.id);
+    const [status, reason] = outcome === ok ? this.confirm() : outcome;
+    if (record.plan.drainMs > 0 || record.deploy) {
       // After a timeout, the node has the tags and continues to send them.
       if (serf.state === "alive") await tags.announce().catch(() => undefined);
     }
@@ -246,6 +255,16 @@ export class LocalRun {
     Object.assign(record, { phase: "done", status, reason, durationMs });
     this.saveOutput();
     void records.save(record);
+  }
+
+  private confirm(): Outcome {
+    const { deploy } = this.record;
+    try {
+      if (deploy) this.deps.versions.confirm(deploy.service, deploy.version);
+      return ok;
+    } catch (error) {
+      return ["failed", `the new version runs, but cannot be noted: ${messageOf(error)}`];
+    }
   }
 
   /** Stays pending if the next process of the agent has to decide. */

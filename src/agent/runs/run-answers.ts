@@ -5,7 +5,9 @@ import type { Hold } from "./holds.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 
 export function factsOf(run: StoredRun, isHeld: boolean): RunFacts {
+  const { deploy } = run;
   return {
+    ...(deploy && { Deploy: { Force: deploy.force, Service: deploy.service, Version: deploy.version } }),
     From: run.from,
     Held: isHeld,
     ID: run.id,

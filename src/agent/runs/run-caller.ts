@@ -3,9 +3,9 @@
 import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
-import { type RunRecord, type RunRequest, resultRecord, whyTooOld } from "../../rpc/runs.ts";
-import type { Serf } from "../../serf/serf.ts";
-import { decodeRunMessage, runMessageBytesMax, runService } from "./run-messages.ts";
+import { type RunRecord, type RunRequest, resultRecord, runReasons, runVersions, whyTooOld } from "../../rpc/runs.ts";
+import type { KeptChannels } from "./kept-channels.ts";
+import { decodeRunMessage } from "./run-messages.ts";
 
 /** Controls the flow of records. After `abort`, the script continues. */
 export type RunCall = Pick<Channel, "pause" | "resume" | "abort">;
@@ -32,21 +32,23 @@ export interface AgentRuns {
  * is not alive, the result comes at once and there is no call.
  */
 export function callRun(
-  serf: Serf,
+  channels: KeptChannels,
   request: RunRequest,
   payload: Uint8Array,
   receive: (record: RunRecord) => void,
 ): RunCall | undefined {
-  const member = serf.member(request.Node);
+  const member = channels.serf.member(request.Node);
   if (member?.status !== "alive") {
     receive(resultRecord("unreachable", member === undefined ? "not a member" : `marked as ${member.status}`));
     return undefined;
   }
+  const isRenewal = request.Action === "renew";
   let phase: "asking" | "running" | "over" = "asking";
   const finish = (result: RunRecord): void => {
     if (phase === "over") return;
     phase = "over";
-    channel.end();
+    if (isRenewal && result.Reason === runReasons.held && result.Version >= runVersions.deploys) channels.keep(line);
+    else channel.end();
     receive(result);
   };
   const fail = (failure: ChannelFailure): void =>
@@ -56,8 +58,7 @@ export function callRun(
     channel.abort(detail);
     fail({ kind: "lost", detail });
   };
-  const channel = serf.memberlist.channels.open(member, runService, {
-    messageBytesMax: runMessageBytesMax,
+  const line = channels.open(member, isRenewal, {
     received: (message) => {
       const record = decodeRunMessage(commands.run.record, message);
       if (record === undefined) giveUp("invalid record");
@@ -73,6 +74,7 @@ export function callRun(
     ended: () => giveUp("no result"),
     closed: (failure) => failure && fail(failure),
   });
+  const { channel } = line;
   channel.send(encodeFrame(request));
   return channel;
 }

@@ -56,14 +56,22 @@ const schema = v.object({
   lateBytes: number,
   /** What the caller found wrong with the whole run. */
   problem: text,
+  /** `former`: the last version that is known to have run before. */
+  deploy: v.optional(v.object({ service: text, version: text, force: v.boolean(), former: text })),
+  /** What still runs of a stopped script. */
+  survivors: v.optional(v.object({ session: number, names: text })),
 });
 
 export type StoredRun = v.InferOutput<typeof schema>;
-type Order = Pick<StoredRun, "id" | "name" | "user" | "from" | "signer" | "nonce" | "targets">;
+type Order = Pick<StoredRun, "id" | "name" | "user" | "from" | "signer" | "nonce" | "targets" | "deploy">;
 
-export function newRecord({ id, name, user, from, signer, nonce, targets }: Order, startedMs: number): StoredRun {
+export function newRecord(
+  { id, name, user, from, signer, nonce, targets, deploy }: Order,
+  startedMs: number,
+): StoredRun {
   return {
     ...{ version: 1, id, name, user, from, signer, nonce, targets, startedMs, payloadBytes: 0, scriptMs: 0 },
+    ...(deploy && { deploy }),
     plan: { drainMs: 0, timeoutMs: 0, restartMs: 0, healthMs: 0 },
     ...{ boot: "", wasInMaintenance: false, wasHandedOver: false, isLate: false, cancelledBy: "", problem: "" },
     ...{ phase: "done", status: "unknown", reason: "", exitCode: -1, durationMs: 0, outputBytes: 0, lateBytes: 0 },
@@ -103,7 +111,7 @@ export class RunRecords {
 
   add(run: StoredRun): void {
     this.runs.set(run.id, run);
-    const ended = this.all().filter(({ phase }) => phase === "done");
+    const ended = this.all().filter(({ phase, survivors }) => phase === "done" && !survivors);
     for (const { id } of ended.slice(0, Math.max(0, this.runs.size - recordsMax))) {
       this.runs.delete(id);
       this.outputs.delete(id);

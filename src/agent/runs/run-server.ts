@@ -26,17 +26,20 @@ export class RunServer implements ChannelService {
     if (!this.acceptsRuns()) return notAccepted;
     let run: LocalRun | undefined;
     let isOpen = true;
+    let isKept = false;
     // Without a caller, the output is discarded and the script continues.
     const send = (record: RunRecord): boolean => !isOpen || channel.send(encodeFrame(record));
     const finish = (result: RunRecord): void => {
-      send(result);
-      channel.end();
+      // The caller may send its next renewal on this channel.
+      if (send(result) && isKept) receive = receiveRequest;
+      else channel.end();
     };
     const unexpected = (): void => undefined;
-    let receive = (message: Uint8Array): void => {
+    const receiveRequest = (message: Uint8Array): void => {
       const request = decodeRunMessage(commands.run.request, message);
-      if (request === undefined) return void channel.abort("invalid request");
+      if (request === undefined || (isKept && request.Action !== "renew")) return void channel.abort("invalid request");
       const order = { ...request, from: channel.peer.name };
+      isKept = order.Action === "renew";
       const proceed = (answer: RunRecord | string): void => {
         if (typeof answer !== "string") return void finish(answer);
         receive = (payload) => {
@@ -49,6 +52,7 @@ export class RunServer implements ChannelService {
       };
       this.answer(order, send).then(proceed, (error: unknown) => channel.abort(messageOf(error)));
     };
+    let receive = receiveRequest;
     return {
       messageBytesMax: runPayloadBytesMax,
       received: (message) => {
@@ -56,6 +60,7 @@ export class RunServer implements ChannelService {
         receive = unexpected;
         step(message);
       },
+      ended: () => isKept && channel.end(),
       drained: () => run?.resume(),
       closed: () => {
         isOpen = false;
@@ -80,6 +85,7 @@ export class RunServer implements ChannelService {
         return target.drain(order);
       case "undrain":
         return target.undrain(order);
+      case "stop":
       case "cancel":
         return target.cancel(order);
       case "result":

@@ -10,6 +10,7 @@ import {
   describeCaller,
   type RunRecord,
   type RunRequest,
+  type RunStatus,
   resultRecord,
   runDrainLeaseMs,
   runReasons,
@@ -22,6 +23,7 @@ import { LocalRun, type LocalRunDeps, type Send } from "./local-run.ts";
 import { answerOf, answerOfHold, factsOf } from "./run-answers.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
 import { verifyOrder } from "./signers.ts";
+import { watchSurvivors } from "./survivors.ts";
 
 export interface RunTargetDeps extends LocalRunDeps {
   scripts(): readonly EventScript[];
@@ -40,6 +42,7 @@ export class RunTarget {
   private readonly deps: RunTargetDeps;
   private readonly holds: Holds;
   private readonly drains: HeldDrains;
+  private readonly stopped = new AbortController();
   private readonly running = new Map<string, { readonly run: LocalRun; readonly ended: Promise<void> }>();
 
   /** Carries on with the runs of the former process. `isReady` resolves when the agent has all its checks. */
@@ -47,6 +50,7 @@ export class RunTarget {
     this.deps = deps;
     this.holds = new Holds(() => deps.host.clock.monotonicMs());
     this.drains = new HeldDrains(deps);
+    for (const record of deps.records.all()) watchSurvivors(record, deps.records, this.stopped.signal);
     for (const record of deps.records.all().filter(({ phase }) => phase !== "done")) {
       const run = new LocalRun(record, deps);
       this.log("INFO", `${titleOf(record)}: taken over after the restart`);
@@ -56,6 +60,7 @@ export class RunTarget {
 
   /** Allows the agent to exit. Running scripts continue. */
   stop(): Promise<void> {
+    this.stopped.abort();
     this.drains.stop();
     for (const [id, { run }] of this.running) {
       const then = run.abandon() ? "The next start takes it over" : "Its result will be unknown";
@@ -74,7 +79,9 @@ export class RunTarget {
     if (handler.signers === undefined || isAnnouncement) return "";
     const verified = await verifyOrder(handler.signers, orderText(order), order.Signature);
     if ("problem" in verified) return this.refuse(order, verified.problem);
-    return this.takesOrder(order) ? verified.signer : this.refuse(order, runReasons.noTicket);
+    // An order without tickets can start nothing. It only tries the key.
+    const isTrial = order.Action === "dry-run" && !order.Hold && order.Tickets.length === 0;
+    return isTrial || this.takesOrder(order) ? verified.signer : this.refuse(order, runReasons.noTicket);
   }
 
   async dryRun(order: Order): Promise<RunRecord> {
@@ -83,12 +90,20 @@ export class RunTarget {
     // Another run can have come during the checks.
     const handler = this.handlerFor(order);
     if ("Type" in handler) return handler;
-    if (!order.Hold) return resultRecord("skipped", runReasons.wouldRun);
+    const { Deploy: deploy } = order;
+    const { records, versions } = this.deps;
+    const isDone = deploy?.Force === false && versions.isHealthyWith(deploy.Service, deploy.Version);
+    const facts = deploy && { Deployed: { Saved: records.hasFolder, Version: versions.lastKnown(deploy.Service) } };
+    if (!order.Hold) return resultRecord("skipped", isDone ? runReasons.hasVersion : runReasons.wouldRun, facts);
     const hold = this.holds.get(order.ID) ?? this.newHold(order, randomBytes(16).toString("hex"), true);
     hold.signer ||= signer;
     hold.blocks = handler.signers === undefined || hold.signer !== "";
     this.holds.keep(hold);
-    return resultRecord("skipped", runReasons.wouldRun, { Nonce: hold.nonce });
+    const record = isDone && hold.blocks ? this.skip(hold, runReasons.hasVersion, "ok") : undefined;
+    return resultRecord(record?.status ?? "skipped", record?.reason ?? runReasons.wouldRun, {
+      ...facts,
+      Nonce: hold.nonce,
+    });
   }
 
   /** The answer says how long the drain has lasted. The caller looks at the cluster meanwhile, and can take it back. */
@@ -96,7 +111,9 @@ export class RunTarget {
     const signer = await this.admit(order);
     const held = typeof signer === "string" ? this.renew(order) : signer;
     if (held.Reason !== runReasons.held) return held;
-    const problem = await this.drains.begin(order.ID, runDrainLeaseMs(order.Targets)).catch(messageOf);
+    const problem = await this.drains
+      .begin(order.ID, runDrainLeaseMs(order.Targets), order.Deploy?.Service)
+      .catch(messageOf);
     if (problem !== undefined) return this.refuse(order, problem);
     return resultRecord("skipped", runReasons.draining, { DurationMs: Math.floor(this.drains.lastedMs(order.ID)) });
   }
@@ -166,10 +183,11 @@ export class RunTarget {
     }
     record.problem ||= Problem.slice(0, textLengthMax);
     if (hasFallen || Problem !== "") void this.deps.records.save(record);
+    if (hasFallen && record.deploy) this.deps.versions.doubt(record.deploy.service, record.deploy.former);
     return resultRecord("skipped", "released");
   }
 
-  /** Resolves when the script is dead. */
+  /** Resolves when the script is dead. The action "stop" spares one that has begun. */
   async cancel(order: Order): Promise<RunRecord> {
     const { records, scripts } = this.deps;
     const known = records.get(order.ID) ?? this.holds.get(order.ID);
@@ -183,6 +201,7 @@ export class RunTarget {
         : known.signer && !verified.signer && "the run is signed, and its handler has no signers any more";
     if ("problem" in verified || refusal)
       return { ...this.refuse({ ...order, Name: known.name }, refusal || ""), Targets: known.targets };
+    if (order.Action === "stop" && records.get(order.ID)) return answerOf(records.get(order.ID)!, false);
     const by = describeCaller({ From: order.from, Signer: verified.signer, User: order.User }).slice(0, textLengthMax);
     const record = records.get(order.ID) ?? this.skip(known, runReasons.cancelledBy + by);
     const active = this.running.get(order.ID);
@@ -228,7 +247,7 @@ export class RunTarget {
     if (typeof handler === "string") return this.refuse(order, handler);
     const nowMs = host.clock.wallMs();
     const claim = { id, name, concurrency: handler.limits?.concurrency ?? 1, sinceMs: nowMs - order.HeldMs, nowMs };
-    const taken = whyTaken(claim, records.all(), this.holds.live());
+    const taken = whyTaken({ ...claim, service: order.Deploy?.Service }, records.all(), this.holds.live());
     return taken === undefined ? handler : { ...this.refuse(order, taken), Cancelled: action === "renew" };
   }
 
@@ -242,9 +261,10 @@ export class RunTarget {
     return hold?.takesOrder === true && hold.nonce === order.Nonce && hasTicket(order, this.deps.serf.localMember.name);
   }
 
-  private async findLack({ HealthTimeoutMs, RestartTimeoutMs }: Order): Promise<string | undefined> {
-    const { health, records } = this.deps;
+  private async findLack({ Deploy, HealthTimeoutMs, RestartTimeoutMs }: Order): Promise<string | undefined> {
+    const { health, records, versions } = this.deps;
     if (RestartTimeoutMs > 0 && !records.hasFolder) return "-wait-restart needs an agent with -data-dir";
+    if (Deploy !== undefined) return versions.findLack(Deploy.Service, HealthTimeoutMs > 0);
     if (HealthTimeoutMs === 0 || (await health.checks()).length > 0) return undefined;
     return "no checks to wait for. Declare one, such as -service api:9000/health";
   }
@@ -254,7 +274,9 @@ export class RunTarget {
       text.slice(0, textLengthMax),
     );
     const caller = { user, from, signer: "", nonce: kept, targets: Math.max(1, order.Targets) };
+    const { Force: force = false, Service: service, Version: version = "" } = order.Deploy ?? {};
     return {
+      ...(service && { deploy: { service, version, force, former: this.deps.versions.lastKnown(service) } }),
       id: order.ID,
       name: order.Name,
       ...caller,
@@ -264,11 +286,11 @@ export class RunTarget {
     };
   }
 
-  /** Notes a run that ends before this node's turn. */
-  private skip(hold: Hold | StoredRun, reason: string): StoredRun {
+  /** Notes a run whose script does not start here. */
+  private skip(hold: Hold | StoredRun, reason: string, status: RunStatus = "skipped"): StoredRun {
     const { host, records } = this.deps;
     const record = newRecord(hold, "sinceMs" in hold ? hold.sinceMs : host.clock.wallMs());
-    Object.assign(record, { status: "skipped", reason: reason.slice(0, textLengthMax) });
+    Object.assign(record, { status, reason: reason.slice(0, textLengthMax) });
     records.add(record);
     void records.save(record);
     return record;
@@ -279,6 +301,7 @@ export class RunTarget {
     const ended = finished.then(() => {
       const { durationMs, reason, status } = record;
       this.running.delete(record.id);
+      watchSurvivors(record, this.deps.records, this.stopped.signal);
       this.log(
         status === "ok" ? "INFO" : "ERR",
         `${titleOf(record)}: ${status} after ${formatDuration(durationMs)}${reason && `: ${reason}`}`,
@@ -311,5 +334,6 @@ export class RunTarget {
 }
 
 function titleOf(record: StoredRun): string {
-  return `Run ${record.id} of '${record.name}' by ${describeCaller(factsOf(record, false))}`;
+  const what = record.deploy ? ` (${record.deploy.service} ${record.deploy.version})` : "";
+  return `Run ${record.id} of '${record.name}'${what} by ${describeCaller(factsOf(record, false))}`;
 }

@@ -16,6 +16,8 @@ export type ScriptTrigger =
       readonly signer?: string;
       /** As the caller claims. */
       readonly user?: string;
+      /** Of a deploy. */
+      readonly service?: string | undefined;
       readonly payload: Uint8Array;
     };
 
@@ -45,6 +47,7 @@ function namedEnvironment(event: ScriptTrigger): Record<string, string> {
         SERF_RUN_NAME: event.name,
         SERF_RUN_ID: event.id,
         SERF_RUN_FROM: event.from,
+        SERF_RUN_SERVICE: event.service ?? "",
         SERF_RUN_SIGNER: event.signer ?? "",
         SERF_RUN_CLAIMED_USER: event.user ?? "",
       };

@@ -26,6 +26,8 @@ export interface ScriptResult {
   readonly problem: string | undefined;
   /** Set if `stop` could not end all its processes. */
   readonly survives?: true;
+  /** The session of those processes. */
+  readonly session?: number | undefined;
 }
 
 export const stopGraceMsDefault = 5_000;
@@ -120,7 +122,7 @@ export function startScript(
   });
   let giveUp = (): void => undefined;
   const abandoned = new Promise<ScriptResult>((resolve) => {
-    giveUp = () => resolve({ ...result("it cannot be stopped"), survives: true });
+    giveUp = () => resolve({ ...result("it cannot be stopped"), survives: true, session: shell.child.pid });
   });
   const stop = (): boolean => {
     if (shell.child.exitCode !== null || shell.child.signalCode !== null) return stopped !== undefined;

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import { deployReason, isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
 import { type CheckStatus, explainResult, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
@@ -54,21 +55,24 @@ export class AgentHealth {
   /**
    * Resolves when every check has passed again, and the tags put the node into its pools. Checks that began before the
    * call do not count. If the signal fires first, it resolves with what is missing. With
-   * `allowsMaintenance`, the checks are enough for a node in maintenance.
+   * `allowsMaintenance`, the checks are enough for a node in maintenance. With `service`, only its instances count.
    */
-  async untilPassed(signal: AbortSignal, allowsMaintenance = false): Promise<HealthVerdict> {
+  async untilPassed(signal: AbortSignal, allowsMaintenance = false, service?: string): Promise<HealthVerdict> {
+    const { plugins, serf } = this.agent;
+    if (service !== undefined && plugins !== undefined) await readContainers(plugins, signal);
     const sinceMs = Date.now();
     // Times have whole milliseconds, and a check must begin in a later one.
     await sleep(2);
     for (let askMs = 0; ; ) {
-      const checks = await this.collect();
+      const checks = await this.collect(service);
       if (performance.now() >= askMs) {
         askMs = performance.now() + askAgainMs;
         this.runNow(checks.filter((check) => problemOf(check, sinceMs) !== undefined));
       }
       const problem =
-        checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") || this.tagProblem(allowsMaintenance);
-      if (problem === "" || signal.aborted || this.agent.serf.state !== "alive")
+        checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") ||
+        (service === undefined ? this.tagProblem(allowsMaintenance) : this.serviceProblem(service));
+      if (problem === "" || signal.aborted || serf.state !== "alive")
         return { passed: problem === "", checks: checks.length, problem };
       await sleep(pollMs);
     }
@@ -93,10 +97,27 @@ export class AgentHealth {
     return missing.map((one) => `${instanceKey(one)} is ${one.health}`).join("; ");
   }
 
-  private async collect(): Promise<readonly Check[]> {
+  private serviceProblem(service: string): string {
+    if (!this.tags.declares(service)) return `${service} has no instance. Has its program or container exited?`;
+    const missing = this.judged(service).filter(({ verdict }) => !isAvailable({ health: verdict }));
+    return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
+  }
+
+  /** An instance in an operator's maintenance is expected to fail. But a deploy is no success if it has tested none. */
+  private judged(service: string): readonly AnnouncedInstance[] {
+    const all = this.tags.instances.of(service);
+    const active = all.filter(({ maintenance = deployReason }) => maintenance === deployReason);
+    return active.length > 0 ? active : all;
+  }
+
+  private async collect(only?: string): Promise<readonly Check[]> {
     const { plugins } = this.agent;
-    const ofPlugins = plugins === undefined ? [] : await pluginChecks(plugins);
-    const ofServices = this.tags.instances.checks.map(([{ service, id }, check]) => ({
+    const ofPlugins = plugins === undefined || only !== undefined ? [] : await pluginChecks(plugins);
+    const keys = only === undefined ? undefined : new Set(this.judged(only).map(instanceKey));
+    const own = this.tags.instances.checks.filter(
+      ([one]) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined,
+    );
+    const ofServices = own.map(([{ service, id }, check]) => ({
       ...toCheck(statusOf(check)),
       service,
       ...(id !== service && { id }),
@@ -117,13 +138,24 @@ function problemOf(check: Check, sinceMs: number): string | undefined {
   return passedMs === undefined || passedMs <= sinceMs ? `${name} was not checked again yet` : undefined;
 }
 
+async function instancesOfPlugin(plugins: AgentPlugins, name: string): Promise<string[]> {
+  const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
+  return listed.plugins.flatMap((one) =>
+    one.plugin === name && one.from === "" && one.state !== "disabled" ? one.instance : [],
+  );
+}
+
+/** The engine's events can lag behind a script. If it does not answer, the checks of the known containers decide. */
+async function readContainers(plugins: AgentPlugins, signal: AbortSignal): Promise<void> {
+  for (const name of await instancesOfPlugin(plugins, "docker"))
+    await untilAborted(signal, () => plugins.perform("call", { name, action: "list", words: [] })).catch(
+      () => undefined,
+    );
+}
+
 /** An instance that does not answer counts as one check without a verdict. */
 async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
-  const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
-  const instances = listed.plugins.filter(
-    ({ plugin, from, state }) => plugin === "check" && from === "" && state !== "disabled",
-  );
-  const asked = instances.map(async ({ instance: name }): Promise<readonly Check[]> => {
+  const asked = (await instancesOfPlugin(plugins, "check")).map(async (name): Promise<readonly Check[]> => {
     try {
       const ask = () => plugins.perform("call", { name, action: "status", words: [] });
       const answer = await untilAborted(AbortSignal.timeout(pluginAnswerMsMax), ask);

@@ -16,6 +16,7 @@ import type { Serf } from "../../serf/serf.ts";
 import { checkRoom, needsList } from "../../services/announced-tags.ts";
 import type { Catalog } from "../../services/catalog.ts";
 import { type Declaration, readServices, toAnnounced } from "../../services/declaration.ts";
+import { type Deployed, withDeploys } from "../../services/deployed.ts";
 import { OwnInstances } from "../../services/own-instances.ts";
 import { probeInstance } from "../../services/probe.ts";
 import { declaredIn, type Sources, withPlugin } from "../../services/sources.ts";
@@ -42,8 +43,8 @@ export class OwnTags {
   private tags: Tags;
   private sources: Sources;
   private isRestarting = false;
-  /** The runs that keep this node out of its pools. Their records save that. */
-  private readonly drains = new Set<string>();
+  /** By run: the service that it keeps out of its pools, or undefined for the whole node. Their records save that. */
+  private readonly drains = new Map<string, string | undefined>();
 
   /** Throws TAGS_TOO_LARGE, INVALID_OPTION or STATE_FILE_FAILED. */
   constructor(config: AgentConfig, restored: Tags, deps: OwnTagsDeps) {
@@ -59,8 +60,19 @@ export class OwnTags {
       timers: deps.host.timers,
       logger: deps.host.logger,
       tags: () => this.withDrain(this.isRestarting ? { ...this.tags, [restartTag]: "" } : this.tags),
+      amend: (instances) => withDeploys(instances, this.deployed, this.drained),
       probe: (one, signal) => probeInstance(one, signal, () => deps.serf().localMember.address),
     });
+  }
+
+  /** @internal */
+  get deployed(): readonly Deployed[] {
+    return this.sources.deployed;
+  }
+
+  /** @internal */
+  declares(service: string): boolean {
+    return declaredIn(this.sources).some((one) => one.service === service);
   }
 
   /** The reasons for `serf info`, by "SERVICE/ID". The ID "*" stands for all. */
@@ -89,10 +101,11 @@ export class OwnTags {
     await this.announce();
   }
 
-  /** Shows the node in maintenance, besides any of the operator. Throws TAGS_TOO_LARGE. `announce` sends the change. */
-  beginDrain(runId: string): void {
-    this.checkRoom({ [maintenanceTag]: "", ...this.tags });
-    this.drains.add(runId);
+  /** Shows the node or one service in maintenance. Throws TAGS_TOO_LARGE. `announce` sends the change. */
+  beginDrain(runId: string, service?: string): void {
+    if (service === undefined) this.checkRoom({ [maintenanceTag]: "", ...this.tags });
+    else this.checkRoom(this.tags, this.sources, new Set([service]));
+    this.drains.set(runId, service);
   }
 
   endDrain(runId: string): void {
@@ -100,8 +113,8 @@ export class OwnTags {
   }
 
   /** Begins the checks of the services anew, because a drained node has replaced them. */
-  forgetVerdicts(): void {
-    this.instances.forgetVerdicts();
+  forgetVerdicts(service?: string): void {
+    this.instances.forgetVerdicts(service);
   }
 
   /** Rejects with TIMEOUT or NOT_RUNNING. */
@@ -159,19 +172,24 @@ export class OwnTags {
     return problems;
   }
 
+  private get drained(): ReadonlySet<string | undefined> {
+    return new Set(this.drains.values());
+  }
+
   private edited(set: Tags, remove: readonly string[]): Tags {
     return { ...Object.fromEntries(Object.entries(this.tags).filter(([name]) => !remove.includes(name))), ...set };
   }
 
   /** Only a change of instances can begin a list. A longer tag must not hide services from readers that know no lists. */
-  private checkRoom(tags: Tags, sources = this.sources): void {
-    const instances = declaredIn(sources).map((one) => toAnnounced(one));
+  private checkRoom(tags: Tags, sources = this.sources, drained = this.drained): void {
+    const declared = declaredIn(sources).map((one) => toAnnounced(one));
+    const instances = withDeploys(declared, sources.deployed, drained);
     const hasList = needsList(tags, instances) && (sources !== this.sources || needsList(this.tags, instances));
     checkRoom(tags, instances, this.config.protocolVersion, hasList);
   }
 
   private withDrain(tags: Tags): Tags {
-    if (this.drains.size === 0) return tags;
+    if (!this.drained.has(undefined)) return tags;
     try {
       const drained = { [maintenanceTag]: drainReason, ...tags };
       this.checkRoom(drained);
@@ -183,9 +201,11 @@ export class OwnTags {
 
   /** Changes nothing if it throws. */
   private change(tags: Tags, sources: Sources): void {
-    this.checkRoom(this.drains.size > 0 ? { [maintenanceTag]: "", ...tags } : tags, sources);
+    this.checkRoom(this.drained.has(undefined) ? { [maintenanceTag]: "", ...tags } : tags, sources);
     if (tags !== this.tags) this.save(tags);
-    const isSaved = sources.registered === this.sources.registered && sources.maintenance === this.sources.maintenance;
+    const isSaved = (["registered", "maintenance", "deployed"] as const).every(
+      (it) => sources[it] === this.sources[it],
+    );
     if (!isSaved && this.config.dataDir !== "") saveSources(this.config.dataDir, sources);
     const returns = this.maintenance !== undefined && maintenanceOf({ tags }) === undefined;
     this.tags = tags;

@@ -6,6 +6,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = 
   cleanup: async () => (await import("./cleanup.ts")).cleanupCommand,
   completion: async () => (await import("./completion.ts")).completionCommand,
   dashboard: async () => (await import("./dashboard.ts")).dashboardCommand,
+  deploy: async () => (await import("./deploy.ts")).deployCommand,
   deregister: async () => (await import("./register.ts")).deregisterCommand,
   dev: async () => (await import("./agent-bundle.ts")).devCommand,
   doctor: async () => (await import("./doctor.ts")).doctorCommand,

@@ -14,6 +14,7 @@ const guides: Readonly<Record<string, string>> = {
   dashboard: "HTTP.md",
   doctor: "../guides/TROUBLESHOOTING.md",
   keys: "../guides/ENCRYPTION.md",
+  deploy: "../guides/DEPLOY.md",
   deregister: "../guides/SERVICES.md",
   register: "../guides/SERVICES.md",
   maint: "../guides/SERVICES.md#maintenance",

@@ -24,10 +24,11 @@ export function printRunList({ runs, unanswered }: RunList, format: string, term
   return 0;
 }
 
-function fieldsOf({ from, id, name, problem, results, signer, startedMs, state, user }: ListedRun): string[] {
+function fieldsOf({ deploy, from, id, name, problem, results, signer, startedMs, state, user }: ListedRun): string[] {
   const counts = new Map<string, number>();
   for (const { phase, status } of results) counts.set(phase ?? status, (counts.get(phase ?? status) ?? 0) + 1);
-  const summary = [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
+  const what = deploy ? `${deploy.service} ${deploy.version}: ` : "";
+  const summary = what + [...counts].map(([word, count]) => `${count} ${word}`).join(", ");
   const caller = describeCaller({ From: from, Signer: signer, User: user });
   return [id, name, timeOf(startedMs), caller, state, problem === "" ? summary : `${summary}. ${problem}`];
 }

@@ -1,7 +1,7 @@
-/** The flags of `serf run`, and which go together. */
+/** The flags of `serf run` and `serf deploy`, and which go together. */
 
 import { boolean, durationMs, integer, text, texts } from "../../base/options.ts";
-import { runWaitMsMax } from "../../rpc/runs.ts";
+import { deployDrainMsDefault, runWaitMsMax } from "../../rpc/runs.ts";
 import type { Invocation } from "../command.ts";
 import { formatOption } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -35,7 +35,7 @@ export const runOptions = {
   dryRun: {
     type: boolean(),
     default: false,
-    doc: "Only list the targets, and whether each has the handler.",
+    doc: "Only list the targets, and whether each has the handler and accepts the key of -sign.",
     flag: "dry-run",
     refusesEmpty: true,
   },
@@ -139,12 +139,39 @@ export const runOptions = {
   ...rpcOptions,
 } as const;
 
+const { service, waitRestart, list, cancel, result, ...sharedOptions } = runOptions;
+
+export const deployOptions = {
+  ...sharedOptions,
+  batch: { ...runOptions.batch, default: "1", doc: "Deploy to at most this many members at once, such as 2 or 25%." },
+  maxFailures: { ...runOptions.maxFailures, doc: "Stop when more than this number of members are not ok." },
+  waitHealthy: {
+    ...runOptions.waitHealthy,
+    default: true,
+    doc: "Require that the service has checks, and passes them.",
+  },
+  healthTimeoutMs: { ...runOptions.healthTimeoutMs, doc: "The longest wait for checks, and for enough instances." },
+  minAvailable: {
+    ...runOptions.minAvailable,
+    doc: "The number of instances that stay available. Without this flag, a service on one member keeps none.",
+  },
+  drainMs: {
+    ...runOptions.drainMs,
+    default: deployDrainMsDefault,
+    doc: "Time for running requests before each script. Without this flag, a service on one member is not drained.",
+  },
+  restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
+  handler: { ...service, default: "deploy", doc: "Run the handler run:NAME.", flag: "handler" },
+  force: { ...list, doc: "Also deploy to members that are healthy with this version.", flag: "force" },
+} as const;
+
+export type SharedInvocation = Invocation<typeof sharedOptions>;
 export type RunInvocation = Invocation<typeof runOptions>;
 
 export function findMistake(invocation: RunInvocation): string | undefined {
   const { options, args } = invocation;
-  if (options.format !== "text" && options.format !== "json")
-    return `Invalid format: ${options.format}. Use text or json.`;
+  const ofFormat = findMistakeOfFormat(options.format);
+  if (ofFormat !== undefined) return ofFormat;
   const [mode, second] = (["result", "cancel", "list"] as const).filter((name) => options[name]);
   if (second !== undefined) return `Use either -${mode} or -${second}.`;
   if (mode === "list") return args.length > 0 ? "-list takes no name or payload." : undefined;
@@ -152,6 +179,10 @@ export function findMistake(invocation: RunInvocation): string | undefined {
   if (mode !== undefined)
     return args.length > 0 ? `-${mode} takes the ID of a run, and no name or payload.` : undefined;
   return findMistakeOfRun(invocation);
+}
+
+export function findMistakeOfFormat(format: string): string | undefined {
+  return format === "text" || format === "json" ? undefined : `Invalid format: ${format}. Use text or json.`;
 }
 
 function findMistakeOfRun({ options, given, args }: RunInvocation): string | undefined {

@@ -21,11 +21,12 @@ export function summaryLines(results: readonly RunResult[], dryRun: boolean): st
   });
 }
 
-/** Returns a command line of `serf run` for a shell. It leaves out the RPC key. */
+/** Returns a command line for a shell. It leaves out the RPC key. */
 export function formatRunCommand(
   declarations: OptionDeclarations,
   given: OptionSource,
   args: readonly string[],
+  command = "run",
 ): string {
   const flags = Object.entries(given).flatMap(([name, values]) => {
     const { flag, type } = declarations[name]!;
@@ -35,7 +36,7 @@ export function formatRunCommand(
     return [values].flat().map((value) => `-${flag}=${shellWord(asText(value))}`);
   });
   const terminator = args.some((word) => /^-./.test(word)) ? ["--"] : [];
-  return ["serf run", ...flags, ...terminator, ...args.map(shellWord)].join(" ");
+  return [`serf ${command}`, ...flags, ...terminator, ...args.map(shellWord)].join(" ");
 }
 
 /** Returns an RE2 expression that matches only this name. It has no character that could end a shell's quotes. */

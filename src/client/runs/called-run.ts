@@ -19,7 +19,7 @@ import { agentLost, askMember, MemberOutput } from "./ask-member.ts";
 import { awaitResult } from "./await-result.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
-import { stateOf } from "./report.ts";
+import { describeDeploy, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { emptyResult, rollOut } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
@@ -31,6 +31,7 @@ export interface RunOrder {
   readonly payload: Uint8Array;
   readonly options: RunOptions & { readonly user: string };
   readonly targets: FoundTargets;
+  readonly deploy?: RunRequest["Deploy"];
 }
 
 export class CalledRun {
@@ -39,6 +40,7 @@ export class CalledRun {
   private readonly order: RunOrder;
   private readonly reservations: Reservations;
   private readonly results = new Map<string, RunResult>();
+  private readonly before = new Map<string, NonNullable<RunRecord["Deployed"]>>();
   /** No more scripts start. */
   private readonly stop = new AbortController();
   /** The caller does not wait any more. */
@@ -64,7 +66,7 @@ export class CalledRun {
 
   /** Rejects only if it cannot sign. */
   async perform(): Promise<RunReport> {
-    const { name, options, targets } = this.order;
+    const { deploy, name, options, targets } = this.order;
     const { dryRun, stopSignal } = options;
     const interrupt = (): void => this.stop.abort("interrupted");
     const leave = (): void => {
@@ -79,14 +81,18 @@ export class CalledRun {
       if (this.hasBegun && !this.left.signal.aborted) await this.addLatecomers();
     } finally {
       for (const stop of stopListening) stop();
-      await this.reservations.release((node) => this.verdictOf(node));
+      const problem = this.problem || this.describeMissed();
+      await this.reservations.release((node) => this.verdictOf(node, problem));
     }
     const { problem } = this;
     const results = sortNaturally([...this.results.keys()]).map((node) => this.results.get(node)!);
     const isGood = ({ status }: RunResult) =>
       dryRun ? status === "skipped" && !this.stop.signal.aborted : status === "ok";
     const ok = problem === "" && results.every(isGood);
-    const { notes } = targets;
+    const unsaved = sortNaturally([...this.before].flatMap(([node, { Saved }]) => (Saved ? [] : node)));
+    const notes = targets.notes.concat(
+      unsaved.length > 0 ? `Without -data-dir, a restart forgets the version on ${unsaved.join(", ")}.` : [],
+    );
     return {
       id: this.request.ID,
       ok,
@@ -95,6 +101,7 @@ export class CalledRun {
       name,
       state: stateOf(ok, results),
       ...(notes.length > 0 && { notes }),
+      ...(deploy && { deploy: describeDeploy(deploy, [...this.before.values()]) }),
     };
   }
 
@@ -131,6 +138,11 @@ export class CalledRun {
       Action: "dry-run",
       Hold: !this.order.options.dryRun,
     });
+    // Targets of 0.4.0 say this of a trusted key if the order is only a trial.
+    if (this.order.options.dryRun && answer.Reason === runReasons.noTicket)
+      Object.assign(answer, { Status: "skipped", Reason: runReasons.wouldRun });
+    if (answer.Deployed) this.before.set(node, answer.Deployed);
+    this.hasBegun ||= answer.Status === "ok";
     const tooOld = answer.Status === "skipped" ? whyTooOld(request, answer.Version) : undefined;
     this.reservations.note(node, answer);
     if (answer.Cancelled) this.stop.abort(answer.Reason);
@@ -202,6 +214,7 @@ export class CalledRun {
     const { results, side } = this;
     return new HealthGate({
       ...{ drains: Boolean(drainMs), limitMs, minAvailable, service, targets: new Set(this.order.targets.nodes) },
+      isDeploy: this.order.deploy !== undefined,
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use(membersWithInstances),
@@ -226,13 +239,19 @@ export class CalledRun {
   }
 
   /** A run that never began, or whose caller has left, adds nothing to the records. */
-  private verdictOf(node: string): RunRequest["Verdict"] {
+  private verdictOf(node: string, Problem: string): RunRequest["Verdict"] {
     const result = this.results.get(node);
     if (result === undefined || !this.hasBegun || (this.left.signal.aborted && result.status !== "failed"))
       return undefined;
-    const missed = [...this.order.targets.failed, ...this.latecomers];
-    const Problem = this.problem || (missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "");
     return { Problem, Reason: result.reason, Status: result.status };
+  }
+
+  /** These targets have no record of the run. Those that a deploy has skipped may not be asked for theirs. */
+  private describeMissed(): string {
+    const { deploy, targets } = this.order;
+    const skipped = [...this.results.values()].flatMap(({ node, status }) => (status === "skipped" ? node : []));
+    const missed = [...targets.failed, ...(deploy ? skipped : this.latecomers)];
+    return missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "";
   }
 
   private revise(result: RunResult): void {
@@ -266,13 +285,14 @@ export class CalledRun {
   }
 }
 
-function requestOf({ name, options, targets }: RunOrder): RunRequest {
+function requestOf({ deploy, name, options, targets }: RunOrder): RunRequest {
   const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
   // Not a secret, and loading node:crypto would slow the start of every command.
   const id = Math.floor(Math.random() * 2 ** 48)
     .toString(16)
     .padStart(12, "0");
   return runRequest("run", id, {
+    ...(deploy && { Deploy: deploy }),
     DrainMs: Math.ceil(drainMs),
     HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
     Name: name,

@@ -58,7 +58,7 @@ export class HealthGate {
       batch = next.batch;
       for (const [name, one] of this.tracked)
         this.tracked.set(name, { ...one, whenChosen: batch.includes(name) ? one : undefined });
-      if (this.deps.drains && next.emptied.length > 0)
+      if ((this.deps.drains || this.deps.isDeploy) && next.emptied.length > 0)
         this.deps.warn(`this batch leaves no available instance of ${next.emptied.join(", ")}`);
       return undefined;
     });
@@ -156,7 +156,9 @@ export class HealthGate {
     const isKnown = this.askedTags.get(name) === tags || maintenanceOf(one.member) !== undefined;
     if (why === undefined && isKnown) return undefined;
     this.askedTags.set(name, tags);
-    const failed = (status === "alive" ? await this.deps.checks(name) : []).find(({ state }) => state === "down");
+    const { isDeploy, service } = this.deps;
+    const checks = status === "alive" ? await this.deps.checks(name) : [];
+    const failed = checks.find((check) => check.state === "down" && (!isDeploy || check.service === service));
     const failure = failed ? `${failed.name} is down: ${failed.result}` : isLate ? why : undefined;
     if (failure === undefined) return why && `${name} has been deployed, but: ${why}`;
     this.deps.fall(name, `down again after its script: ${failure}`);

@@ -65,7 +65,7 @@ function countPools(all: readonly Tracked[], plan: Plan, size: number): Readonly
   for (const one of all) for (const name of one.seats.keys()) if (!seated.get(name)?.push(one)) seated.set(name, [one]);
   const pools = [...seated].map(([name, members]) => {
     const isOneBatch = size >= targets.size && members.every(({ member }) => targets.has(member.name));
-    const usual = members.length === 1 || isOneBatch ? 0 : 1;
+    const usual = members.length === 1 || (isOneBatch && !plan.isDeploy) ? 0 : 1;
     // Roles such as "canary" are small. The operator's minimum is meant for the services of their members.
     const isSecondary = name.startsWith(rolePrefix) && (service !== undefined || members.length === 1);
     const limit = isSecondary && members.some(({ seats }) => seats.size > 1) ? usual : Infinity;

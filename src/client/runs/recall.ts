@@ -1,7 +1,7 @@
 /** Looks at runs from outside: their results, their list, and cancelling. The targets' records are the only source. */
 
 import { SerfError } from "../../base/errors.ts";
-import { type RunRecord, type RunRequest, runRequest, runVersion } from "../../rpc/runs.ts";
+import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
 import { askMember, MemberOutput } from "./ask-member.ts";
 import { forEachTarget } from "./for-each-target.ts";
@@ -16,16 +16,19 @@ export async function recall(link: AgentLink, id: string, selected: Selected): P
 }
 
 export async function cancel(link: AgentLink, request: RunRequest, selected: Selected): Promise<RunReport> {
-  await expectVersion(link, "cancel");
+  const isStop = request.Action === "stop";
+  await expectVersion(link, `${request.Action} runs`, isStop ? runVersions.deploys : runVersions.holds);
   const answers = await askAll(link, request, selected);
   const report = reportOf(request.ID, answers, selected.problem);
   const known = answers.filter(([, { Targets }]) => Targets > 0);
-  const isStopped = known.every(([, { Cancelled, Status }]) => Cancelled && Status !== "unknown");
+  const isStopped = known.every(([, { Cancelled, Run, Status }]) =>
+    isStop ? Run !== undefined : Cancelled && Status !== "unknown",
+  );
   return { ...report, ok: isStopped && known.length >= (known[0]?.[1].Targets ?? 1) };
 }
 
 export async function list(link: AgentLink, { nodes }: Selected): Promise<RunList> {
-  await expectVersion(link, "list");
+  await expectVersion(link, "list runs", runVersions.holds);
   const entries = new Map<string, RunRecord[]>(nodes.map((node) => [node, []]));
   const reasons = new Map<string, string>();
   await forEachTarget(nodes, async (Node) => {
@@ -66,7 +69,11 @@ async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected)
 }
 
 /** Only the caller knew the list of targets. Each target knows their number, which shows whether one is missing. */
-function reportOf(id: string, answers: readonly Answer[], noTarget: string): Required<Omit<RunReport, "notes">> {
+function reportOf(
+  id: string,
+  answers: readonly Answer[],
+  noTarget: string,
+): RunReport & Pick<ListedRun, "name" | "state"> {
   const known = answers.filter(([, { Targets }]) => Targets > 0);
   const count = known[0]?.[1].Targets;
   const facts = known.flatMap(([, { Run }]) => Run ?? []);
@@ -84,14 +91,26 @@ function reportOf(id: string, answers: readonly Answer[], noTarget: string): Req
   const problem = [ofCaller, isComplete ? "" : lack].filter(Boolean).join(" ");
   const ok = !isRunning && problem === "" && results.every(({ status }) => status === "ok");
   const state = isRunning ? "running" : ofCaller !== "" ? "failed" : stateOf(ok, results, isComplete);
-  return { id, ok, problem, results, name: facts[0]?.Name ?? "", state };
+  const { Deploy, Name: name = "" } = facts[0] ?? {};
+  const waiting = known.filter(([, record]) => isWaiting(record));
+  const obeys = ([, { Run, Version }]: Answer) => Run?.Signer === "" && Version >= runVersions.deploys;
+  return {
+    ...{ id, ok, problem, results, name, state },
+    ...(Deploy && { deploy: { service: Deploy.Service, version: Deploy.Version } }),
+    ...(waiting.length > 0 && waiting.every(obeys) && { stoppable: true }),
+  };
+}
+
+function isWaiting({ Run }: RunRecord): boolean {
+  return Run?.Phase === "waiting" || Run?.Phase === "draining";
 }
 
 /** The local agent answers a question for no member itself. */
-async function expectVersion(link: AgentLink, what: string): Promise<void> {
-  if ((await askMember(link, runRequest("result", "version"))).Version >= runVersion) return;
+export async function expectVersion(link: AgentLink, what: string, needed: number): Promise<void> {
+  const { Version } = await askMember(link, runRequest("result", "version"));
+  if (Version >= needed) return;
   throw new SerfError(
     "NOT_SUPPORTED",
-    `the local agent is serf-ts 0.3.0, and cannot ${what} runs. Upgrade it, or connect to another`,
+    `the local agent is serf-ts ${Version < runVersions.holds ? "0.3.0" : "0.4.0"}, and cannot ${what}. Upgrade it, or connect to another`,
   );
 }

@@ -55,6 +55,8 @@ export async function rollOut(nodes: readonly string[], options: RunOptions, ste
       if (dryRun || result.status !== "skipped") settle(result);
     });
 
+  // An order for no target starts nothing, but each can tell whether it trusts the key.
+  if (dryRun && open.size > 0) await steps.sign?.([]);
   // A run that would stop halfway at a missing handler, or at a target that cannot obey its options, does not begin.
   if (dryRun || maxFailures < Infinity || batch !== undefined || options.waitRestart || steps.sign) await askAll();
   if (steps.sign !== undefined && !dryRun && open.size > 0 && !isStopped()) {

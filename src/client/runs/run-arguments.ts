@@ -3,9 +3,9 @@
 import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../async/arguments.ts";
 import { SerfError } from "../../base/errors.ts";
 import { orList } from "../../base/or-list.ts";
-import { isServiceName } from "../../base/services.ts";
+import { isServiceName, isVersion } from "../../base/services.ts";
 import { runPayloadBytesMax, runPayloadTooLarge, runWaitMsMax } from "../../rpc/runs.ts";
-import type { RunOptions, RunTargets } from "./types.ts";
+import type { DeployOptions, RunOptions, RunTargets } from "./types.ts";
 
 type Checks = { readonly [K in keyof RunOptions]-?: (name: string, value: NonNullable<RunOptions[K]>) => void };
 
@@ -67,6 +67,27 @@ export function checkRunOptions(options: RunOptions): void {
     expect(Object.hasOwn(checks, name), `unknown option "${name}". Use ${orList(Object.keys(checks))}`);
     if (value !== undefined) checks[name as keyof Checks](name, value as never);
   }
+}
+
+/** Returns the parts of a deploy as a run. */
+export function readDeploy(
+  service: string,
+  version: string,
+  { handler = "deploy", force = false, ...rest }: DeployOptions,
+) {
+  expectText("service", service);
+  expectText("version", version);
+  const rule = 'Use up to 128 letters, digits and "._+~:@-", and begin with a letter or digit';
+  expect(isVersion(version), `${JSON.stringify(version)} is not a version. ${rule}`);
+  flag("force", force);
+  for (const name of ["service", "waitRestart"]) expect(!Object.hasOwn(rest, name), `a deploy has no option "${name}"`);
+  const options = {
+    ...rest,
+    service: service.toLowerCase(),
+    batch: rest.batch ?? 1,
+    waitHealthy: rest.waitHealthy ?? true,
+  };
+  return { handler, options, deploy: { Force: force, Service: options.service, Version: version } };
 }
 
 /** A drain of all targets at once would be an outage. A floor that no rule of health reads would be a false promise. */

@@ -7,14 +7,14 @@ import { onAbort } from "../../async/abort.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
-import { runRequest } from "../../rpc/runs.ts";
+import { deployDrainMsDefault, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import { connectionClosed, type RpcConnection } from "../connection.ts";
 import { CalledRun } from "./called-run.ts";
-import { cancel, list, recall } from "./recall.ts";
-import { checkRunOptions, checkSelection, expectLabel, runPayload, withBatch } from "./run-arguments.ts";
+import { cancel, expectVersion, list, recall } from "./recall.ts";
+import { checkRunOptions, checkSelection, expectLabel, readDeploy, runPayload, withBatch } from "./run-arguments.ts";
 import { type Connect, SideLink } from "./side-link.ts";
 import { findTargets } from "./targets.ts";
-import type { RunList, RunOptions, RunReport, RunTargets } from "./types.ts";
+import type { DeployOptions, RunList, RunOptions, RunReport, RunTargets } from "./types.ts";
 
 /** Half of the agent's limit for a request. */
 const partBytes = 512 * 1024;
@@ -28,18 +28,35 @@ export class Runs {
     this.connect = connect;
   }
 
-  async run(name: string, payload: Uint8Array | string | undefined, given: RunOptions): Promise<RunReport> {
+  async deploy(service: string, version: string, given: DeployOptions): Promise<RunReport> {
+    const { deploy, handler, options } = readDeploy(service, version, given);
+    return this.run(handler, undefined, options, deploy);
+  }
+
+  async run(
+    name: string,
+    payload: Uint8Array | string | undefined,
+    given: RunOptions,
+    deploy?: RunRequest["Deploy"],
+  ): Promise<RunReport> {
     expectLabel("name", name);
     checkRunOptions(given);
     checkSelection(given);
-    const options = withBatch(given);
+    const options = withBatch(deploy ? { ...given, drainMs: given.drainMs ?? deployDrainMsDefault } : given);
     const bytes = runPayload(payload);
     return this.withConnection(options.signal, async (connection) => {
+      // An older agent would pass the request on as a plain run.
+      if (deploy) await expectVersion(connection, "deploy", runVersions.deploys);
       for (let at = 0; at < bytes.length; at += partBytes)
         await connection.call("run-payload", { Append: true, Payload: bytes.subarray(at, at + partBytes) });
-      const [targets, user] = await Promise.all([findTargets(connection, options), options.user ?? userName()]);
+      const [targets, user] = await Promise.all([
+        findTargets(connection, options, deploy !== undefined),
+        options.user ?? userName(),
+      ]);
       const side = new SideLink(this.connect);
-      const order = { name, payload: bytes, options: { ...options, user }, targets };
+      // If no other member can take the requests, a drain only makes the outage longer.
+      const drainMs = targets.isAlone && given.minAvailable === undefined ? given.drainMs : options.drainMs;
+      const order = { name, payload: bytes, options: { ...options, drainMs, user }, targets, deploy };
       return new CalledRun(connection, side, order).perform().finally(() => side.close());
     });
   }
@@ -55,10 +72,14 @@ export class Runs {
     return this.withConnection(undefined, async (link) => list(link, await findTargets(link, targets)));
   }
 
-  async cancel(id: string, options: RunTargets & Pick<RunOptions, "sign" | "user">): Promise<RunReport> {
+  async cancel(
+    action: "cancel" | "stop",
+    id: string,
+    options: RunTargets & Pick<RunOptions, "sign" | "user">,
+  ): Promise<RunReport> {
     expectLabel("id", id);
     checkRunOptions(options);
-    const order = runRequest("cancel", id, { User: options.user ?? (await userName()) });
+    const order = runRequest(action, id, { User: options.user ?? (await userName()) });
     const { sign } = options;
     const request = sign === undefined ? order : await (await import("./signing.ts")).signRequest(order, sign);
     return this.withConnection(undefined, async (link) => cancel(link, request, await findTargets(link, options)));

@@ -16,8 +16,10 @@ export interface Selected {
   readonly failed: ReadonlySet<string>;
   /** Why there is no target, or which name is missing among them. Otherwise empty. */
   readonly problem: string;
-  /** The members that were named, and that tags or service leave out. */
+  /** The members that are left out, although they were named or have the service. */
   readonly notes: readonly string[];
+  /** There is one target, and no other member has its service. */
+  readonly isAlone?: boolean;
 }
 
 export interface FoundTargets extends Selected {
@@ -26,21 +28,30 @@ export interface FoundTargets extends Selected {
 }
 
 /** Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know the members yet. */
-export async function findTargets(link: AgentLink, targets: RunTargets): Promise<FoundTargets> {
-  const [self, selected] = await Promise.all([expectCluster(link, targets.nodes ?? []), select(link, targets)]);
+export async function findTargets(link: AgentLink, targets: RunTargets, isDeploy = false): Promise<FoundTargets> {
+  const [self, selected] = await Promise.all([
+    expectCluster(link, targets.nodes ?? []),
+    select(link, targets, isDeploy),
+  ]);
   return { ...selected, self };
 }
 
-export async function select(link: AgentLink, { nodes = [], service, tags = {} }: RunTargets): Promise<Selected> {
+/** A deploy also takes a member without the service if `nodes` spells out its name. */
+export async function select(
+  link: AgentLink,
+  { nodes = [], service, tags = {} }: RunTargets,
+  isDeploy = false,
+): Promise<Selected> {
   const match = async (Name: string, Tags = {}): Promise<MemberRecord[]> =>
-    (await link.call("members-filtered", { Name, Status: "(alive|failed)", Tags })).Members;
-  const all = await match("");
+    (await link.call("members-filtered", { Name, Status: "", Tags })).Members;
+  const everyone = await match("");
+  const all = everyone.filter(isPresent);
   const byName = new Map(all.map((member) => [member.Name, [member]]));
   // A repeated run can name thousands of members, and the agent would compare each name with each member.
   const matchName = (name: string) => (isPlain(name) ? (byName.get(unescaped(name)) ?? []) : match(asWhole(name)));
-  const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [all];
+  const named = nodes.length > 0 ? await Promise.all(nodes.map(matchName)) : [everyone];
   // A mistyped name among several must not pass as a complete run.
-  const absent = nodes.filter((_, index) => named[index]?.length === 0);
+  const absent = nodes.filter((_, index) => !named[index]?.some(isPresent));
   let members = absent.length > 0 ? [] : named.flat();
   for (const [tag, expressions] of Object.entries(tags)) {
     for (const expression of [expressions].flat()) {
@@ -48,9 +59,12 @@ export async function select(link: AgentLink, { nodes = [], service, tags = {} }
       members = members.filter(({ Name }) => tagged.has(Name));
     }
   }
-  if (service !== undefined) members = await withService(link, members, service);
+  const spelled = new Set(nodes.flatMap(namesIn));
+  const has = service === undefined ? () => true : await serviceTest(link, everyone, service);
+  const gone = service === undefined ? [] : [...namesOf(members.filter((one) => !isPresent(one) && has(one)))];
+  members = members.filter((one) => isPresent(one) && ((isDeploy && spelled.has(one.Name)) || known(has(one))));
   const chosen = namesOf(members);
-  const listed = [...new Set(nodes.flatMap(namesIn))];
+  const listed = [...spelled];
   // A dot in a name matches any character.
   const isMember = (name: string) =>
     byName.has(name) || (name.includes(".") && all.some(({ Name }) => fits(Name, name)));
@@ -61,24 +75,42 @@ export async function select(link: AgentLink, { nodes = [], service, tags = {} }
     nodes: sortNaturally([...chosen]),
     failed: namesOf(members.filter(({ Status }) => Status === "failed")),
     problem: chosen.size > 0 && missing.length === 0 ? "" : `No members match${what}. "serf members" lists them.`,
-    notes: leftOut.map((name) => `${name} was named, but is left out: it lacks the tags or the service.`),
+    notes: [
+      ...leftOut.map((name) => `${name} was named, but is left out: it lacks the tags or the service.`),
+      ...(gone.length > 0
+        ? [`Not reached, because they have left: ${sortNaturally(gone).join(", ")}. Repeat this if they return.`]
+        : []),
+    ],
+    isAlone: chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || has(one) === false),
   };
 }
 
-/** A member whose list is unknown may have the service. If it has failed, it is a target. If it is alive, this rejects. */
-async function withService(link: AgentLink, members: readonly MemberRecord[], service: string) {
+function isPresent({ Status }: MemberRecord): boolean {
+  return Status === "alive" || Status === "failed";
+}
+
+/** A member whose list is unknown may have the service. The test returns true if it has failed, and an error if it is alive. */
+async function serviceTest(link: AgentLink, members: readonly MemberRecord[], service: string) {
   const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
   const listed = new Map((hasLists ? await membersWithInstances(link) : []).map((one) => [one.name, one]));
-  return members.filter(({ Name, Status, Tags }) => {
+  return ({ Name, Status, Tags }: MemberRecord): boolean | SerfError => {
     const { instances, outdated } = listed.get(Name) ?? {};
-    if (serviceNamesIn(Tags).includes(service) || instances?.some((one) => one.service === service)) return true;
+    const shown = serviceNamesIn(Tags);
+    if (shown.includes(service) || instances?.some((one) => one.service === service)) return true;
+    // Nobody keeps the list of a member that has left.
+    if (Status === "left") return shown.length === 0 && Object.hasOwn(Tags, listTag);
     if (Status !== "alive") return outdated !== undefined;
     if (outdated === undefined || (outdated === "" && instances !== undefined)) return false;
-    throw new SerfError(
+    return new SerfError(
       "AGENT_ERROR",
       `cannot fetch the instances of ${Name}: ${outdated || "no answer in time"}. Run "serf doctor", or choose the members with -node`,
     );
-  });
+  };
+}
+
+function known(answer: boolean | SerfError): boolean {
+  if (answer instanceof SerfError) throw answer;
+  return answer;
 }
 
 function isPlain(expression: string): boolean {

@@ -1,7 +1,17 @@
 /** What a rolling run knows of one member. Pools only grow, and only a passed check ends "down". Pure. */
 
-import { drainReason, hasFailedCheck, healthTag, isServing, maintenanceOf } from "../../base/services.ts";
-import { isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
+import type { ListedInstance } from "../../base/service-instance.ts";
+import {
+  deployReason,
+  drainReason,
+  hasFailedCheck,
+  healthTag,
+  isServing,
+  maintenanceOf,
+  unknownVersion,
+} from "../../base/services.ts";
+import { versionsIn } from "../../services/deployed.ts";
+import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
 
 export interface Plan {
   readonly targets: ReadonlySet<string>;
@@ -10,6 +20,8 @@ export interface Plan {
   readonly service: string | undefined;
   /** A drain asks for no outage. A member that has left the cluster then counts as down, and not as gone. */
   readonly drains?: boolean;
+  /** Only `service` counts. */
+  readonly isDeploy?: boolean;
 }
 
 /** A member's part in one pool. */
@@ -62,13 +74,18 @@ export function withLostRole(one: Tracked, role: string): Tracked {
 /** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
 export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string | undefined {
   if (member.status !== "alive") return member.status === "forgotten" ? "not a member" : `marked as ${member.status}`;
-  const instances = servicesOf(member);
+  const instances = countedIn(member, plan);
   if (plan.service !== undefined && !instances.some(({ service }) => service === plan.service))
     return `it has no service ${plan.service}`;
+  if (plan.isDeploy && versionsIn(instances).includes(unknownVersion)) return "its new instances are not known yet";
   if (maintenanceOf(member) !== undefined) return undefined;
   const lacking = instances.find((one) => !isAvailable(one) && one.health !== "maintenance");
   if (lacking !== undefined) return `${lacking.service} is ${lacking.health}`;
   return isServing(member) && !isDown ? undefined : "it has the tag check=down";
+}
+
+function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): ListedInstance[] {
+  return isDeploy ? instancesOf(member, service!) : servicesOf(member);
 }
 
 /** The reason of a drain is empty if the tags have no room for it. */
@@ -85,12 +102,15 @@ function seatsOf(given: ServiceProvider, plan: Plan, former: readonly string[]):
   const isTarget = plan.targets.has(member.name);
   // The list of a failed target can be unknown.
   const seats = new Map(isTarget && plan.service !== undefined ? [[plan.service, down]] : []);
-  for (const { service, available, health, outdated, weight } of servicesOf(member)) {
+  for (const { service, available, health, outdated, reason, weight } of countedIn(member, plan)) {
     const seat = seats.get(service) ?? down;
     const serves = available && weight > 0;
-    const mayServe = seat.mayServe || serves || health === "starting";
+    const isHidden =
+      member.status === "alive" && (health === "starting" || reason === deployReason || outdated === true);
+    const mayServe = seat.mayServe || serves || isHidden;
     seats.set(service, { available: seat.available + Number(serves && !outdated), mayServe });
   }
+  if (plan.isDeploy) return seats;
   const { role = "" } = member.tags;
   const serves = member.status === "alive" && isServing(member);
   const seat = { available: Number(serves), mayServe: serves };

@@ -54,6 +54,14 @@ export interface RunOptions extends RunTargets {
   readonly onNotice?: ((notice: RunNotice) => void) | undefined;
 }
 
+/** The options of a deploy. By default, `batch` is 1, `drainMs` is 10,000, and `waitHealthy` is true. */
+export interface DeployOptions extends Omit<RunOptions, "service" | "waitRestart"> {
+  /** The NAME of the handler `run:NAME`. Default: "deploy". */
+  readonly handler?: string | undefined;
+  /** Also deploys to members that are healthy with this version. */
+  readonly force?: boolean | undefined;
+}
+
 /** "waiting": why the run does not go on. "revised": a result that replaces an earlier one, or one of a new target. */
 export type RunNotice =
   | { readonly kind: "waiting" | "warning"; readonly reason: string }
@@ -100,12 +108,18 @@ export interface RunReport {
   readonly state?: RunState;
   /** The handler, if it is known. */
   readonly name?: string;
-  /** Members that were named, but not selected. */
+  /** What the caller should know besides, such as members that are left out. */
   readonly notes?: readonly string[];
+  /** Only for a deploy. Its caller also learns the other version that most targets had before. */
+  readonly deploy?: { readonly service: string; readonly version: string; readonly former?: string };
+  /** Set if `stopRun` would end the run early without a signature. */
+  readonly stoppable?: true;
 }
 
 /** A run as its targets remember it. Its results have no output. */
-export interface ListedRun extends Required<Omit<RunReport, "notes">> {
+export interface ListedRun extends Omit<RunReport, "notes"> {
+  readonly state: RunState;
+  readonly name: string;
   /** In milliseconds since 1970. */
   readonly startedMs: number;
   /** The verified name. Empty if the order was not signed. */

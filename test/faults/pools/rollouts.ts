@@ -17,7 +17,11 @@ interface Rollout {
 
 export const rollouts: Readonly<Record<string, Operation>> = {
   "good deploy": (stage) =>
-    onTwo(stage, [], async ({ deploy, start }) => expectEnd(start(`${deploy} deploy good`), 0, /^2 ok/m)),
+    onTwo(stage, [], async ({ deploy, start, targets: [{ agent }] }) => {
+      const words = `deploy ${deploy.replace("-service=web", "-force")} web good`.split(" ");
+      // A release without instances has no `serf deploy`.
+      await expectEnd(stage.blog.clients ? agent.startCommand(...words) : start(`${deploy} deploy good`), 0, /^2 ok/m);
+    }),
   "bad deploy": (stage) =>
     onTwo(stage, [], async ({ deploy, start }) => {
       const bad = start(`${deploy} deploy bad`);

@@ -13,11 +13,19 @@ import { serfMember } from "./members.ts";
 
 export const job: EventScript = { filter: { event: "run", name: "job" }, script: "job" };
 const ignore = () => {};
+const versions = {
+  findLack: () => undefined,
+  lastKnown: () => "",
+  isHealthyWith: () => false,
+  doubt: ignore,
+  confirm: ignore,
+};
 
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {
   const deps: RunTargetDeps = {
     records: new RunRecords("", ignore),
     tags: { announce: async () => {}, beginDrain: ignore, endDrain: ignore, forgetVerdicts: ignore },
+    versions,
     scripts: () => [job],
     health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
     isInMaintenance: () => false,
@@ -85,6 +93,7 @@ export class TargetBench {
   constructor(records: RunRecords = new FakeRecords(), isReady = Promise.resolve()) {
     this.deps = {
       records,
+      versions,
       host: this.network.createHost({ address: "10.0.0.1" }),
       serf: this.serf,
       tags: {

@@ -1,0 +1,50 @@
+/** Keeps a channel to each target between the renewals of its hold, because a new connection costs much more. */
+
+import type { Channel, ChannelHandler, ChannelPeer } from "../../memberlist/channels/channel.ts";
+import { runHoldMs } from "../../rpc/runs.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { runMessageBytesMax, runService } from "./run-messages.ts";
+
+interface Line {
+  readonly channel: Channel;
+  handler: ChannelHandler;
+}
+
+export class KeptChannels {
+  readonly serf: Serf;
+  /** By member: a function that takes its idle channel. */
+  private readonly idle = new Map<string, () => Line>();
+
+  constructor(serf: Serf) {
+    this.serf = serf;
+  }
+
+  /** A kept channel can be dead without a sign, so only a request that is repeated anyway may use it. */
+  open(peer: ChannelPeer, mayReuse: boolean, handler: ChannelHandler): Line {
+    const kept = mayReuse ? this.idle.get(peer.name)?.() : undefined;
+    if (kept !== undefined) return Object.assign(kept, { handler });
+    const channel = this.serf.memberlist.channels.open(peer, runService, {
+      messageBytesMax: runMessageBytesMax,
+      received: (message) => line.handler.received(message),
+      ended: () => line.handler.ended?.(),
+      closed: (failure) => line.handler.closed(failure),
+    });
+    const line = { channel, handler };
+    return line;
+  }
+
+  keep(line: Line): void {
+    const { channel } = line;
+    const { name } = channel.peer;
+    const take = (): Line => {
+      clearTimeout(timer);
+      if (this.idle.get(name) === take) this.idle.delete(name);
+      return line;
+    };
+    const end = (): void => take().channel.end();
+    const timer = setTimeout(end, runHoldMs / 2).unref();
+    this.idle.get(name)?.().channel.end();
+    this.idle.set(name, take);
+    line.handler = { received: end, ended: end, closed: take };
+  }
+}

@@ -1,0 +1,31 @@
+import { defineCommand, misused } from "../command.ts";
+import { stepsAfterDeploy } from "../run/next-steps.ts";
+import { deployOptions, findMistakeOfFormat } from "../run/options.ts";
+import { follow, printReport, withTargets } from "../run/perform.ts";
+
+export const deployCommand = defineCommand({
+  name: "deploy",
+  usage: "[options] service version",
+  synopsis: "Deploy a version of one service, member by member",
+  description: [
+    "On each member with the service: take its instances out of their pools, run the handler run:deploy, wait for their checks, and put them back. Other services keep serving. The first failure stops the deploy.",
+    "The script reads the version from standard input, and the service from SERF_RUN_SERVICE. Members that are healthy with this version are skipped. A member that -node names exactly needs no instance yet.",
+    'The exit code is 0 only if all targets have the version. Ctrl-C starts no more scripts. "serf run -list", -result and -cancel also work for deploys.',
+  ],
+  example: "deploy shop 1.2",
+  options: deployOptions,
+  async run(invocation, terminal) {
+    const { args, options } = invocation;
+    const { dryRun, force, handler } = options;
+    const [service = "", version = ""] = args;
+    const mistake =
+      args.length === 2 ? findMistakeOfFormat(options.format) : "Give a service and a version, after all options.";
+    if (mistake !== undefined) return misused(mistake, invocation, terminal);
+    return withTargets(invocation, terminal, "Nothing was deployed", async (client, targets) => {
+      const report = await follow(`deploy ${service} ${version}`, invocation, terminal, (given) =>
+        client.deploy(service, version, { ...given, ...targets, force, handler }),
+      );
+      return printReport(report, invocation, terminal, dryRun ? [] : stepsAfterDeploy(report, invocation));
+    });
+  },
+});

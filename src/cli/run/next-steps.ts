@@ -1,0 +1,56 @@
+/** The commands that an operator needs after a failure. They select by name, because a script can change tags. */
+
+import { untilAborted } from "../../async/abort.ts";
+import type { SerfClient } from "../../client/client.ts";
+import type { RunReport, RunResult } from "../../client/runs/types.ts";
+import type { Invocation } from "../command.ts";
+import { deployOptions, type RunInvocation, runOptions } from "./options.ts";
+import { exactly, formatRunCommand } from "./summary.ts";
+
+export async function stepsAfterRun(report: RunReport, { args, given, options }: RunInvocation, client: SerfClient) {
+  const rest = report.results.filter(({ status }) => status !== "ok");
+  if (rest.length === 0) return [];
+  // -service also lets a fix through, so it stays unless it would drop a member.
+  const ask = async () => (options.service === "" ? [] : client.services(options.service));
+  const providers = new Set(
+    (await untilAborted(AbortSignal.timeout(1_000), ask).catch(() => [])).map(({ node }) => node),
+  );
+  const service = rest.every(({ node }) => providers.has(node)) ? options.service : undefined;
+  const repeat = formatRunCommand(runOptions, { ...given, ...only(rest), service }, args);
+  return [
+    ...warnings(report, given, " A service that is wholly down gets its fix with -service."),
+    `\nTo repeat the run for the rest${args[1] === "-" ? ", with the same input" : ""}:\n  ${repeat}`,
+  ];
+}
+
+export function stepsAfterDeploy(report: RunReport, { args, given, options }: Invocation<typeof deployOptions>) {
+  const { deploy, results } = report;
+  const rest = results.filter(({ status }) => status !== "ok");
+  if (rest.length === 0) return [];
+  const isPartial = options.nodes.length + options.tags.length > 0;
+  const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
+  const back = { ...given, ...(isPartial && only(results)), force: undefined, pauseMs: undefined };
+  const former = [args[0]!, deploy?.former ?? "FORMER_VERSION"];
+  const hasChanged = results.some(({ status }) => !["skipped", "refused", "unreachable"].includes(status));
+  return [
+    ...warnings(report, given),
+    `\nTo try again:\n  ${formatRunCommand(deployOptions, repeat, args, "deploy")}`,
+    hasChanged ? `To go back:\n  ${formatRunCommand(deployOptions, back, former, "deploy")}` : "",
+  ];
+}
+
+function only(results: readonly RunResult[]) {
+  return { nodes: results.map(({ node }) => exactly(node)), tags: undefined };
+}
+
+function warnings({ id, results }: RunReport, { nodes, service, tags, rpcAddress }: RunInvocation["given"], more = "") {
+  const recall = formatRunCommand(runOptions, { rpcAddress, nodes, tags, service, result: id }, []);
+  return [
+    results.some(({ status }) => status === "unknown")
+      ? `\nIf the status is unknown, the script may have run. Check first:\n  ${recall}`
+      : "",
+    results.some(({ reason }) => reason.includes("-min-available is"))
+      ? `\nRepair the other instances first, or forget retired ones with "serf force-leave -prune".${more}\nTo accept an outage, add -min-available 0.`
+      : "",
+  ];
+}

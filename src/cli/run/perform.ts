@@ -1,0 +1,102 @@
+/** What `serf run` and `serf deploy` share: targets, progress and the report. */
+
+import { messageOf } from "../../base/errors.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { SerfClient } from "../../client/client.ts";
+import { runReportJson } from "../../client/runs/report.ts";
+import type { RunOptions, RunReport, RunTargets } from "../../client/runs/types.ts";
+import { fail } from "../advice.ts";
+import type { Terminal } from "../command.ts";
+import { printableJson } from "../output.ts";
+import { separateTags } from "../tags.ts";
+import { withAgent } from "../with-agent.ts";
+import { LiveView } from "./live-view.ts";
+import type { SharedInvocation } from "./options.ts";
+import { summaryLines } from "./summary.ts";
+
+/** Resolves to the exit code. */
+export async function withTargets(
+  { options }: SharedInvocation,
+  terminal: Terminal,
+  failure: string,
+  use: (client: SerfClient, targets: RunTargets) => Promise<number>,
+): Promise<number> {
+  const tags: Record<string, string[]> = Object.create(null);
+  try {
+    for (const [key, value] of separateTags(options.tags).flatMap(Object.entries))
+      tags[key] = [...(tags[key] ?? []), value];
+  } catch (error) {
+    return fail(`Error: ${messageOf(error)}`, terminal);
+  }
+  const targets = {
+    ...(options.nodes.length > 0 && { nodes: options.nodes }),
+    ...(options.tags.length > 0 && { tags }),
+  };
+  // A closed pipe ends the process at once, as in `serf run deploy | head -1`. That is not a success.
+  const { exitCode } = process;
+  process.exitCode = 1;
+  const code = await withAgent(options, terminal, failure, (client) => use(client, targets));
+  process.exitCode = exitCode;
+  return code;
+}
+
+/** Performs the run, and shows its progress. */
+export async function follow(
+  title: string,
+  { options, given }: SharedInvocation,
+  terminal: Terminal,
+  start: (options: RunOptions) => Promise<RunReport>,
+): Promise<RunReport> {
+  const { dryRun, pauseMs, timeoutMs, waitHealthy, healthTimeoutMs } = options;
+  // The client checks the size.
+  const size = (/^\d+$/.test(options.batch) ? Number(options.batch) : options.batch) as RunOptions["batch"];
+  const view = new LiveView(title, terminal, options.sign !== "");
+  const [stop, leave] = [new AbortController(), new AbortController()];
+  terminal.onInterrupt(() => {
+    if (stop.signal.aborted) return leave.abort();
+    view.note("Starting no more scripts, and waiting for the running ones. Press Ctrl-C again to exit.");
+    stop.abort();
+  });
+  terminal.onTerminate?.(() => leave.abort());
+  try {
+    return await start({
+      batch: "batch" in given ? size : undefined,
+      maxFailures: "maxFailures" in given ? options.maxFailures : undefined,
+      minAvailable: "minAvailable" in given ? options.minAvailable : undefined,
+      restartTimeoutMs: "restartTimeoutMs" in given ? options.restartTimeoutMs : undefined,
+      sign: options.sign || undefined,
+      drainMs: "drainMs" in given ? options.drainMs : undefined,
+      dryRun,
+      pauseMs,
+      timeoutMs,
+      waitHealthy,
+      healthTimeoutMs,
+      stopSignal: stop.signal,
+      signal: leave.signal,
+      onProgress: async (progress) => {
+        if (dryRun || options.format === "json") return;
+        view.show(progress);
+        await terminal.flushed();
+      },
+      onNotice: (notice) => view.notice(notice),
+    });
+  } finally {
+    view.end();
+  }
+}
+
+/** Returns the exit code. */
+export function printReport(
+  report: RunReport,
+  { options }: SharedInvocation,
+  terminal: Terminal,
+  advice: readonly string[],
+): number {
+  const { notes = [], problem, results } = report;
+  const lines =
+    options.format === "json"
+      ? [printableJson(runReportJson(report))]
+      : [...summaryLines(results, options.dryRun), ...[...notes, problem].map(escapeUnprintable), ...advice];
+  for (const line of lines) if (line !== "") terminal.print(line);
+  return report.ok ? 0 : 1;
+}

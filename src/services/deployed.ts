@@ -1,0 +1,37 @@
+/** What deploys have done to a node's services, and how its instances show that. Pure. */
+
+import type { AnnouncedInstance } from "../base/service-instance.ts";
+import { deployReason, unknownVersion, versionTag } from "../base/services.ts";
+
+export interface Deployed {
+  readonly service: string;
+  /** The last version that is known to have run here, or "". */
+  readonly version: string;
+  /** A script has begun since, and has not succeeded. The service can have any version, or no instance. */
+  readonly isInDoubt: boolean;
+  /** The versions that instances declared themselves at that time. One that declares another has been changed since. */
+  readonly overrides: readonly string[];
+}
+
+/** A service in doubt keeps one instance that is down, so that pools count its member, and the next deploy finds it. */
+export function withDeploys(
+  instances: readonly AnnouncedInstance[],
+  deployed: readonly Deployed[],
+  drained: ReadonlySet<string | undefined>,
+): readonly AnnouncedInstance[] {
+  const byService = new Map(deployed.map((one) => [one.service, one]));
+  const missing = deployed
+    .filter(({ service, isInDoubt }) => isInDoubt && !instances.some((one) => one.service === service))
+    .map(({ service }): AnnouncedInstance => ({ service, id: service, port: 0, verdict: "down" }));
+  return [...instances, ...missing].map((given) => {
+    const one = drained.has(given.service) ? { ...given, maintenance: given.maintenance ?? deployReason } : given;
+    const [last, own] = [byService.get(one.service), one.tags?.[versionTag]];
+    if (last === undefined || (!last.isInDoubt && own !== undefined && !last.overrides.includes(own))) return one;
+    return { ...one, tags: { ...one.tags, [versionTag]: last.isInDoubt ? unknownVersion : last.version } };
+  });
+}
+
+/** Without repeats. It has "" for instances without a version. */
+export function versionsIn(instances: readonly Pick<AnnouncedInstance, "tags">[]): string[] {
+  return [...new Set(instances.map(({ tags }) => tags?.[versionTag] ?? ""))];
+}

@@ -1,0 +1,157 @@
+import { rmSync, writeFileSync } from "node:fs";
+import { describe, expect, test, vi } from "vitest";
+import type { RunNotice } from "../../src/client/index.ts";
+import { quick, startSites } from "./deploy-cluster.ts";
+import { gate, start, statuses } from "./run-cluster.ts";
+
+const lastCommand = (stdout: string) => stdout.trim().split("\n").at(-1)!.trim().split(" ").slice(1);
+
+describe.skipIf(process.platform === "win32")("deploys", () => {
+  test("a deploy drains and judges only its service, and its version survives a restart", async () => {
+    const { client, openGate, order, path, restart, serf, shown, untilFile } = await startSites(gate);
+    writeFileSync(path("down-blog-web-2"), "");
+    await expect.poll(() => shown("blog")).toBe("up -, down -");
+    const running = client.deploy("shop", "1.2", quick);
+    await untilFile("order");
+    expect([await shown(), await shown("blog")]).toEqual(["maintenance ?, up -", "up -, down -"]);
+    openGate();
+    expect(await running).toMatchObject({ ok: true, deploy: { service: "shop", version: "1.2" } });
+    expect(order()).toEqual(["web-1 shop 1.2", "web-2 shop 1.2"]);
+    await restart(0);
+    await expect.poll(shown).toBe("up 1.2, up 1.2");
+    expect((await serf("-list")).stdout).toMatch(/ ok +shop 1\.2: 2 ok/);
+  });
+
+  test("a repeated deploy finishes a canary, and skips only healthy members unless it is forced", async () => {
+    const { client, deploy, order, path, shown } = await startSites("rm -f down-shop-$SERF_SELF_NAME");
+    await deploy("-node=web-2", "shop", "2");
+    expect((await deploy("-dry-run", "shop", "2")).stdout).toMatch(/1 would run: web-1.*\n1 skipped: web-2/);
+    const { code, stdout } = await deploy("shop", "2");
+    expect([code, order()]).toEqual([0, ["web-2 shop 2", "web-1 shop 2"]]);
+    expect(stdout).toContain("1 ok: web-2 (skipped: it already has this version)");
+    expect((await client.listRuns()).runs.map(({ state }) => state)).toEqual(["ok", "ok"]);
+    writeFileSync(path("down-shop-web-2"), "");
+    await expect.poll(shown).toBe("up 2, down 2");
+    await deploy("shop", "2");
+    await deploy("-force", "shop", "2");
+    expect(order().slice(2)).toEqual(["web-2 shop 2", "web-1 shop 2", "web-2 shop 2"]);
+  });
+
+  test("the printed command goes back on a healthy member whose script has failed, also after a second try", async () => {
+    const { command, deploy, order, shown } = await startSites("[ $v = 1 ]");
+    await deploy("shop", "1");
+    await deploy("-node=web-1", "shop", "2");
+    const { code, stdout } = await deploy("-node=web-1", "shop", "2");
+    expect([code, await shown()]).toEqual([1, "up ?, up 1"]);
+    expect((await command(...lastCommand(stdout))).code).toBe(0);
+    expect([order().at(-1), await shown()]).toEqual(["web-1 shop 1", "up 1, up 1"]);
+  });
+
+  test("a member whose deploy has left no instance counts as down, and gets the fix", async () => {
+    const { client, command, launch, openGate, path, shown, untilFile } = await startSites(gate, 1);
+    const check = { command: "true" };
+    await launch(1, { services: [JSON.stringify({ name: "api", port: 80, check })] });
+    await client.register({ name: "api", id: "old", port: 81, check });
+    await expect.poll(() => shown("api")).toBe("up -, up -");
+    const failing = client.deploy("api", "2", { ...quick, healthTimeoutMs: 2_000 });
+    await untilFile("order");
+    await client.deregister("api", { id: "old" });
+    openGate();
+    expect((await failing).results[0]?.reason).toContain("api has no instance");
+    expect(await shown("api")).toBe("down ?, up -");
+    const other = await client.deploy("api", "2", { ...quick, nodes: ["web-2"], healthTimeoutMs: 300 });
+    expect(other.results[0]?.reason).toContain("without web-2, api would have 0 available");
+    for (const name of ["go", "order"]) rmSync(path(name));
+    const fixing = client.deploy("api", "3", quick);
+    await untilFile("order");
+    await client.register({ name: "api", id: "new", port: 82, check });
+    expect(await shown("api")).toBe("maintenance ?, up -");
+    openGate();
+    expect(statuses(await fixing)).toBe("ok ok");
+    await command("deregister", "-id=new", "api");
+    await expect.poll(() => shown("api")).toBe("up 3");
+  });
+
+  test("a member that goes down after its script loses its version, and stops the deploy", async () => {
+    const { client, path, shown } = await startSites("true");
+    const onProgress = ({ kind }: { kind: string }) => kind === "result" && writeFileSync(path("down-shop-web-1"), "");
+    expect(statuses(await client.deploy("shop", "2", { ...quick, pauseMs: 60_000, onProgress }))).toBe(
+      "failed skipped",
+    );
+    await expect.poll(shown).toBe("down ?, up -");
+  });
+
+  test("a deploy goes on after a restart of its target's agent, which keeps only that service drained", async () => {
+    const { client, openGate, restart, shown, untilFile } = await startSites(gate);
+    const running = client.deploy("shop", "2", { ...quick, nodes: ["web-2"] });
+    await untilFile("order");
+    await restart(1);
+    await expect.poll(() => Promise.all([shown(), shown("blog")])).toEqual(["up -, maintenance ?", "up -, up -"]);
+    openGate();
+    expect([(await running).ok, await shown()]).toEqual([true, "up -, up 2"]);
+  });
+
+  test("a handler with room for two runs deploys two services at once, but never one service twice", async () => {
+    const { client, openGate, order, untilFile } = await startSites(`[ $v = 3 ] || ${gate}`, 2, { concurrency: 2 });
+    const first = client.deploy("shop", "2", { ...quick, batch: "100%" });
+    await untilFile("order");
+    expect(statuses(await client.deploy("shop", "3", quick))).toBe("refused refused");
+    expect(statuses(await client.deploy("blog", "3", quick))).toBe("ok ok");
+    expect(order()).not.toContain("web-2 shop 2");
+    openGate();
+    expect((await first).ok).toBe(true);
+  });
+
+  test("a deploy overrides a declared version, until the operator declares another", async () => {
+    const { client, shown } = await startSites("true", 1);
+    const register = (version: string) => client.register({ name: "api", port: 81, tags: { version } });
+    await register("1");
+    expect((await client.deploy("api", "2", quick)).results[0]?.reason).toContain("api has no check");
+    const notices: RunNotice[] = [];
+    const report = await client.deploy("api", "2", {
+      handler: "job",
+      waitHealthy: false,
+      onNotice: (it) => notices.push(it),
+    });
+    expect([report.deploy?.former, await shown("api")]).toEqual(["1", "unchecked 2"]);
+    expect(notices).not.toContainEqual(expect.objectContaining({ phase: "draining" }));
+    await register("3");
+    expect(await shown("api")).toBe("unchecked 3");
+  });
+
+  test("deploys and runs name a member of the service that has left", async () => {
+    const { agents, deploy, serf } = await startSites("true", 3);
+    await agents[2]!.leaveCluster();
+    await expect.poll(() => agents[0]!.serf.member("web-3")?.status).toBe("left");
+    for (const { code, stdout } of [await deploy("shop", "2"), await serf("-service=shop", "job")])
+      expect([code, stdout]).toEqual([0, expect.stringContaining("have left: web-3")]);
+  });
+
+  test("the command that repeats a run reaches a member that has lost its tag and its service", async () => {
+    const tags = { version: "1", "svc.web": "80" };
+    const { agents, openGate, serf, untilFile } = await start(`touch began; ${gate}; false`, [{ tags }, { tags }]);
+    const running = serf("-tag=version=1", "-service=web", "-batch=1", "job");
+    await untilFile("began");
+    await agents[0]!.ownTags.update({}, Object.keys(tags));
+    openGate();
+    expect((await serf(...lastCommand((await running).stdout).slice(1))).stdout).toContain("1 failed: web-1");
+  });
+
+  test("a deploy refuses a version that is not one word, and an unknown option", async () => {
+    const { client } = await start("true", [{}]);
+    for (const version of ["", "1 2", "../1", "-f", "1\n", "$(id)", "1".repeat(129)])
+      await expect(client.deploy("shop", version)).rejects.toThrow("is not a version");
+    await expect(client.deploy("shop", "1", { node: "web-1" } as never)).rejects.toThrow('unknown option "node"');
+  });
+
+  test("a rolling run renews its holds without new connections", async () => {
+    const { agents, client, openGate, untilFile } = await start(`touch began; ${gate}`, [{}, {}]);
+    const running = client.run("job", "", { batch: 1 });
+    await untilFile("began");
+    const [opened, calls] = [vi.spyOn(agents[0]!.serf.memberlist.channels, "open"), vi.spyOn(agents[0]!.runs, "call")];
+    await expect.poll(() => calls.mock.calls.length).toBeGreaterThanOrEqual(4);
+    expect(opened.mock.calls.length).toBeLessThanOrEqual(2);
+    openGate();
+    expect((await running).ok).toBe(true);
+  });
+});

@@ -1,6 +1,8 @@
 import { compileMemberFilter, type MemberCriteria } from "../base/member-filter.ts";
+import { listTag, serviceNamesIn } from "../base/services.ts";
 import { emptyResult } from "../client/runs/rollout.ts";
 import type {
+  DeployOptions,
   RunList,
   RunNotice,
   RunOptions,
@@ -15,17 +17,16 @@ import type { ClusterEvent } from "./page/cluster-event.ts";
 import type { Member } from "./page/member.ts";
 import { type Run, type RunRow, summarizeRun } from "./page/run.ts";
 import { Problem } from "./problem.ts";
+import { RunListing } from "./run-listing.ts";
 
 /** Runs and look-ups at the same time. Each can hold 32 MiB of output. */
 export const runsAtOnceMax = 4;
 /** Older runs are read from the members. */
 const keptMax = 16;
-/** Each list asks all members, so viewers share it for this time. */
-const listMs = 2_000;
 /** Of one run. Each member has an equal share. */
 export const outputCharactersMax = 1_000_000;
 
-type RunCluster = Pick<Cluster, "listRuns" | "run" | "runResult">;
+type RunCluster = Pick<Cluster, "deploy" | "listRuns" | "run" | "runResult" | "stopRun" | "telemetry">;
 
 /** The runs of this server. They go on when their client has gone, so that a closed tab does not leave half a deploy. */
 export class ServedRuns {
@@ -34,34 +35,54 @@ export class ServedRuns {
   private readonly closed: AbortSignal;
   private readonly kept = new Map<string, RunTracker>();
   private busy = 0;
-  private listing: Promise<RunList> | undefined;
+  private readonly listings: Record<"runs" | "deploys", RunListing>;
 
   constructor(cluster: RunCluster, watch: ClusterWatch, closed: AbortSignal) {
     this.cluster = cluster;
     this.watch = watch;
     this.closed = closed;
+    // A member has a list of instances from its first deploy on.
+    this.listings = {
+      runs: new RunListing(cluster, {}),
+      deploys: new RunListing(cluster, { tags: { [listTag]: ".+" } }),
+    };
   }
 
   /** Resolves at the end of the run. `begun` is called when its targets are known. Rejects if nothing has run. */
-  async run(name: string, payload: Uint8Array, options: RunOptions, begun: (run: Run) => void): Promise<Run> {
+  run(name: string, payload: Uint8Array, options: RunOptions, begun: (run: Run) => void): Promise<Run> {
     const tracker = new RunTracker(name, options.dryRun ?? false);
+    return this.follow(tracker, options, begun, (control) =>
+      this.cluster.run(name, payload, { ...options, ...control }),
+    );
+  }
+
+  deploy(service: string, version: string, options: DeployOptions, begun: (run: Run) => void): Promise<Run> {
+    const tracker = new RunTracker(options.handler ?? "deploy", options.dryRun ?? false, { service, version });
+    const start = (control: RunOptions) => this.cluster.deploy(service, version, { ...options, ...control });
+    return this.follow(tracker, { ...options, service }, begun, start);
+  }
+
+  private async follow(
+    tracker: RunTracker,
+    targets: RunTargets,
+    begun: (run: Run) => void,
+    start: (control: RunOptions) => Promise<RunReport>,
+  ): Promise<Run> {
     const onProgress = (progress: RunProgress): void => {
       tracker.take(progress);
       if (progress.kind === "targets" && progress.nodes.length > 0) begun(this.record(tracker));
     };
-    const onNotice = (notice: RunNotice) =>
-      notice.kind === "revised" && tracker.take({ kind: "result", result: notice.result });
     const control = {
       user: "dashboard",
       onProgress,
-      onNotice,
+      onNotice: (notice: RunNotice) => tracker.notice(notice),
       signal: this.closed,
       stopSignal: tracker.stopping.signal,
     };
     // A member that returns during the run has still missed it.
     const { unlisted } = this.watch;
-    const report = await this.limit(() => this.cluster.run(name, payload, { ...options, ...control }));
-    tracker.end(withUnlisted(report, unlisted, options));
+    const report = await this.limit(() => start(control));
+    tracker.end(withUnlisted(report, unlisted, targets));
     return this.record(tracker);
   }
 
@@ -84,18 +105,23 @@ export class ServedRuns {
   }
 
   /** The runs that members remember, wherever they began. */
-  list(): Promise<RunList> {
-    this.listing ??= this.cluster.listRuns().finally(() => {
-      setTimeout(() => (this.listing = undefined), listMs).unref();
-    });
-    return this.listing;
+  list(what: "runs" | "deploys" = "runs"): Promise<RunList> {
+    return this.watch.isSerfTs ? this.listings[what].get(this.watch.members.size) : this.cluster.listRuns();
   }
 
-  /** Starts no more scripts. Throws a Problem. */
-  stop(id: string): void {
+  /** Starts no more scripts. Rejects with a Problem. */
+  async stop(id: string): Promise<void> {
     const tracker = this.kept.get(id);
-    if (tracker === undefined) throw new Problem(404, `This server has no run "${id}". Stop it where it was started.`);
-    tracker.stopping.abort();
+    if (tracker !== undefined) return tracker.stopping.abort();
+    const { state, stoppable } = await this.find(id).catch((): Partial<Run> => ({}));
+    if (state !== "running") throw new Problem(404, `No run "${id}" is under way.`);
+    if (!stoppable)
+      throw new Problem(
+        409,
+        "The run is signed, has older targets, or has begun on all. Stop it where it was started.",
+      );
+    const { ok, problem } = await this.limit(() => this.cluster.stopRun(id, { user: "dashboard" }));
+    if (!ok) throw new Problem(502, `Not all targets have confirmed the stop. ${problem}`);
   }
 
   private record(tracker: RunTracker): Run {
@@ -126,7 +152,7 @@ export class ServedRuns {
 function withUnlisted(
   report: RunReport,
   unlisted: readonly Member[],
-  { nodes = [], tags = {} }: RunTargets,
+  { nodes = [], service, tags = {} }: RunTargets,
 ): RunReport {
   const select = (criteria: MemberCriteria) => {
     const filter = compileMemberFilter(criteria, "whole");
@@ -136,6 +162,7 @@ function withUnlisted(
   const named = new Set(nodes.length === 0 ? unlisted : nodes.flatMap((name) => select({ name })));
   const missed = select({ tags })
     .filter((member) => !asked.has(member.name) && named.has(member))
+    .filter((member) => service === undefined || serviceNamesIn(member.tags).includes(service))
     .map(({ name }) => emptyResult(name, "unreachable", "the agent has not met it since its restart"));
   return missed.length === 0
     ? report
@@ -152,8 +179,8 @@ class RunTracker {
   private head: Omit<Run, "results">;
   private readonly rows = new Map<string, RunRow>();
 
-  constructor(name: string, dryRun: boolean) {
-    this.head = { id: "", name, state: "running", dryRun, problem: "" };
+  constructor(name: string, dryRun: boolean, deploy?: Run["deploy"]) {
+    this.head = { id: "", name, state: "running", dryRun, problem: "", deploy, stoppable: true };
   }
 
   get view(): Run {
@@ -173,8 +200,24 @@ class RunTracker {
     }
   }
 
-  end({ id, name = this.head.name, ok, problem, results, state = ok ? "ok" : "failed" }: RunReport): void {
-    this.head = { ...this.head, id, name, problem, state };
+  notice(notice: RunNotice): void {
+    if (notice.kind === "revised") this.put(notice.result);
+    else if (notice.kind === "phase") this.put({ ...this.rows.get(notice.node)!, status: notice.phase });
+  }
+
+  end(report: RunReport): void {
+    const {
+      deploy,
+      id,
+      name = this.head.name,
+      notes,
+      ok,
+      problem,
+      results,
+      state = ok ? "ok" : "failed",
+      stoppable,
+    } = report;
+    this.head = { ...this.head, id, name, problem, state, deploy, notes, stoppable };
     for (const result of results) this.put(rowOf(result), results.length);
   }
 

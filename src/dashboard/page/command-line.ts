@@ -25,6 +25,8 @@ export interface RunToStart extends QueryToSend {
   /** "2" or "25%"; empty: all at once. */
   readonly batch: string;
   readonly waitHealthy: boolean;
+  /** Name and payload are then service and version. */
+  readonly isDeploy?: boolean;
 }
 
 export function eventCommand({ coalesce, name, payload }: EventToSend, rpcAddress: string): string {
@@ -37,7 +39,10 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
 
 export function runCommand(run: RunToStart, rpcAddress: string): string {
   const flags = [...(run.batch === "" ? [] : [`-batch=${run.batch}`]), ...(run.waitHealthy ? ["-wait-healthy"] : [])];
-  return commandLine(["run", ...targetFlags(run, rpcAddress), ...flags], [run.name, run.payload]);
+  return commandLine(
+    [run.isDeploy ? "deploy" : "run", ...targetFlags(run, rpcAddress), ...flags],
+    [run.name, run.payload],
+  );
 }
 
 function targetFlags({ nodes, tags, timeout }: QueryToSend, rpcAddress: string): readonly string[] {

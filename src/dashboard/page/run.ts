@@ -20,16 +20,24 @@ export interface Run {
   readonly name: string;
   readonly state: "running" | "ok" | "failed" | "unknown";
   readonly dryRun: boolean;
+  readonly deploy?: { readonly service: string; readonly version: string; readonly former?: string } | undefined;
+  readonly notes?: readonly string[] | undefined;
+  /** Set while this server can keep further scripts from starting. */
+  readonly stoppable?: true | undefined;
   readonly problem: string;
   readonly results: readonly RunRow[];
 }
 
 /** A run in the list of all runs. */
-export interface RunEntry extends Pick<Run, "id" | "name" | "state"> {
+export interface RunEntry extends Pick<Run, "id" | "name" | "state" | "deploy"> {
   readonly startedMs: number;
   /** A verified signer, or a name that begins with "claimed:". */
   readonly by: string;
   readonly summary: string;
+}
+
+export function titleOf({ deploy, id, name }: Pick<Run, "deploy" | "id" | "name">): string {
+  return deploy ? `${deploy.service} ${deploy.version}` : name || id;
 }
 
 /** "2 ok, 1 failed" */

@@ -18,7 +18,7 @@ import { streamLogs } from "./logs.ts";
 import { listCoordinates, listMembers, showMember } from "./members.ts";
 import { showMetrics } from "./metrics.ts";
 import { listPlugins } from "./plugins.ts";
-import { listRuns, showRun, startRun, stopRun } from "./runs.ts";
+import { listDeploys, listRuns, showRun, startDeploy, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
 import { listChangedLists, listChecks, listServices, listTargets, showService } from "./services.ts";
 
@@ -39,6 +39,8 @@ const described: readonly Route[] = [
   startRun,
   showRun,
   stopRun,
+  listDeploys,
+  startDeploy,
   changeTags,
   joinMembers,
   forceLeave,

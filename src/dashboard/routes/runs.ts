@@ -1,4 +1,6 @@
 import * as v from "valibot";
+import { utf8Decode } from "../../base/bytes.ts";
+import type { RunList, RunOptions } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import { toJson } from "../json.ts";
 import { type Run, type RunEntry, summarizeRun } from "../page/run.ts";
@@ -20,6 +22,9 @@ const row = v.object({
   outputCut: v.boolean(),
   durationMs: v.number(),
 });
+const deploy = v.exactOptional(
+  v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.string()) }),
+);
 const results = [
   { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },
 ];
@@ -31,6 +36,9 @@ const answers = [
       name: v.string(),
       state: runState,
       dryRun: v.boolean(),
+      deploy,
+      notes: v.exactOptional(v.array(v.string())),
+      stoppable: v.exactOptional(v.boolean()),
       problem: v.string(),
       results: v.array(row),
     }),
@@ -45,6 +53,18 @@ const batch = v.pipe(
   v.transform((text) => (text.endsWith("%") ? (text as `${number}%`) : Number(text))),
 );
 
+const query = {
+  node: v.optional(v.array(v.string())),
+  tag: v.optional(pairLists),
+  batch: v.optional(batch),
+  maxFailures: v.optional(wholeNumber),
+  pause: v.optional(duration),
+  timeout: v.optional(duration),
+  waitHealthy: v.optional(flag),
+  dryRun: v.optional(flag),
+  wait: v.optional(flag),
+};
+
 export const startRun = defineRoute({
   method: "POST",
   path: "/v1/runs/{name}",
@@ -52,36 +72,52 @@ export const startRun = defineRoute({
   description:
     "The request body is the payload, with no line feed added. The status is 502 unless all members are ok. `wait=false` answers at once. The run continues if the client disconnects, but not if the server ends.",
   changes: true,
-  query: {
-    node: v.optional(v.array(v.string())),
-    tag: v.optional(pairLists),
-    batch: v.optional(batch),
-    maxFailures: v.optional(wholeNumber),
-    pause: v.optional(duration),
-    timeout: v.optional(duration),
-    waitHealthy: v.optional(flag),
-    dryRun: v.optional(flag),
-    wait: v.optional(flag),
-  },
+  query,
   body: "payload",
   bodyExample: "v1.2.3",
   answers,
-  async handle({ body, name, query }, { runs }) {
-    const { node: nodes, pause: pauseMs, tag: tags, timeout: timeoutMs, wait = true, ...rest } = query;
-    const targets = { ...(nodes && { nodes }), ...(tags && { tags }) };
-    const run = await new Promise<Run>((resolve, reject) => {
-      runs
-        .run(name, body, { ...rest, ...targets, pauseMs, timeoutMs }, wait ? () => undefined : resolve)
-        .then(resolve, reject);
-    });
-    if (run.state === "ok" || run.state === "running") return json(run);
-    const problem = new Problem(
-      502,
-      `The run ${run.state === "failed" ? "failed" : "is not confirmed"}: ${summarizeRun(run)}`,
-    );
-    return { status: problem.status, type: "application/problem+json", body: toJson({ ...problem.json, ...run }) };
-  },
+  handle: ({ body, name, query }, { runs }) =>
+    answerRun(query, (options, begun) => runs.run(name, body, options, begun)),
 });
+
+export const startDeploy = defineRoute({
+  method: "POST",
+  path: "/v1/deploys/{name}",
+  summary: "Deploy a version of a service, as `serf deploy` does",
+  description: "The request body is the version. The answer is that of a run.",
+  changes: true,
+  query: {
+    ...query,
+    drain: v.optional(duration),
+    force: v.optional(flag),
+    handler: v.optional(v.string()),
+    healthTimeout: v.optional(duration),
+    minAvailable: v.optional(wholeNumber),
+  },
+  body: "payload",
+  bodyExample: "1.2",
+  answers,
+  handle: ({ body, name, query: { drain: drainMs, healthTimeout: healthTimeoutMs, ...rest } }, { runs }) =>
+    answerRun(rest, (options, begun) =>
+      runs.deploy(name, utf8Decode(body).trim(), { ...options, drainMs, healthTimeoutMs }, begun),
+    ),
+});
+
+type Query = { readonly [K in keyof typeof query]?: v.InferOutput<(typeof query)[K]> };
+
+async function answerRun(query: Query, start: (options: RunOptions, begun: (run: Run) => void) => Promise<Run>) {
+  const { node: nodes, pause: pauseMs, tag: tags, timeout: timeoutMs, wait = true, ...rest } = query;
+  const targets = { ...(nodes && { nodes }), ...(tags && { tags }) };
+  const run = await new Promise<Run>((resolve, reject) => {
+    start({ ...rest, ...targets, pauseMs, timeoutMs }, wait ? () => undefined : resolve).then(resolve, reject);
+  });
+  if (run.state === "ok" || run.state === "running") return json(run);
+  const problem = new Problem(
+    502,
+    `The run ${run.state === "failed" ? "failed" : "is not confirmed"}: ${summarizeRun(run)}`,
+  );
+  return { status: problem.status, type: "application/problem+json", body: toJson({ ...problem.json, ...run }) };
+}
 
 const entry = {
   id: "ID",
@@ -92,38 +128,57 @@ const entry = {
   summary: "2 ok",
 };
 
+const listAnswers = [
+  {
+    type: "application/json",
+    schema: v.object({
+      runs: v.array(
+        v.object({
+          id: v.string(),
+          name: v.string(),
+          state: runState,
+          deploy,
+          startedMs: v.number(),
+          by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
+          summary: v.string(),
+        }),
+      ),
+      unanswered: v.pipe(v.array(v.string()), v.description("The members whose runs are missing.")),
+    }),
+    example: { runs: [entry], unanswered: [] },
+  },
+];
+
 export const listRuns = defineRoute({
   method: "GET",
   path: "/v1/runs",
   summary: "List the runs that members remember, newest first",
-  answers: [
-    {
-      type: "application/json",
-      schema: v.object({
-        runs: v.array(
-          v.object({
-            id: v.string(),
-            name: v.string(),
-            state: runState,
-            startedMs: v.number(),
-            by: v.pipe(v.string(), v.description("Without a signature, it begins with `claimed:`.")),
-            summary: v.string(),
-          }),
-        ),
-        unanswered: v.pipe(v.array(v.string()), v.description("The members whose runs are missing.")),
-      }),
-      example: { runs: [entry], unanswered: [] },
-    },
-  ],
+  answers: listAnswers,
+  handle: async (_, { runs }) => answerList(await runs.list()),
+});
+
+export const listDeploys = defineRoute({
+  method: "GET",
+  path: "/v1/deploys",
+  summary: "List the last deploy of each service",
+  answers: listAnswers,
   async handle(_, context) {
-    const { runs, unanswered } = await context.runs.list();
-    const entries = runs.map(({ from, id, name, problem, results, signer, startedMs, state, user }): RunEntry => {
-      const by = describeCaller({ From: from, Signer: signer, User: user });
-      return { id, name, state, startedMs, by, summary: summarizeRun({ problem, results: results.map(rowOf) }) };
-    });
-    return json({ runs: entries, unanswered: unanswered.map(({ node }) => node) });
+    const { runs, unanswered } = await context.runs.list("deploys");
+    // Targets whose first deploy has not begun are not asked, so their absence is no problem.
+    const last = new Map(
+      runs.toReversed().flatMap((run) => (run.deploy ? [[run.deploy.service, { ...run, problem: "" }]] : [])),
+    );
+    return answerList({ runs: [...last.values()], unanswered });
   },
 });
+
+function answerList({ runs, unanswered }: RunList) {
+  const entries = runs.map(({ deploy, from, id, name, problem, results, signer, startedMs, state, user }): RunEntry => {
+    const by = describeCaller({ From: from, Signer: signer, User: user });
+    return { id, name, state, deploy, startedMs, by, summary: summarizeRun({ problem, results: results.map(rowOf) }) };
+  });
+  return json({ runs: entries, unanswered: unanswered.map(({ node }) => node) });
+}
 
 export const showRun = defineRoute({
   method: "GET",
@@ -137,10 +192,11 @@ export const stopRun = defineRoute({
   method: "DELETE",
   path: "/v1/runs/{name}",
   summary: "Start no more scripts of a run",
+  description: "It also stops a rolling run of the command, unless that is signed.",
   changes: true,
   answers: [],
-  handle({ name }, { runs }) {
-    runs.stop(name);
+  async handle({ name }, { runs }) {
+    await runs.stop(name);
     return {};
   },
 });

@@ -63,11 +63,13 @@ export async function getRecords<T>(path: string, signal: AbortSignal): Promise<
 
 /** Resolves when the run has begun. */
 export async function startRun(run: RunToStart, dryRun: boolean): Promise<Run> {
-  const options = withTargets(run, { wait: "false", dryRun: String(dryRun), waitHealthy: String(run.waitHealthy) });
+  const options = withTargets(run, { wait: "false", dryRun: String(dryRun) });
+  if (run.waitHealthy) options.set("waitHealthy", "true");
   if (run.batch !== "") options.set("batch", run.batch);
   // With a final line feed, as `serf run` sends it.
   const body = run.payload.replace(/[^\n]$/, "$&\n");
-  return (await request(`/v1/runs/${encodeURIComponent(run.name)}?${options}`, { method: "POST", body })).json();
+  const path = `/v1/${run.isDeploy ? "deploys" : "runs"}/${encodeURIComponent(run.name)}`;
+  return (await request(`${path}?${options}`, { method: "POST", body })).json();
 }
 
 export async function stopRun(id: string): Promise<void> {

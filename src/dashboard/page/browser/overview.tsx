@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
+import { listTag } from "../../../base/services.ts";
 import { count } from "../format.ts";
 import { countStates, type Member, memberStates, stateOf, troubleStates } from "../member.ts";
 import { sortMembers, writeFilter } from "../member-filter.ts";
@@ -11,6 +12,7 @@ import type { Connection } from "./connection.ts";
 import { EventList } from "./event-list.tsx";
 import { MemberLink, MemberLinks } from "./member-link.tsx";
 import { linkTo } from "./place.ts";
+import { OpenDeploys } from "./run-entries.tsx";
 import { ServiceSummary } from "./services-page.tsx";
 import { Headline, StateMark, StateShape, stateLabels } from "./state-mark.tsx";
 import { TagTable } from "./tag-table.tsx";
@@ -72,6 +74,7 @@ export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Ele
           )}
         </section>
         <div>
+          {members.some(({ tags }) => Object.hasOwn(tags, listTag)) && <OpenDeploys />}
           {troubleStates.some((state) => counts[state] > 0) && <Troubled members={members} />}
           {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
           <ServiceSummary members={members} />

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { type MemberState, memberStates } from "../member.ts";
-import { type Run, type RunRow, runStates, summarizeRun } from "../run.ts";
+import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
 import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";
 import { type AgentInfo, stopRun } from "./api.ts";
@@ -21,17 +21,19 @@ export function RunPage({ agent, id }: { readonly id: string; readonly agent: Ag
 }
 
 function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boolean }): JSX.Element {
-  const { dryRun, id, name, results, state } = run;
+  const { deploy, dryRun, id, notes = [], results, state, stoppable } = run;
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  const text = `${dryRun ? "The dry run" : "The run"} ${name || id} ${verbs[state]}`;
+  const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
       <Headline state={runStates[state]} text={text} more={summarizeRun(run)} />
-      {state === "running" && mayStop && !dryRun && (
+      {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
+      {state === "failed" && !dryRun && deploy?.former && <p>To go back, deploy version {deploy.former}.</p>}
+      {stoppable && mayStop && !dryRun && (
         <Action label="Start no more scripts" done="Waiting for the running scripts." act={() => stopRun(id)} />
       )}
       <ul class="rows">

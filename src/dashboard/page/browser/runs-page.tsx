@@ -1,17 +1,15 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { runCommand } from "../command-line.ts";
-import { type RunEntry, runStates } from "../run.ts";
 import { Shown, useAnswer, useHistory } from "./answer.tsx";
 import { type AgentInfo, startRun } from "./api.ts";
 import { CommandLine } from "./command-line-view.tsx";
 import { EventList } from "./event-list.tsx";
 import { Field, splitWords } from "./field.tsx";
-import { Moment } from "./moment.tsx";
 import { linkTo } from "./place.ts";
 import { useRows } from "./rows.tsx";
+import { type ListedRuns, RunRows } from "./run-entries.tsx";
 import { RunPage } from "./run-page.tsx";
-import { StateMark } from "./state-mark.tsx";
 
 const fields = [
   ["name", "Handler", "such as deploy, for run:deploy"],
@@ -20,6 +18,14 @@ const fields = [
   ["tags", "Only with tags", "such as role=web"],
   ["batch", "Batch", "such as 2 or 25%; all at once if empty"],
   ["timeout", "Time limit", "such as 5m; that of the handler if empty"],
+] as const;
+
+const deployFields = [
+  ["name", "Service", "such as shop"],
+  ["payload", "Version", "such as 1.2"],
+  ...fields.slice(2, 4),
+  ["batch", "Batch", "such as 2 or 25%; one member at a time if empty"],
+  ...fields.slice(5),
 ] as const;
 
 /** Starts runs, and lists those of the past. */
@@ -57,26 +63,11 @@ export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): 
   );
 }
 
-interface ListedRuns {
-  readonly runs: readonly RunEntry[];
-  readonly unanswered: readonly string[];
-}
-
 function RunEntries({ list: { runs, unanswered } }: { readonly list: ListedRuns }): JSX.Element {
   const [rows, more] = useRows(runs, 20);
   return (
     <>
-      <ul class="rows">
-        {rows.map(({ by, id, name, startedMs, state, summary }) => (
-          <li key={id}>
-            <StateMark state={runStates[state]} label={state} />
-            <span class="text">
-              <a href={linkTo(["runs", id])}>{name}</a> by {by}: {summary}
-            </span>
-            <Moment timeMs={startedMs} isAge />
-          </li>
-        ))}
-      </ul>
+      <RunRows runs={rows} />
       <p class="muted">
         {more} {runs.length === 0 && "None."}{" "}
         {unanswered.length > 0 && `No list from ${unanswered.length} of the members.`}
@@ -101,6 +92,7 @@ function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Elem
     batch: "",
     timeout: "",
     waitHealthy: false,
+    isDeploy: false,
   });
   const [outcome, setOutcome] = useState<Outcome>({});
   const run = { ...form, nodes: splitWords(form.nodes), tags: splitWords(form.tags) };
@@ -125,12 +117,20 @@ function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Elem
     event.preventDefault();
     void attempt(async () => ({ dryId: (await startRun(run, true)).id }));
   };
+  const batch = form.batch || (form.isDeploy ? "1" : "");
   const isBlocked = outcome.isBusy || form.name === "";
   return (
     <section aria-labelledby="start" class="send">
       <h2 id="start">Start a run</h2>
       <form class="send" onSubmit={submit}>
-        {fields.map(([key, label, hint]) => (
+        <label class="check">
+          <input
+            type="checkbox"
+            onChange={(event) => setForm({ ...form, isDeploy: event.currentTarget.checked, waitHealthy: false })}
+          />
+          As a deploy, with a drain and a wait for health
+        </label>
+        {(form.isDeploy ? deployFields : fields).map(([key, label, hint]) => (
           <Field
             key={key}
             label={label}
@@ -139,10 +139,15 @@ function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Elem
             set={(text) => setForm({ ...form, [key]: text })}
           />
         ))}
-        <label class="check">
-          <input type="checkbox" onChange={(event) => setForm({ ...form, waitHealthy: event.currentTarget.checked })} />
-          Wait until the checks of each member pass
-        </label>
+        {!form.isDeploy && (
+          <label class="check">
+            <input
+              type="checkbox"
+              onChange={(event) => setForm({ ...form, waitHealthy: event.currentTarget.checked })}
+            />
+            Wait until the checks of each member pass
+          </label>
+        )}
         <p class="check">
           <button type="submit" disabled={isBlocked}>
             Dry run
@@ -157,9 +162,12 @@ function RunForm({ agent }: { readonly agent: AgentInfo | undefined }): JSX.Elem
         <section class="send" role="alert">
           <p>
             {outcome.question?.hasChanged && "The targets have changed, and nothing was run. "}
-            Run <b>{form.name}</b> on {targets.length === 1 ? "this member" : `these ${targets.length} members`}
-            {targets.length > 1 && (form.batch === "" ? ", all at once" : `, ${form.batch} at a time`)}?
-            {run.nodes.length + run.tags.length === 0 && " Nothing is selected, so all members are targets."}
+            {form.isDeploy ? `Deploy version ${form.payload} of` : "Run"} <b>{form.name}</b> on{" "}
+            {targets.length === 1 ? "this member" : `these ${targets.length} members`}
+            {targets.length > 1 && (batch === "" ? ", all at once" : `, ${batch} at a time`)}?
+            {!form.isDeploy &&
+              run.nodes.length + run.tags.length === 0 &&
+              " Nothing is selected, so all members are targets."}
           </p>
           <p class="text">{targets.join(", ")}</p>
           <p class="check">

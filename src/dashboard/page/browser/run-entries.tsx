@@ -1,0 +1,40 @@
+import type { JSX } from "preact";
+import { type RunEntry, runStates, titleOf } from "../run.ts";
+import { useAnswer } from "./answer.tsx";
+import { Moment } from "./moment.tsx";
+import { linkTo } from "./place.ts";
+import { StateMark } from "./state-mark.tsx";
+
+export interface ListedRuns {
+  readonly runs: readonly RunEntry[];
+  readonly unanswered: readonly string[];
+}
+
+export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
+  return (
+    <ul class="rows">
+      {runs.map((run) => (
+        <li key={run.id}>
+          <StateMark state={runStates[run.state]} label={run.state} />
+          <span class="text">
+            <a href={linkTo(["runs", run.id])}>{titleOf(run)}</a> by {run.by}: {run.summary}
+          </span>
+          <Moment timeMs={run.startedMs} isAge />
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** The last deploy of each service, while it runs or if it has failed. */
+export function OpenDeploys(): JSX.Element | null {
+  const { value } = useAnswer<ListedRuns>("/v1/deploys", { againMs: () => 5_000 });
+  const runs = value?.runs.filter(({ state }) => state === "running" || state === "failed") ?? [];
+  if (runs.length === 0) return null;
+  return (
+    <section aria-labelledby="deploys">
+      <h2 id="deploys">Deploys</h2>
+      <RunRows runs={runs} />
+    </section>
+  );
+}

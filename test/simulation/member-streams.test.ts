@@ -7,10 +7,12 @@ import { Readable, Writable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
+import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
 import { collectGarbage } from "../../src/host/process-limits.ts";
 import type { MemberStream } from "../../src/index.ts";
-import { outcome, setUp } from "./call-cluster.ts";
+import { documentedPrograms } from "../support/pages/documentation.ts";
+import { outcome, setUp, times } from "./call-cluster.ts";
 
 test("changing a buffer after it is sent does not change the data of a call or a stream", async () => {
   const { a, b } = await setUp();
@@ -219,6 +221,29 @@ test("a node with 128 open streams refuses another one with CALL_NOT_SENT", asyn
   b.serveStream("feed", () => {});
   for (let count = 0; count < 128; count++) await a.openStream("b", "feed");
   expect(await outcome(a.openStream("b", "feed"))).toBe("CALL_NOT_SENT");
+});
+
+test("a member that takes all the streams it can leaves room for the next one", async () => {
+  const { cluster, b } = await setUp(4);
+  b.serveStream("feed", () => {});
+  const counts: number[] = [];
+  for (const node of cluster.nodes.filter((one) => one !== b)) {
+    let count = 0;
+    while ((await outcome(node.openStream("b", "feed"))) !== "CALL_NOT_SENT") count++;
+    counts.push(count);
+  }
+  expect(counts).toEqual([128, 32, 16]);
+});
+
+test("the HTTP agent of the manual takes a burst of 200 requests", async () => {
+  const { a, b, sleep } = await setUp();
+  const server = createServer((_request, response) => void sleep(200).then(() => response.end("ok")));
+  b.serveStream("http", ({ stream }) => server.emit("connection", stream));
+  const { code } = documentedPrograms("docs/guides/LIBRARY.md").find((one) => one.code.includes("new Agent"))!;
+  const script = transformSync(code.slice(code.indexOf("const agent")), { loader: "ts" }).code;
+  const agent = new Function("Agent", "node", `${script}; return agent`)(Agent, a);
+  const request = async () => text((await once(get({ host: "b", agent }), "response"))[0]);
+  expect(await times(200, request)).toEqual(Array(200).fill("ok"));
 });
 
 test("a destroyed stream delivers the bytes already written, and then fails", async () => {

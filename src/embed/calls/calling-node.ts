@@ -44,8 +44,9 @@ export abstract class CallingNode extends NodeEmitter {
   }
 
   /**
-   * Passes the streams that members open under this name to `handler`. At most 128 are open at once, for all names.
-   * Returns a function that removes the handler. Throws INVALID_OPTION if the name already has one.
+   * Passes the streams that members open under this name to `handler`. With 128 open ones, for all names, only
+   * members that hold few get more. Returns a function that removes the handler. Throws INVALID_OPTION if the name
+   * already has one.
    *
    * Bytes that were written and ended can be read, even if the writer has closed since. A write to the closed stream
    * discards them. So does a handler that reads nothing for a minute, unless it has a reader attached or has ended its

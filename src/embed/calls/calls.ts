@@ -19,6 +19,8 @@ import type { CallHandler, CallOptions, MemberStream, StreamHandler } from "./ty
 const streamPrefix = "stream:";
 /** For all names together. */
 const acceptedStreamsMax = 128;
+/** Further places. A member gets one only while it holds fewer streams than are left, so it cannot shut out others. */
+const spareStreams = 64;
 /** The channel of a stream that has made room counts until its opener has closed it. */
 const channelsMax = 2 * acceptedStreamsMax;
 const drainCheckMs = 20;
@@ -31,7 +33,8 @@ export class Calls {
   private server: CallServer | undefined;
   private readonly drainers: (() => void)[] = [];
   private pendingCalls = 0;
-  private readonly acceptedStreams = new Set<ChannelDuplex>();
+  /** With the names of their openers. */
+  private readonly acceptedStreams = new Map<ChannelDuplex, string>();
 
   constructor(deps: CallingDeps) {
     this.deps = deps;
@@ -87,16 +90,16 @@ export class Calls {
     expectFunction("handler", handler);
     const { acceptedStreams: accepted, deps } = this;
     const accept = (channel: Channel) => {
-      if (!this.makeRoom()) return `the member already has ${acceptedStreamsMax} open streams`;
       const sourceNode = channel.peer.name;
+      if (!this.makeRoom(sourceNode)) return `the member already has ${accepted.size} open streams`;
       const stream: ChannelDuplex = new ChannelDuplex(deps, channel, {
         role: "acceptor",
         subject: `the stream "${name}" from ${sourceNode}`,
         context: deps.context,
         released: () => accepted.delete(stream),
       });
-      accepted.add(stream);
-      if (accepted.size === acceptedStreamsMax) for (const open of accepted) open.wasCrowded = true;
+      accepted.set(stream, sourceNode);
+      if (accepted.size >= acceptedStreamsMax) for (const open of accepted.keys()) open.wasCrowded = true;
       deps.context(() => void stream.serve(() => handler({ stream, sourceNode })));
       return ChannelDuplex.handlerOf(() => stream);
     };
@@ -147,10 +150,12 @@ export class Calls {
   }
 
   /** Returns whether one more stream can be accepted. At the limit, an abandoned one makes room. */
-  private makeRoom(): boolean {
+  private makeRoom(sourceNode: string): boolean {
     const { acceptedStreams: accepted } = this;
-    const yields = (kind: "whole" | "overdue") => [...accepted].some((stream) => stream.yieldChannel(kind));
-    return accepted.size < acceptedStreamsMax || yields("whole") || yields("overdue");
+    if (accepted.size < acceptedStreamsMax) return true;
+    const own = [...accepted.values()].filter((opener) => opener === sourceNode).length;
+    const yields = (kind: "whole" | "overdue") => [...accepted.keys()].some((stream) => stream.yieldChannel(kind));
+    return own < acceptedStreamsMax + spareStreams - accepted.size || yields("whole") || yields("overdue");
   }
 
   private check(member: string, name: string, { signal, ...others }: CallOptions): AbortSignal | undefined {

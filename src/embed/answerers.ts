@@ -1,5 +1,6 @@
 import { messageOf, SerfError } from "../base/errors.ts";
-import type { Logger } from "../base/host.ts";
+import type { Clock, Logger } from "../base/host.ts";
+import { createHandlerLog, type LogHandlerError } from "./handler-errors.ts";
 import type { ReceivedQuery } from "./node-events.ts";
 
 /** The result of an answerer. With undefined, the node does not answer. */
@@ -11,10 +12,12 @@ export type Answerer = (query: ReceivedQuery) => Answer | Promise<Answer>;
 /** The answerers of a node, by query name. */
 export class Answerers {
   private readonly logger: Logger;
+  private readonly logHandlerError: LogHandlerError;
   private readonly byName = new Map<string, Answerer>();
 
-  constructor(logger: Logger) {
+  constructor(logger: Logger, clock: Clock) {
     this.logger = logger;
+    this.logHandlerError = createHandlerLog({ logger, clock });
   }
 
   /** Returns a function that removes the answerer. Throws INVALID_OPTION if the name already has one. */
@@ -39,6 +42,7 @@ export class Answerers {
       if (answer !== undefined) query.respond(answer);
     } catch (error) {
       this.logger.log("WARN", `serf: failed to answer query ${query.name}: ${messageOf(error)}`);
+      this.logHandlerError(`the query "${query.name}"`, error);
     }
   }
 }

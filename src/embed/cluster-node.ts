@@ -42,7 +42,7 @@ export abstract class ClusterNode extends CallingNode {
   constructor(logger: Logger, host: Host) {
     super(logger, host);
     this.viewHost = host;
-    this.answerers = new Answerers(logger);
+    this.answerers = new Answerers(logger, host.clock);
   }
 
   /**

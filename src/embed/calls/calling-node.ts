@@ -3,6 +3,7 @@ import type { Payload } from "../../async/payload.ts";
 import type { Host, Logger } from "../../base/host.ts";
 import type { Gate } from "../../serf/calls/dispatcher.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { createHandlerLog } from "../handler-errors.ts";
 import { NodeEmitter } from "../node-emitter.ts";
 import { Calls } from "./calls.ts";
 import { createGate } from "./serve-options.ts";
@@ -93,6 +94,7 @@ export abstract class CallingNode extends NodeEmitter {
     this.usedCalls ??= new Calls({
       serf: this.serf,
       logger: this.logger,
+      logHandlerError: createHandlerLog(this.callHost),
       clock: this.callHost.clock,
       metrics: this.callHost.metrics,
       timers: this.callHost.timers,

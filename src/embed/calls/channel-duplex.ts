@@ -1,6 +1,6 @@
 import type { Context } from "../../async/own-context.ts";
 import { toBuffer } from "../../async/payload.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import { failureOf, toError } from "../../serf/calls/failures.ts";
@@ -96,6 +96,8 @@ export class ChannelDuplex extends SocketLike {
       this.releaseReceipt();
     } catch (error) {
       this.handlerError = error;
+      // The failure of the opener or of the connection is not the handler's.
+      if (!(error instanceof SerfError && error === this.errored)) this.deps.logHandlerError(this.own.subject, error);
       this.destroy(error instanceof Error ? error : new Error(messageOf(error)));
     }
   }

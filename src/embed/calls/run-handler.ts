@@ -26,6 +26,8 @@ export async function runHandler(handler: CallHandler, job: Job, dispatcher: Dis
     answer = result instanceof Uint8Array ? result : viewOfPayload((await result) ?? undefined);
   } catch (error) {
     answer = describe(error);
+    const wasAborted = signal?.aborted && (error === signal.reason || answer.code === "ABORT_ERR");
+    if (!wasAborted) deps.logHandlerError(`the call "${job.lane!.name}"`, error);
   }
   dispatcher.finish(job, answer);
 }

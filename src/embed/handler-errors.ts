@@ -1,0 +1,24 @@
+import type { Host } from "../base/host.ts";
+import { RateLimitedLog } from "../base/rate-limited-log.ts";
+
+/** `subject` names the call, stream or query. Never throws. */
+export type LogHandlerError = (subject: string, error: unknown) => void;
+
+/** Logs each place in a handler once a minute, so that an expected error neither fills the log nor hides a bug. */
+export function createHandlerLog(host: Pick<Host, "logger" | "clock">): LogHandlerError {
+  const log = RateLimitedLog.perMinute(host);
+  return (subject, error) => {
+    if (!host.logger.enabled("ERR")) return;
+    const [message, ...frames] = stackOf(error).split(/\n\s+(?=at )/);
+    const line = [`serf: the handler of ${subject} failed: ${message}`, ...frames].join(" ");
+    log.log("ERR", `${subject} ${frames.slice(0, 2)}`, line);
+  };
+}
+
+function stackOf(error: unknown): string {
+  try {
+    return String(Object(error).stack ?? error);
+  } catch {
+    return "it threw a value that has no text";
+  }
+}

@@ -79,7 +79,7 @@ export interface CreateSerfOptions extends GivenSerfOptions {
   readonly bind?: string | undefined;
   /**
    * Addresses of members to join at the start, `[name/]host[:port]`. All nodes can have the same list: a node ignores its own address. The node tries them until one answers,
-   * and again later if it loses its cluster. Await `node.joined` for the result.
+   * and again later if it loses its cluster. Await `node.joined` for the result. The default port is that of `bind`, or 7946 if that is 0.
    */
   readonly join?: readonly string[] | undefined;
   /** Where log lines go: a `Logger`, or an object with the methods `debug`, `info`, `warn` and `error`, such as pino, `fastify.log` or `console`. Nowhere by default. */
@@ -126,6 +126,7 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
     ...(logger && { logger }),
     ...(metrics && { metrics: guardMetrics(metrics) }),
   });
+  if (endpoint.port === 0) host.transport.seedPort = memberPortDefault;
   const chosen = serfOptions.nodeName === undefined ? await chooseName(host.transport.bound.port) : undefined;
   const lifeline = {
     close: async () => void (await Promise.all([host.close(), chosen?.release()])),

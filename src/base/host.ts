@@ -53,6 +53,8 @@ export interface Random {
 export interface Transport {
   /** The address this node listens on, for packets and streams. The port is the one that was actually bound. */
   readonly bound: Endpoint;
+  /** @internal For join addresses without a port. By default, it is the bound one. */
+  seedPort?: number;
   /** The number of incoming streams that can be open at once, if there is a limit. */
   readonly acceptedStreamsMax?: number;
   /** Starts delivery. Call it once. Nothing is delivered before this call. */

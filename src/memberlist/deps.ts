@@ -18,6 +18,7 @@ import { AckWaiters } from "./probe/ack-waiters.ts";
 import { Awareness } from "./probe/awareness.ts";
 import { Strain } from "./probe/strain.ts";
 import { RejectionLog } from "./rejection-log.ts";
+import { seedPortOf } from "./sync/join-lookup.ts";
 
 /** The limit on subjects of `limitedLog`, which other nodes choose. They need 100 KB. */
 const limitedLogSubjectsMax = 1_024;
@@ -42,7 +43,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly crashBackoff: CrashBackoff;
   readonly channels: Channels;
   readonly packets: PacketSender;
-  /** For join addresses without a port: this node's own port. */
+  /** For join addresses without a port. */
   readonly defaultPort: number;
   /**
    * The port that a peer gives for a node, or the default port if there are nodes of protocol 1, which do not know
@@ -61,7 +62,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
   const limitedLog = RateLimitedLog.perMinute(host, limitedLogSubjectsMax);
   const table = new MemberTable(directory, options.membersMax);
   let advertised = options.advertise ?? transport.bound;
-  const defaultPort = transport.bound.port;
+  const ownPort = transport.bound.port;
   const { broadcastsMax: lengthMax, retransmitMult } = options;
   const awareness = new Awareness(options.awarenessMaxMultiplier, metrics);
   const strain = new Strain(awareness, clock, options.probeIntervalMs);
@@ -88,8 +89,8 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     acks: new AckWaiters(timers, () => strain.noteLateAck()),
     arrivals: new Arrivals(() => advertised),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
-    defaultPort,
-    knownPort: (given) => (options.protocolVersion >= 2 && given !== 0 ? given : defaultPort),
+    defaultPort: seedPortOf(transport),
+    knownPort: (given) => (options.protocolVersion >= 2 && given !== 0 ? given : ownPort),
     advertised: () => advertised,
     advertise: (endpoint) => {
       advertised = endpoint;

@@ -537,3 +537,13 @@ test("an embedded node accepts encryption keys as bytes and as base64", async ()
   expect([...(await a.listKeys()).primaryKeys.keys()]).toEqual([next.toString("base64")]);
   await expect(a.installKey(Buffer.alloc(5))).rejects.toMatchObject({ code: "INVALID_KEY" });
 });
+
+test("a node on port 0 looks for a seed without a port at 7946", async () => {
+  // An address of its own keeps that port apart from any agent of this machine.
+  const address = `127.67.${(process.pid >> 7) & 255}.${1 + (process.pid & 127)}`;
+  await start("seed", { bind: `${address}:7946` });
+  const worker = await start("worker", { bind: `${address}:0`, join: [address] });
+  await worker.joined;
+  expect(worker.member("seed")?.status).toBe("alive");
+  expect(await (await start("other")).join([address])).toMatchObject({ joined: 1 });
+});

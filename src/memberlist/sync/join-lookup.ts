@@ -1,5 +1,5 @@
 import { canonicalIp, type Endpoint } from "../../base/address.ts";
-import type { Resolver } from "../../base/host.ts";
+import type { Resolver, Transport } from "../../base/host.ts";
 import { parseJoinAddress } from "./join-address.ts";
 
 /** The endpoints of a join address. */
@@ -44,4 +44,9 @@ export function lookUpJoinAddress(
     if ("error" in result) done({ problem: result.error });
     else done({ nodeName, endpoints: result.addresses.map((address) => ({ address, port })) });
   });
+}
+
+/** Returns the port for join addresses that have none. */
+export function seedPortOf({ bound, seedPort = bound.port }: Transport): number {
+  return seedPort;
 }

@@ -2,7 +2,7 @@ import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/addres
 import type { Host } from "../../base/host.ts";
 import { Ticker } from "../../base/ticker.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
-import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
+import { lookUpJoinAddress, seedPortOf } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
 import { isClosed } from "./knock-rule.ts";
 
@@ -94,7 +94,7 @@ export class SeedKnocks {
       return;
     }
     const { resolver, transport } = this.host;
-    lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver, outputAgeMsMax }, (result) => {
+    lookUpJoinAddress(address, { defaultPort: seedPortOf(transport), resolver, outputAgeMsMax }, (result) => {
       if (found !== this.found || "problem" in result) return;
       found.set(address, result.endpoints);
       use(result.endpoints);

@@ -2,7 +2,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import { isSeedCommand } from "../../memberlist/sync/join-address.ts";
-import { lookUpJoinAddress } from "../../memberlist/sync/join-lookup.ts";
+import { lookUpJoinAddress, seedPortOf } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
 
 /** How long results of name lookups and joins are valid while all seeds are members. */
@@ -78,7 +78,7 @@ export class Seeds {
     const found = new Map<string, string>();
     let awaited = addresses.length;
     for (const address of addresses)
-      lookUpJoinAddress(address, { defaultPort: transport.bound.port, resolver }, (result) => {
+      lookUpJoinAddress(address, { defaultPort: seedPortOf(transport), resolver }, (result) => {
         const level = isSeedCommand(address) ? "WARN" : "DEBUG";
         if ("problem" in result) logger.log(level, `serf: Failed to resolve ${address}: ${result.problem}`);
         else

@@ -10,6 +10,7 @@
 
 import { hostname } from "node:os";
 import { expectList } from "./async/arguments.ts";
+import { warnOfWrongTypes } from "./async/wrong-types.ts";
 import { type Endpoint, memberPortDefault, parseEndpoint } from "./base/address.ts";
 import { SerfError } from "./base/errors.ts";
 import type { Host, Logger, Metrics } from "./base/host.ts";
@@ -96,6 +97,7 @@ export interface CreateSerfOptions extends GivenSerfOptions {
  * TAGS_TOO_LARGE, or the reason why it cannot listen (ADDRESS_IN_USE …); then nothing is left behind.
  */
 export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfNode> {
+  warnOfWrongTypes("createSerf", options);
   const { host: given, join = [], ...others } = withoutUndefined(options);
   expectList("join", join);
   const { tags, memberlist } = others;

@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import type { ServiceOptions } from "../base/service-instance.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
@@ -39,6 +40,7 @@ export async function createAgent(
   options: CreateAgentOptions = {},
   { printLine = () => undefined }: CreateAgentSurroundings = {},
 ): Promise<Agent> {
+  warnOfWrongTypes("createAgent", options);
   const services = Array.isArray(options.services) ? options.services.map(asText) : options.services;
   const { config, notices } = loadConfig(withoutUndefined({ ...options, services }), hostname());
   const log = openAgentLog(config, printLine);

@@ -4,6 +4,7 @@
 
 import { base64Encode, copyBytes, emptyBytes, isBytes, utf8Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
+import { isRecord, warnUnlessRecord } from "./wrong-types.ts";
 
 /** Returns the bytes of a payload as a copy, so that the caller can reuse its buffer. An undefined payload is empty. */
 export function payloadBytes(payload: Uint8Array | string | undefined): Uint8Array {
@@ -47,6 +48,11 @@ export function expectTexts(name: string, value: Readonly<Record<string, string>
   const isMap = typeof value === "object" && value !== null && !Array.isArray(value);
   if (!isMap || !Object.values(value).every((entry) => typeof entry === "string"))
     throw new SerfError("INVALID_OPTION", `${name} must be an object of strings, is ${kindOf(value)}`);
+  warnUnlessRecord(name, value);
+}
+
+export function expectRecord(name: string, value: unknown): void {
+  if (!isRecord(value)) throw new SerfError("INVALID_OPTION", `${name} must be a plain object, is ${kindOf(value)}`);
 }
 
 export function expectFunction(name: string, value: unknown): void {

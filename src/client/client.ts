@@ -4,6 +4,7 @@ import { untilAborted } from "../async/abort.ts";
 import type { QueryAnswer, ReceivedAnswer } from "../async/answers.ts";
 import { expectList, expectNumber, expectText, expectTexts, keyText, payloadBytes } from "../async/arguments.ts";
 import type { MissedEvents, Subscription } from "../async/subscription.ts";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport, keyCommands } from "../base/key-report.ts";
 import type { MemberFailure } from "../base/member-failure.ts";
@@ -68,6 +69,7 @@ export class SerfClient extends InstanceCalls {
    * invalid.
    */
   async members(filter: MemberFilter = {}): Promise<readonly AgentMember[]> {
+    warnOfWrongTypes("members", filter);
     const { name = "", status = "", tags = {} } = filter;
     expectText("name", name);
     expectText("status", status);
@@ -86,8 +88,10 @@ export class SerfClient extends InstanceCalls {
    */
   async join(
     addresses: readonly string[],
-    { replay = false, signal }: { readonly replay?: boolean; readonly signal?: AbortSignal } = {},
+    options: { readonly replay?: boolean; readonly signal?: AbortSignal } = {},
   ): Promise<number> {
+    warnOfWrongTypes("join", options);
+    const { replay = false, signal } = options;
     expectList("addresses", addresses);
     const request = { Existing: [...addresses], Replay: replay };
     return (await untilAborted(signal, () => this.link.call("join", request))).Num;
@@ -104,6 +108,7 @@ export class SerfClient extends InstanceCalls {
    */
   async forceLeave(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     expectText("name", name);
+    warnOfWrongTypes("forceLeave", options);
     await this.link.call("force-leave", { Node: name, Prune: options.prune ?? false });
   }
 
@@ -118,6 +123,7 @@ export class SerfClient extends InstanceCalls {
     options: { readonly coalesce?: boolean } = {},
   ): Promise<void> {
     expectText("name", name);
+    warnOfWrongTypes("userEvent", options);
     const request = { Coalesce: options.coalesce ?? true, Name: name, Payload: payloadBytes(payload) };
     await this.link.call("event", request);
   }
@@ -216,6 +222,7 @@ export class SerfClient extends InstanceCalls {
    * Throws INVALID_OPTION, or the reason of the signal.
    */
   events(options: EventsOptions = {}): Subscription<ClientEvent> {
+    warnOfWrongTypes("events", options);
     return this.eventReader.read(options);
   }
 
@@ -268,6 +275,7 @@ export class SerfClient extends InstanceCalls {
    * INVALID_OPTION.
    */
   ask(name: string, payload?: Uint8Array | string, params: QueryParams = {}): AsyncIterable<ReceivedAnswer> {
+    warnOfWrongTypes("ask", params);
     return iterableAtOnce(this.sendQuery(toQueryRequest(name, payload, params), params.signal));
   }
 
@@ -281,6 +289,7 @@ export class SerfClient extends InstanceCalls {
     payload?: Uint8Array | string,
     params: QueryParams = {},
   ): Promise<Subscription<QueryAnswer>> {
+    warnOfWrongTypes("query", params);
     return this.sendQuery(toQueryRequest(name, payload, params), params.signal);
   }
 
@@ -291,6 +300,7 @@ export class SerfClient extends InstanceCalls {
    * Rejects only if nothing has run: with INVALID_OPTION, NOT_SUPPORTED, AGENT_ERROR, or as `connectSerf` does.
    */
   run(name: string, payload?: Uint8Array | string, options: RunOptions = {}): Promise<RunReport> {
+    warnOfWrongTypes("run", options);
     return this.runs.run(name, payload, options);
   }
 

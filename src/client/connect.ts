@@ -1,4 +1,5 @@
 import { expectNumber, expectText } from "../async/arguments.ts";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";
 import { SerfClient } from "./client.ts";
 import type { RpcConnection } from "./connection.ts";
@@ -12,6 +13,7 @@ import { processDeps, ReconnectingLink, type Reconnector } from "./reconnecting.
  * ("Invalid authentication token") or INVALID_OPTION, or with the reason of the signal.
  */
 export function connectSerf(options: ConnectOptions = {}): Promise<SerfClient> {
+  warnOfWrongTypes("connectSerf", options);
   return connectBy(dial, options);
 }
 

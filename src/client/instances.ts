@@ -1,6 +1,6 @@
 /** The calls of a client that read and change instances of services. */
 
-import { expectText } from "../async/arguments.ts";
+import { expectRecord, expectText } from "../async/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
@@ -39,17 +39,20 @@ export class InstanceCalls {
   }
 
   /** Removes an instance that `register` has added. */
-  async deregister(service: string, { id }: { readonly id?: string } = {}): Promise<InstanceChange> {
+  async deregister(service: string, options: { readonly id?: string } = {}): Promise<InstanceChange> {
     expectText("service", service);
-    return { saved: (await this.link.call("deregister", { ID: checkId(id), Service: service })).Saved };
+    expectRecord("options", options);
+    return { saved: (await this.link.call("deregister", { ID: checkId(options.id), Service: service })).Saved };
   }
 
   /** Begins or ends the maintenance of one instance. Without `id`, it is that of all instances of the service on the node. */
   async setMaintenance(
     service: string,
     enable: boolean,
-    { id, reason = "" }: { readonly id?: string; readonly reason?: string } = {},
+    options: { readonly id?: string; readonly reason?: string } = {},
   ): Promise<InstanceChange> {
+    expectRecord("options", options);
+    const { id, reason = "" } = options;
     for (const [what, text] of Object.entries({ service, reason })) expectText(what, text);
     const request = { Enable: enable, ID: checkId(id), Reason: reason, Service: service };
     return { saved: (await this.link.call("maintenance", request)).Saved };

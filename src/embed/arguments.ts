@@ -4,6 +4,7 @@
  */
 
 import { expectList } from "../async/arguments.ts";
+import { warnUnlessRecord } from "../async/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import { pairs } from "../base/options.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
@@ -13,6 +14,7 @@ import { encodeFilters, FilterCompiler } from "../serf/queries/query-filter.ts";
 
 /** Returns the tags without undefined values. */
 export function toTags(name: string, tags: Tags): Tags {
+  warnUnlessRecord(name, tags);
   const checked = pairs().check(withoutUndefined(tags));
   if ("problem" in checked) throw new SerfError("INVALID_OPTION", `${name} ${checked.problem}`);
   return checked.value;

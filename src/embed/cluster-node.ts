@@ -2,6 +2,7 @@ import { untilAborted } from "../async/abort.ts";
 import { expectCount, expectList, expectText, keyText, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { type MissedEvents, Subscription } from "../async/subscription.ts";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import type { Host, Logger } from "../base/host.ts";
 import type { JoinStatus } from "../base/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
@@ -96,13 +97,11 @@ export abstract class ClusterNode extends CallingNode {
    * At most `waitingMax` events wait for a slow reader, by default 4,096. Beyond it, the oldest are lost, and a
    * MissedEvents with their number takes their place. Throws INVALID_OPTION, or the reason of the signal.
    */
-  events({
-    waitingMax = waitingMaxDefault,
-    signal,
-  }: {
-    readonly waitingMax?: number | undefined;
-    readonly signal?: AbortSignal | undefined;
-  } = {}): Subscription<NodeEvent | MissedEvents> {
+  events(
+    options: { readonly waitingMax?: number | undefined; readonly signal?: AbortSignal | undefined } = {},
+  ): Subscription<NodeEvent | MissedEvents> {
+    warnOfWrongTypes("events", options);
+    const { waitingMax = waitingMaxDefault, signal } = options;
     expectCount("waitingMax", waitingMax);
     signal?.throwIfAborted();
     const stream = new Subscription<NodeEvent | MissedEvents>({
@@ -125,6 +124,7 @@ export abstract class ClusterNode extends CallingNode {
    * Throws QUERY_TOO_LARGE, TOO_MANY_QUERIES, NOT_SUPPORTED, INVALID_OPTION, NOT_RUNNING, or the reason of the signal.
    */
   ask(name: string, payload: Uint8Array | string = "", options: QueryOptions = {}): QueryResults {
+    warnOfWrongTypes("ask", options);
     const { signal, ...params } = options;
     expectText("the name of a query", name);
     expectQueryParams(params);
@@ -178,7 +178,9 @@ export abstract class ClusterNode extends CallingNode {
   }
 
   /** Resolves even if no address was reached. */
-  protected async tryJoin(addresses: readonly string[], { replay = false, signal }: JoinOptions): Promise<JoinResult> {
+  protected async tryJoin(addresses: readonly string[], options: JoinOptions): Promise<JoinResult> {
+    warnOfWrongTypes("join", options);
+    const { replay = false, signal } = options;
     expectList("addresses", addresses);
     const failures = addresses.filter(isSeedCommand).map((address) => ({ address, reason: commandRefusal }));
     if (failures.length > 0) return { joined: 0, failures };

@@ -1,6 +1,7 @@
 import { EventEmitter } from "node:events";
 import { onAbort, untilAborted } from "../async/abort.ts";
 import { captureContext } from "../async/own-context.ts";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { EventOf, NodeEnd, NodeEnded, NodeEvent } from "./node-events.ts";
@@ -79,7 +80,9 @@ export abstract class NodeEmitter extends Emitter {
   ): this & (() => void);
   /** Calls `listener` when the node has ended. */
   override on(kind: "ended", listener: (end: NodeEnd) => void, options?: ListenOptions): this & (() => void);
-  override on(kind: string, listener: (event: never) => void, { signal }: ListenOptions = {}): this & (() => void) {
+  override on(kind: string, listener: (event: never) => void, options: ListenOptions = {}): this & (() => void) {
+    warnOfWrongTypes("on", options);
+    const { signal } = options;
     if (signal?.aborted) return this.chain(() => undefined);
     super.on(kind, listener as Listener);
     const stopListening = this.removeOnAbort(kind, listener, signal, () => stop());
@@ -156,7 +159,8 @@ export abstract class NodeEmitter extends Emitter {
     return cancel;
   }
 
-  private async next(kind: string, { signal }: ListenOptions): Promise<unknown> {
+  private async next(kind: string, options: ListenOptions): Promise<unknown> {
+    warnOfWrongTypes("once", options);
     let stop = (): void => undefined;
     const wait = (): Promise<unknown> =>
       new Promise((resolve, reject) => {
@@ -170,7 +174,7 @@ export abstract class NodeEmitter extends Emitter {
         };
       });
     try {
-      return await untilAborted(signal, wait);
+      return await untilAborted(options.signal, wait);
     } finally {
       stop();
     }

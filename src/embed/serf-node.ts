@@ -1,4 +1,5 @@
 import { completed } from "../async/completed.ts";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
 import type { KeyOperation, KeyReport } from "../base/key-report.ts";
@@ -202,8 +203,9 @@ export class SerfNode extends ClusterNode {
    * Changes the status of a failed member to "left". With `prune`, the member is also removed from the list. Rejects
    * with TIMEOUT, INVALID_OPTION or NOT_RUNNING.
    */
-  async forceLeave(name: string, { prune = false }: { readonly prune?: boolean } = {}): Promise<void> {
-    return this.keepingAlive(this.removeMember(name, prune));
+  async forceLeave(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
+    warnOfWrongTypes("forceLeave", options);
+    return this.keepingAlive(this.removeMember(name, options.prune ?? false));
   }
 
   /**
@@ -250,8 +252,10 @@ export class SerfNode extends ClusterNode {
   userEvent(
     name: string,
     payload: Uint8Array | string = "",
-    { coalesce = true }: { readonly coalesce?: boolean } = {},
+    options: { readonly coalesce?: boolean } = {},
   ): Promise<void> {
+    warnOfWrongTypes("userEvent", options);
+    const { coalesce = true } = options;
     const sent = this.keepingAlive(this.sendEvent(name, payload, coalesce));
     sent.catch((error: unknown) => {
       this.logger.log("WARN", `serf: failed to send user event ${name}: ${messageOf(error)}`);

@@ -2,6 +2,7 @@ import { onAbort, untilAborted } from "../../async/abort.ts";
 import { expectFunction, expectText, viewOfPayload } from "../../async/arguments.ts";
 import { captureContext } from "../../async/own-context.ts";
 import { type Payload, toOwnBuffer } from "../../async/payload.ts";
+import { warnOfWrongTypes } from "../../async/wrong-types.ts";
 import { utf8Length } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Channel } from "../../memberlist/channels/channel.ts";
@@ -158,7 +159,9 @@ export class Calls {
     return own < acceptedStreamsMax + spareStreams - accepted.size || yields("whole") || yields("overdue");
   }
 
-  private check(member: string, name: string, { signal, ...others }: CallOptions): AbortSignal | undefined {
+  private check(member: string, name: string, options: CallOptions): AbortSignal | undefined {
+    warnOfWrongTypes("a call or stream", options);
+    const { signal, ...others } = options;
     expectText("the name of a member", member);
     expectName(name);
     for (const other in others)

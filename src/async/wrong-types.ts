@@ -1,0 +1,38 @@
+/**
+ * Warns of options whose wrong type makes them lose their effect. A refusal would stop programs that run with them.
+ * The warning is Node's, because most nodes have no logger.
+ */
+
+const records = new Set(["tags", "filterTags", "memberlist"]);
+const switches = new Set(["coalesce", "prune", "replay", "requestAck"]);
+const warned = new Set<string>();
+
+/** A Map or a promise is an object too, but its contents are not properties. */
+export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  const type = typeOf(value);
+  return type === "Object" || type === "Module";
+}
+
+export function warnOfWrongTypes(method: string, options: unknown): void {
+  if (!isRecord(options)) return void warnUnlessRecord(`the options of ${method}`, options);
+  for (const name in options) {
+    if (records.has(name)) warnUnlessRecord(name, options[name]);
+    else if (switches.has(name) && typeof options[name] !== "boolean") warn(name, "true or false", options[name]);
+  }
+}
+
+export function warnUnlessRecord(name: string, value: unknown): void {
+  if (!isRecord(value)) warn(name, "a plain object", value);
+}
+
+/** It does not repeat the value, which can be a key. */
+function warn(name: string, wanted: string, value: unknown): void {
+  if (value === undefined || value === null) return;
+  const text = `serf-ts: ${name} must be ${wanted}, is ${typeOf(value)}`;
+  if (!warned.has(text)) process.emitWarning(text);
+  warned.add(text);
+}
+
+function typeOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}

@@ -1,6 +1,9 @@
 import type { CheckOptions } from "./options.ts";
 import type { Finding, Probe } from "./probes.ts";
 
+/** The end of an output in one line of a log or a report. */
+const excerptLengthMax = 500;
+
 /** The state in `serf plugin check status`. A service with a warning counts as up. */
 export type CheckState = "up" | "warning" | "down";
 
@@ -62,4 +65,11 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
     if (level === "failed") return this.state ?? "up";
     return level === "warning" ? "warning" : "up";
   }
+}
+
+/** Returns a result with the end of its output, on one line. */
+export function explainResult({ result, output }: { readonly result: string; readonly output?: string | undefined }) {
+  if (output === undefined) return result;
+  const line = output.replace(/\s+/g, " ");
+  return `${result} (output: ${line.length > excerptLengthMax ? `…${line.slice(-excerptLengthMax)}` : line})`;
 }

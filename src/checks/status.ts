@@ -3,9 +3,6 @@
 import * as v from "valibot";
 import type { HealthCheck } from "./health-check.ts";
 
-/** The end of an output in one line of a log or a report. */
-const excerptLengthMax = 500;
-
 const statusSchema = () =>
   v.object({
     name: v.string(),
@@ -39,11 +36,4 @@ export function statusOf({ name, state, sinceMs, result, output, passedMs }: Hea
 /** Reads the answer to the action `status`. Throws if it is something else. */
 export function readStatuses(answer: unknown): readonly CheckStatus[] {
   return v.parse(v.object({ result: v.object({ json: v.array(statusSchema()) }) }), answer).result.json;
-}
-
-/** Returns a result with the end of its output, on one line. */
-export function explainResult({ result, output }: { readonly result: string; readonly output?: string | undefined }) {
-  if (output === undefined) return result;
-  const line = output.replace(/\s+/g, " ");
-  return `${result} (output: ${line.length > excerptLengthMax ? `…${line.slice(-excerptLengthMax)}` : line})`;
 }

@@ -3,8 +3,7 @@
 import type { Host, Timer } from "../base/host.ts";
 import type { AnnouncedInstance } from "../base/service-instance.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
-import type { HealthCheck } from "../checks/health-check.ts";
-import { explainResult } from "../checks/status.ts";
+import { explainResult, type HealthCheck } from "../checks/health-check.ts";
 import type { Tags } from "../serf/members/member.ts";
 import { sameTags } from "../serf/members/tags.ts";
 import type { Serf } from "../serf/serf.ts";

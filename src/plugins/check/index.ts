@@ -3,9 +3,8 @@
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { healthTag, isCutOff, maintenanceOf } from "../../base/services.ts";
 import { CheckLoop } from "../../checks/check-loop.ts";
-import { HealthCheck } from "../../checks/health-check.ts";
+import { explainResult, HealthCheck } from "../../checks/health-check.ts";
 import { describeTarget, probeOf } from "../../checks/probe-choice.ts";
-import { explainResult } from "../../checks/status.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type RunningPlugin } from "../plugin.ts";
 import { type CheckPluginOptions, checkCheckOptions, checkPluginOptions, type TaggedCheckOptions } from "./options.ts";
 import { ServiceTag } from "./service-tag.ts";

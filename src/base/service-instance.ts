@@ -9,6 +9,7 @@ export interface ServiceInstance {
   readonly service: string;
   readonly node: string;
   readonly address: string;
+  /** 0 for an instance of a program that takes only calls. */
   readonly port: number;
   readonly health: ServiceHealth;
 }

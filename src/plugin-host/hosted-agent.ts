@@ -6,6 +6,7 @@ import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import type { Catalog, CatalogMember } from "../services/catalog.ts";
+import { hasPort } from "../services/instances.ts";
 
 export interface HostedAgent {
   readonly serf: {
@@ -25,7 +26,8 @@ export interface HostedAgent {
 
 /** Converts a member to plain data for another thread. Returns undefined for a node that is not yet a member. */
 export function toPluginMember(member: CatalogMember): PluginMember | undefined {
-  const { name, address, port, status, tags, instances, outdated } = member;
+  const { name, address, port, status, tags, outdated } = member;
+  const instances = member.instances?.filter(hasPort);
   const known = { ...(instances && { instances }), ...(outdated !== undefined && { outdated }) };
   return status === "none" ? undefined : { name, address, port, status, tags, ...known };
 }

@@ -14,7 +14,7 @@ import {
 import type { Tags } from "../serf/members/member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "../serf/members/tags.ts";
 import { encodeList, hashList } from "./instance-list.ts";
-import { instanceKey, isAvailable } from "./instances.ts";
+import { hasPort, instanceKey, isAvailable } from "./instances.ts";
 
 /** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };
@@ -46,7 +46,7 @@ export function announce(set: Tags, declared: readonly AnnouncedInstance[], addr
 
 export function needsList(tags: Tags, instances: readonly AnnouncedInstance[]): boolean {
   const isPlain = (one: AnnouncedInstance) =>
-    one.id === one.service && (one.address ?? one.weight ?? one.tags ?? one.maintenance) === undefined;
+    hasPort(one) && one.id === one.service && (one.address ?? one.weight ?? one.tags ?? one.maintenance) === undefined;
   return !instances.every(isPlain) || (instances.length > 0 && bytesNeeded(tags, instances) > encodedTagsBytesMax);
 }
 
@@ -78,7 +78,7 @@ export function checkRoom(
 function chooseForTags(instances: readonly AnnouncedInstance[], ownAddress: string): Iterable<AnnouncedInstance> {
   const chosen = new Map<string, AnnouncedInstance>();
   const rankOf = ({ verdict }: AnnouncedInstance) => (isAvailable({ health: verdict }) ? 2 : +(verdict === "starting"));
-  for (const given of instances.filter(({ address = ownAddress }) => address === ownAddress)) {
+  for (const given of instances.filter(hasPort).filter(({ address = ownAddress }) => address === ownAddress)) {
     const one = given.maintenance === undefined && given.weight !== 0 ? given : { ...given, verdict: "down" as const };
     const first = chosen.get(one.service);
     if (first === undefined || rankOf(one) > rankOf(first)) chosen.set(one.service, one);

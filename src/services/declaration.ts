@@ -61,7 +61,11 @@ export function warnOfRepeats(texts: readonly string[]): readonly string[] {
 
 export function readService(given: string): Checked<Declaration> {
   const json = serviceToJson(given);
-  const read = "problem" in json ? json : readByKeys(fields, json.value);
+  return "problem" in json ? json : readFields(json.value, { needsPort: true });
+}
+
+export function readFields(given: object, { needsPort }: { readonly needsPort: boolean }): Checked<Declaration> {
+  const read = readByKeys(fields, given);
   if ("problem" in read) return read;
   const { name, id, address, port, weight, tags, check } = read.value as ResolvedOptions<typeof fields>;
   const service = name.toLowerCase();
@@ -71,7 +75,7 @@ export function readService(given: string): Checked<Declaration> {
     ...(weight >= 0 && { weight }),
     ...(Object.keys(tags).length > 0 && { tags }),
   };
-  const problem = findInstanceProblem(instance);
+  const problem = findInstanceProblem(needsPort && port === 0 ? { ...instance, port: undefined } : instance);
   if (problem !== undefined) return { problem };
   if (check === undefined) return { value: instance };
   const options = readCheck(check, port);
@@ -115,6 +119,6 @@ function readCheck(json: unknown, port: number): Checked<CheckOptions> {
   >;
   if ("problem" in read) return read;
   if (read.value.tag !== healthTag) return { problem: "leave out tag, because the service has its own" };
-  const problem = findCheckProblem(checkAt(read.value, "127.0.0.1", port));
+  const problem = findCheckProblem(port === 0 ? read.value : checkAt(read.value, "127.0.0.1", port));
   return problem === undefined ? read : { problem };
 }

@@ -57,7 +57,7 @@ export function findInstanceProblem(given: Partial<Record<keyof AnnouncedInstanc
     return 'the name must be 1 to 62 letters and digits, with "-" or "_" only between them';
   if (typeof id !== "string" || !/^[A-Za-z0-9][\w.-]{0,127}$/.test(id))
     return 'the id must be 1 to 128 letters, digits and "_.-", and begin with a letter or digit';
-  if (!isBetween(port, 1, 65_535)) return `${service} needs a port`;
+  if (!isBetween(port, 0, 65_535)) return `${service} needs a port`;
   if (address !== undefined && !isHostAddress(address))
     return "the address must be the IP address of one host, such as 10.0.0.9";
   if (!isBetween(weight, 0, weightMax)) return `the weight must be from 0 to ${weightMax}`;

@@ -1,5 +1,6 @@
 /** The instances of a member, and whether they get requests. Every reader asks here, so that all agree. */
 
+import { formatEndpoint } from "../base/address.ts";
 import type {
   AnnouncedInstance,
   KnownInstances,
@@ -28,6 +29,16 @@ export function instanceKey({ service, id }: Pick<AnnouncedInstance, "service" |
 /** Returns whether an instance belongs in pools and DNS. */
 export function isAvailable({ health }: Pick<ServiceInstance, "health">): boolean {
   return health === "up" || health === "unchecked";
+}
+
+/** An instance without a port takes only calls. It is not a server for balancers, DNS or monitoring. */
+export function hasPort({ port }: Pick<ServiceInstance, "port">): boolean {
+  return port !== 0;
+}
+
+/** Returns the address of an instance for people. */
+export function showAddress(instance: ServiceInstance): string {
+  return hasPort(instance) ? formatEndpoint(instance) : "calls-only";
 }
 
 /** A member that has left announces none. */

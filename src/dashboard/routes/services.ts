@@ -1,7 +1,7 @@
 import * as v from "valibot";
 import { formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
-import { servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
+import { hasPort, servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
 import { instanceLabels, memberLabels } from "../../services/prometheus-labels.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import { Problem } from "../problem.ts";
@@ -12,7 +12,7 @@ const instance = v.object({
   service: v.string(),
   node: v.string(),
   address: v.string(),
-  port: v.number(),
+  port: v.pipe(v.number(), v.description("0 if it takes only calls.")),
   health: v.picklist(["up", "unchecked", "starting", "down", "maintenance", "leaving", "failed"]),
   available: v.pipe(v.boolean(), v.description("It belongs in pools and DNS.")),
   reason: v.pipe(v.string(), v.description("The reason of its maintenance.")),
@@ -96,7 +96,7 @@ export const listTargets = defineRoute({
     ];
     const groups = members.flatMap((member) =>
       servicesOf(member)
-        .filter(({ service }) => wanted?.includes(service) ?? true)
+        .filter((one) => hasPort(one) && (wanted?.includes(one.service) ?? true))
         .map((one) => ({
           targets: [formatEndpoint(one)],
           labels: {

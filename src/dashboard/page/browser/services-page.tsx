@@ -1,8 +1,7 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { formatEndpoint } from "../../../base/address.ts";
 import type { ListedInstance } from "../../../base/service-instance.ts";
-import { instanceKey } from "../../../services/instances.ts";
+import { instanceKey, showAddress } from "../../../services/instances.ts";
 import { countVersions, describeVersions } from "../../../services/versions.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
@@ -107,7 +106,7 @@ export function Instances({ atFirst, instances, isOfMember }: InstancesProps): J
               {isOfMember ? <ServiceLink name={one.service} /> : <MemberLink name={one.node} />}
               {one.id !== one.service && `${isOfMember ? "/" : " · "}${one.id}`}
             </span>
-            <span class="muted text">{formatEndpoint(one)}</span>
+            <span class="muted text">{showAddress(one)}</span>
             <InstanceDetails instance={one} />
           </li>
         ))}

@@ -45,6 +45,7 @@ test("the doctor names an older agent only if it may miss an instance that shoul
   expect(evidenceOf(id, { instances: [blue, green] }, "0.4.0")).toMatch(/^a: .* does not see shop\/green on b$/);
   expect(evidenceOf(id, { instances: [blue, green] }, "0.10.0")).toBeUndefined();
   expect(evidenceOf(id, { instances: [blue, { ...green, weight: 0 }] }, "0.4.0")).toBeUndefined();
+  expect(evidenceOf(id, { instances: [blue, { ...green, port: 0 }] }, "0.4.0")).toBeUndefined();
   expect(evidenceOf(id, {}, "0.4.0", ["dns"])).toContain("the list of instances on b");
   expect(evidenceOf(id, {}, "0.4.0", ["check"])).toBeUndefined();
 });

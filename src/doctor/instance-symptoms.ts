@@ -5,7 +5,7 @@ import type { ListedInstance } from "../base/service-instance.ts";
 import { deployReason, drainReason, lacksList } from "../base/services.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
-import { instanceKey, servicesOf } from "../services/instances.ts";
+import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { countVersions } from "../services/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
@@ -85,5 +85,6 @@ function hiddenOf(member: AgentMember): string[] {
   if (lacksList(member)) return ["the list of instances"];
   const placeOf = (one: ListedInstance) => `${one.service} ${formatEndpoint(one)}`;
   const shown = new Set(servicesOf({ ...member, instances: undefined }).map(placeOf));
-  return servicesOf(member).flatMap((one) => (one.serving && !shown.has(placeOf(one)) ? instanceKey(one) : []));
+  const servers = servicesOf(member).filter((one) => one.serving && hasPort(one));
+  return servers.filter((one) => !shown.has(placeOf(one))).map(instanceKey);
 }

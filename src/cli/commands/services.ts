@@ -1,10 +1,9 @@
-import { formatEndpoint } from "../../base/address.ts";
 import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
 import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
 import type { ListedInstance, ServiceInstance } from "../../base/service-instance.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
-import { isAvailable, listServices, type ServiceProvider } from "../../services/instances.ts";
+import { isAvailable, listServices, type ServiceProvider, showAddress } from "../../services/instances.ts";
 import { countVersions, describeVersions } from "../../services/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
@@ -95,7 +94,7 @@ function servicesReport(services: readonly ListedInstance[], hasHeader: boolean)
     json: () => ({ services }),
     text: () => {
       const rows = services.map((one) =>
-        [one.service, one.node, formatEndpoint(one), one.health, detailsOf(one)].map(escapeUnprintable),
+        [one.service, one.node, showAddress(one), one.health, detailsOf(one)].map(escapeUnprintable),
       );
       const header = hasHeader ? [["SERVICE", "NODE", "ADDRESS", "HEALTH", ""]] : [];
       return padColumns([...header, ...rows])

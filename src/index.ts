@@ -17,6 +17,7 @@ import type { Host, Logger, Metrics } from "./base/host.ts";
 import { type Given, withoutUndefined } from "./base/without-undefined.ts";
 import { toTags } from "./embed/arguments.ts";
 import { SerfNode } from "./embed/serf-node.ts";
+import type { ProvideOptions } from "./embed/services/types.ts";
 import { guardMetrics, type MethodLogger } from "./host/loggers.ts";
 import { chooseFirstAddress } from "./host/machine-addresses.ts";
 import { chooseName } from "./host/machine-name.ts";
@@ -57,6 +58,7 @@ export type {
 export { ownersOf } from "./embed/owners.ts";
 export type { QueryOptions, QueryResults } from "./embed/query-results.ts";
 export type { SerfNode } from "./embed/serf-node.ts";
+export type { ProvidedInstance, ProvideOptions, Service, ServiceCallOptions } from "./embed/services/types.ts";
 export { createLogger, type MethodLogger } from "./host/loggers.ts";
 export { createNodeHost, type NodeHost, type NodeHostOptions } from "./host/node-host.ts";
 export { type MemberlistOptions, type MemberlistProfile, memberlistProfiles } from "./memberlist/options.ts";
@@ -83,6 +85,8 @@ export interface CreateSerfOptions extends GivenSerfOptions {
    * and again later if it loses its cluster. Await `node.joined` for the result. The default port is that of `bind`, or 7946 if that is 0.
    */
   readonly join?: readonly string[] | undefined;
+  /** Instances to announce from the start, as with `provide`. */
+  readonly services?: readonly ProvideOptions[] | undefined;
   /** Where log lines go: a `Logger`, or an object with the methods `debug`, `info`, `warn` and `error`, such as pino, `fastify.log` or `console`. Nowhere by default. */
   readonly logger?: Logger | MethodLogger | undefined;
   /** Where measurements go: nowhere by default. */
@@ -135,6 +139,7 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
     ref: () => host.ref(),
     unref: () => host.unref(),
     isRealTime: true,
+    network: "sockets" as const,
     started: (serf: Serf) => host.watchAddress(serf, { isConfigured: serfOptions.memberlist?.advertise !== undefined }),
   };
   try {

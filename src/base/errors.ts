@@ -34,6 +34,7 @@ export const errorCodes = {
   CALL_FAILED: "The handler of a call or stream failed. The message contains its error.",
   CALL_RESULT_UNKNOWN: "The connection or the member failed during a call or stream. The handler may have run.",
   CALL_TOO_LARGE: "The payload of a call exceeds callBytesMax. Use a stream.",
+  NO_INSTANCE: "No instance of a service took the call or request. Nothing has run, so it is safe to try again.",
   TAGS_TOO_LARGE: "The encoded tags exceed 512 bytes. Use fewer or shorter tags.",
   SEND_FAILED: "A message could not be sent over a TCP connection.",
   UNKNOWN_MEMBER: "The cluster has no member with this name.",

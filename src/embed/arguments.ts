@@ -14,9 +14,9 @@ import { encodeFilters, FilterCompiler } from "../serf/queries/query-filter.ts";
 
 /** Returns the tags without undefined values. */
 export function toTags(name: string, tags: Tags): Tags {
-  warnUnlessRecord(name, tags);
   const checked = pairs().check(withoutUndefined(tags));
   if ("problem" in checked) throw new SerfError("INVALID_OPTION", `${name} ${checked.problem}`);
+  warnUnlessRecord(name, tags);
   return checked.value;
 }
 

@@ -1,3 +1,4 @@
+import { expectText } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
@@ -14,9 +15,15 @@ import { toTags } from "./arguments.ts";
 import { ClusterNode, type JoinOptions } from "./cluster-node.ts";
 import type { NodeEnd, NodeEnded } from "./node-events.ts";
 import type { QueryOptions, QueryResults } from "./query-results.ts";
+import type { ServiceDeps } from "./services/deps.ts";
+import { Provider } from "./services/provider.ts";
+import { ServiceClient } from "./services/service-client.ts";
+import type { ProvidedInstance, ProvideOptions, Service } from "./services/types.ts";
 
 /** The longest time between two attempts to join the seeds. */
 const retryIntervalMs = 30_000;
+
+type NodeOptions = Partial<SerfOptions> & { readonly services?: readonly ProvideOptions[] };
 
 /** The node's connection to its process: its resources, and whether it keeps the process alive. */
 export interface Lifeline {
@@ -29,6 +36,8 @@ export interface Lifeline {
   started?(serf: Serf): void;
   /** Time passes by itself, so a shutdown can wait for the network. In a test cluster it may stand still. */
   readonly isRealTime?: boolean;
+  /** Undefined for a host that the program has given. */
+  readonly network?: "sockets" | "test";
 }
 
 /**
@@ -39,6 +48,9 @@ export class SerfNode extends ClusterNode {
   readonly ended: NodeEnded;
   protected readonly serf: Serf;
   private readonly lifeline: Lifeline;
+  private readonly serviceHost: Host;
+  private readonly serviceClients = new Map<string, ServiceClient>();
+  private provider: Provider | undefined;
   private resolveEnded: (released: Promise<NodeEnd>) => void = () => undefined;
   /** The reason if the node ends by itself. `shutdown` replaces it. */
   private reason: NodeEnd["reason"] = "name-taken";
@@ -48,15 +60,28 @@ export class SerfNode extends ClusterNode {
   private pending = 0;
 
   /** Starts the node and tries to join the `seeds`. Throws the same errors as `Serf`. */
-  constructor(options: Partial<SerfOptions>, host: Host, lifeline: Lifeline, seeds: readonly string[] = []) {
+  constructor(
+    { services = [], ...options }: NodeOptions,
+    host: Host,
+    lifeline: Lifeline,
+    seeds: readonly string[] = [],
+  ) {
     super(host.logger, host);
+    if (!Array.isArray(services)) throw new SerfError("INVALID_OPTION", "services must be a list");
     this.lifeline = lifeline;
+    this.serviceHost = host;
     this.ended = new Promise<NodeEnd>((resolve) => {
       this.resolveEnded = resolve;
     }) as NodeEnded;
     this.serf = new Serf(options, host, (event) => this.deliver(event));
     this.serf.onShutdown(() => this.release());
     this.serf.start();
+    try {
+      for (const service of services) this.addInstance(service);
+    } catch (error) {
+      this.serf.shutdown();
+      throw error;
+    }
     lifeline.started?.(this.serf);
     // With a snapshot, the node has a previous run whose missed events this join must not discard.
     const replay = this.serf.options.snapshotPath !== "" && this.serf.options.replayOnRejoin;
@@ -154,6 +179,27 @@ export class SerfNode extends ClusterNode {
   }
 
   /**
+   * Announces an instance of a service. It waits neither for the check nor for other members. Rejects with
+   * INVALID_OPTION, TAGS_TOO_LARGE or NOT_RUNNING.
+   */
+  async provide(options: ProvideOptions): Promise<ProvidedInstance> {
+    return this.keepingAlive(Promise.resolve(this.addInstance(options)));
+  }
+
+  /** Drains all instances of this node, also those of the option `services`. Calls work until `leave`. */
+  async drain(): Promise<void> {
+    await this.provider?.drain();
+  }
+
+  /** Returns a client of the service with this name, which need not exist yet. Throws INVALID_OPTION. */
+  service(name: string): Service {
+    expectText("the name of a service", name);
+    const client = this.serviceClients.get(name) ?? new ServiceClient(name, this.serviceDeps);
+    this.serviceClients.set(name, client);
+    return client;
+  }
+
+  /**
    * Leaves the cluster, so that others see this node as left, and then shuts down. This takes a few seconds. Further
    * calls return the same promise.
    *
@@ -227,12 +273,12 @@ export class SerfNode extends ClusterNode {
   /** Replaces the tags of this node. Rejects with TAGS_TOO_LARGE, TIMEOUT, NOT_RUNNING or INVALID_OPTION. */
   async setTags(tags: Tags): Promise<void> {
     const given = toTags("tags", tags);
-    return this.keepingAlive(completed((done) => this.serf.setTags(given, done)));
+    return this.keepingAlive(this.provider?.setTags(given) ?? completed((done) => this.serf.setTags(given, done)));
   }
 
   /** Removes tags of this node, then sets others. Other tags stay. Rejects as `setTags` does. */
   async updateTags(set: Tags, remove: readonly string[] = []): Promise<void> {
-    return this.setTags(this.editTags(this.serf.tags.own, toTags("tags", set), remove));
+    return this.setTags(this.editTags(this.provider?.tags ?? this.serf.tags.own, toTags("tags", set), remove));
   }
 
   /**
@@ -295,6 +341,23 @@ export class SerfNode extends ClusterNode {
     }
   }
 
+  /** @internal Reports a change that the catalog does not see. */
+  protected reviewServices(): void {
+    for (const client of this.serviceClients.values()) client.review();
+  }
+
+  private get serviceDeps(): ServiceDeps {
+    const { serf, catalog, serviceHost: host, ownContext: context } = this;
+    const keepingAlive = this.keepingAlive.bind(this);
+    return { serf, catalog, host, context, keepingAlive, node: this, network: this.lifeline.network };
+  }
+
+  private addInstance(options: ProvideOptions): ProvidedInstance {
+    if (this.state !== "alive") throw new SerfError("NOT_RUNNING", "the node has left or was shut down");
+    this.provider ??= new Provider(this.serviceDeps);
+    return this.provider.add(options);
+  }
+
   /** Shows this node as failed after a shutdown without a leave, as the other members see it. */
   private asSeen(member: SerfMember): SerfMember {
     const isGone = this.state === "shutdown" && member.status === "alive" && member.name === this.serf.options.nodeName;
@@ -325,6 +388,8 @@ export class SerfNode extends ClusterNode {
       this.logger.log("ERR", `serf: shut down, because another node is called ${this.localMember.name}. ${advice}`);
     }
     this.endStreams();
+    this.provider?.stop();
+    this.reviewServices();
     this.resolveEnded(this.lifeline.close().then(() => ({ reason })));
     void this.ended.then((end) => this.notify("ended", end));
   }

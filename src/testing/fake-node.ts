@@ -147,6 +147,7 @@ export class FakeNode extends SerfNode {
     const before = this.others.get(member.name);
     const after = this.complete({ ...before, ...member });
     this.others.set(member.name, after);
+    this.reviewServices();
     const kind = before?.status === after.status ? "member-update" : eventKinds[after.status];
     if (kind !== undefined) this.receive({ kind, members: [after] });
   }
@@ -155,6 +156,7 @@ export class FakeNode extends SerfNode {
   reapMember(name: string): void {
     const member = this.others.get(name);
     if (this.others.delete(name)) this.receive({ kind: "member-reap", members: [member!] });
+    this.reviewServices();
   }
 
   /** Delivers a user event from another member. */

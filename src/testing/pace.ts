@@ -38,7 +38,7 @@ export function createPace(time: TestTime, network: SimulatedNetwork): Pace {
 
 /** Lets time pass whenever a caller starts to wait for a node, because the node then calls `ref`. */
 export function createLifeline({ transport }: SimulatedHost, pace: Pace): Lifeline {
-  return { close: async () => transport.close(), ref: () => pace.wake(), unref: () => undefined };
+  return { close: async () => transport.close(), ref: () => pace.wake(), unref: () => undefined, network: "test" };
 }
 
 /**

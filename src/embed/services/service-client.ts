@@ -1,0 +1,188 @@
+import { isDeepStrictEqual } from "node:util";
+import { untilAborted } from "../../async/abort.ts";
+import { expectFunction, expectRecord, expectText } from "../../async/arguments.ts";
+import type { Payload } from "../../async/payload.ts";
+import { formatEndpoint } from "../../base/address.ts";
+import { isBytes } from "../../base/bytes.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { ListedInstance } from "../../base/service-instance.ts";
+import { hasPort, listServices } from "../../services/instances.ts";
+import type { CallOptions } from "../calls/types.ts";
+import { Chooser, type Target, toTarget } from "./chooser.ts";
+import type { ServiceDeps } from "./deps.ts";
+import type { Service, ServiceCallOptions } from "./types.ts";
+
+/** How a call or request reaches an instance. */
+interface Way<T> extends ServiceCallOptions {
+  /** `refused` are the instances that have not taken it. */
+  suits(instance: ListedInstance, refused: readonly ListedInstance[]): boolean;
+  send(instance: ListedInstance): Promise<T>;
+  /** Returns the cause if the error proves that nothing has run. */
+  whyNotSent(error: Error): Error | undefined;
+}
+
+const notSentCodes = ["CALL_NOT_SENT", "NOT_SUPPORTED", "UNKNOWN_MEMBER"];
+const namedInstancesMax = 5;
+/** Gossip can report the drain of the last instance before the start of its successor. */
+const successorMsMax = 3_000;
+
+/** One service, as a node uses it. `Service` documents the methods. */
+export class ServiceClient implements Service {
+  private readonly name: string;
+  private readonly deps: ServiceDeps;
+  private readonly chooser: Chooser;
+  private readonly watchers = new Set<() => void>();
+  /** Undefined after a change, until the next use. */
+  private known: readonly Target[] | undefined;
+  private hasView = false;
+  /** Set while calls find no instance. */
+  private gap: { isNew: boolean } | undefined;
+
+  constructor(name: string, deps: ServiceDeps) {
+    this.name = name;
+    this.deps = deps;
+    this.chooser = new Chooser(deps.host.random);
+    deps.catalog.follow();
+    deps.catalog.onChange(() => this.review());
+  }
+
+  async call(name: string, payload?: Uint8Array | string, options: ServiceCallOptions = {}): Promise<Payload> {
+    expectRecord("options", options);
+    const { key, ...others } = options;
+    // The caller may change its buffer before a later attempt.
+    const bytes = isBytes(payload) ? Buffer.from(payload) : payload;
+    return this.spread({
+      key,
+      signal: others.signal,
+      suits: ({ node }, refused) => !refused.some((one) => one.node === node),
+      send: ({ node }) => this.deps.node.call(node, name, bytes, others),
+      whyNotSent: (error) => (error instanceof SerfError && notSentCodes.includes(error.code) ? error : undefined),
+    });
+  }
+
+  async fetch(path: string, init: Parameters<Service["fetch"]>[1] = {}): Promise<Response> {
+    expectText("path", path);
+    expectRecord("options", init);
+    const { key, redirect = "manual", ...others } = init;
+    if (!path.startsWith("/")) throw new SerfError("INVALID_OPTION", 'path must begin with "/"');
+    // After a redirect, the host could be any, and a refused connection would not prove that nothing has run.
+    if (redirect === "follow") throw new SerfError("INVALID_OPTION", 'redirect must be "manual" or "error"');
+    if (this.deps.network !== "sockets") throw new SerfError("NOT_SUPPORTED", "fetch needs a node with sockets");
+    const isReadOnce = Symbol.asyncIterator in Object(init.body);
+    return this.spread({
+      key,
+      signal: init.signal ?? undefined,
+      suits: (next, refused) => hasPort(next) && !refused.some((one) => formatEndpoint(one) === formatEndpoint(next)),
+      send: (instance) => fetch(`http://${formatEndpoint(instance)}${path}`, { ...others, redirect }),
+      whyNotSent: ({ cause }) => (!isReadOnce && isConnectError(cause) ? cause : undefined),
+    });
+  }
+
+  instances(): readonly ListedInstance[] {
+    return this.targets.map(({ instance }) => ({ ...instance }));
+  }
+
+  onChange(listener: (instances: readonly ListedInstance[]) => void): () => void {
+    expectFunction("listener", listener);
+    let last = this.targets;
+    return this.watch(() => {
+      if (isDeepStrictEqual(last, this.targets)) return;
+      last = this.targets;
+      this.deps.context(() => listener(this.instances()));
+    });
+  }
+
+  async ready(options: CallOptions = {}): Promise<void> {
+    expectRecord("options", options);
+    const { signal, ...others } = options;
+    for (const other in others) throw new SerfError("INVALID_OPTION", `unknown option "${other}". Use signal`);
+    await this.deps.keepingAlive(this.untilAvailable(signal, () => true));
+  }
+
+  /** Takes any change of a member, and the end of the node. Watchers run outside the protocol's call. */
+  review(): void {
+    if (this.known === undefined) return;
+    this.known = undefined;
+    for (const watcher of this.watchers) void Promise.resolve().then(() => this.watchers.has(watcher) && watcher());
+  }
+
+  private get targets(): readonly Target[] {
+    this.known ??= listServices(this.members, this.name).flatMap((one) => (one.serving ? toTarget(one) : []));
+    if (this.known.length > 0) this.gap = undefined;
+    return this.known;
+  }
+
+  private get members() {
+    return this.deps.node.members().map((member) => this.deps.catalog.inPools(member));
+  }
+
+  private watch(watcher: () => void): () => void {
+    this.watchers.add(watcher);
+    return () => void this.watchers.delete(watcher);
+  }
+
+  private async spread<T>({ key, signal, suits, send, whyNotSent }: Way<T>): Promise<T> {
+    if (!this.hasView || this.targets.length === 0 || this.deps.serf.state === "shutdown")
+      await this.deps.keepingAlive(this.untilAvailable(signal, () => this.isPatient()));
+    const refused: ListedInstance[] = [];
+    for (let cause: Error | undefined; ; ) {
+      const left = this.targets.filter(({ instance }) => suits(instance, refused));
+      const target = this.chooser.choose(left, key);
+      if (target === undefined) throw this.noInstance(cause);
+      this.chooser.addLoad(target, 1);
+      try {
+        return await send(target.instance);
+      } catch (error) {
+        // The reason of a signal can be the error of another call.
+        cause = signal?.aborted ? undefined : whyNotSent(error as Error);
+        if (cause === undefined) throw error;
+        refused.push(target.instance);
+      } finally {
+        this.chooser.addLoad(target, -1);
+      }
+    }
+  }
+
+  private async untilAvailable(signal: AbortSignal | undefined, keepsWaiting: () => boolean): Promise<void> {
+    const { serf, catalog } = this.deps;
+    const wait = (begin: (done: () => void) => void) => untilAborted(signal, () => new Promise<void>(begin));
+    // A node that has just started knows neither the members nor their lists.
+    if (!this.hasView) await wait((done) => serf.joining.whenTried(() => catalog.whenComplete(done)));
+    this.hasView = true;
+    while (serf.state !== "shutdown" && this.targets.length === 0 && keepsWaiting()) {
+      const stops: (() => void)[] = [];
+      await wait((done) => stops.push(this.watch(done))).finally(() => stops[0]?.());
+    }
+    if (serf.state === "shutdown") throw new SerfError("NOT_RUNNING", "the node was shut down");
+  }
+
+  /** The time counts from the first call of a gap, so that calls fail at once during an outage. */
+  private isPatient(): boolean {
+    if (this.gap !== undefined) return this.gap.isNew;
+    const gap = { isNew: true };
+    this.gap = gap;
+    this.deps.host.timers.after(successorMsMax, () => {
+      gap.isNew = false;
+      this.review();
+    });
+    return true;
+  }
+
+  private noInstance(cause: Error | undefined): SerfError {
+    const { members } = this;
+    const unknown = members.filter(({ status, outdated }) => status === "alive" && outdated !== undefined);
+    const states = [
+      ...listServices(members, this.name).map((one) => `${toTarget(one).name}: ${one.serving ? "no port" : one.why}`),
+      ...unknown.map(({ name }) => `${name}: its list of instances has not arrived`),
+    ];
+    if (states.length > namedInstancesMax) states.push(`and ${states.splice(namedInstancesMax).length} more`);
+    const none = this.deps.serf.joining.isLooking ? "this node has not joined its cluster" : "no member provides it";
+    const message = `the service "${this.name}" has no instance left: ${cause?.message ?? (states.join(", ") || none)}`;
+    return new SerfError("NO_INSTANCE", message, cause && { cause });
+  }
+}
+
+function isConnectError(cause: unknown): cause is Error {
+  const { syscall, code } = Object(cause);
+  return syscall === "connect" || code === "UND_ERR_CONNECT_TIMEOUT";
+}

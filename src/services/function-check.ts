@@ -1,0 +1,26 @@
+/** A check that is a function of the program. */
+
+import { formatDuration } from "../base/duration.ts";
+import { messageOf } from "../base/errors.ts";
+import type { Timers } from "../base/host.ts";
+import { resolveOptions } from "../base/options.ts";
+import { checkFields } from "../checks/options.ts";
+import type { Finding } from "../checks/probes.ts";
+
+export const functionCheckOptions = resolveOptions(checkFields, {});
+
+/** Never rejects. */
+export function probeFunction(check: () => unknown, timers: Timers): Promise<Finding> {
+  const { timeoutMs } = functionCheckOptions;
+  return new Promise((resolve) => {
+    const fail = (text: string) => resolve({ level: "failed", text });
+    const timer = timers.after(timeoutMs, () => fail(`no result within ${formatDuration(timeoutMs)}`));
+    void Promise.resolve()
+      .then(check)
+      .then((result) =>
+        result === false ? fail("the check returned false") : resolve({ level: "passed", text: "passed" }),
+      )
+      .catch((error: unknown) => fail(messageOf(error)))
+      .finally(() => timer.cancel());
+  });
+}

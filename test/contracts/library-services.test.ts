@@ -1,0 +1,113 @@
+/** `provide` and `service` of the library, with sockets. */
+
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createAgent } from "../../src/agent/index.ts";
+import { formatEndpoint } from "../../src/base/address.ts";
+import { serveAgent } from "../../src/dashboard/index.ts";
+import { type CreateSerfOptions, createSerf } from "../../src/index.ts";
+import { toPluginMember } from "../../src/plugin-host/hosted-agent.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { runDoctor } from "../support/agents/doctor.ts";
+import { askJson } from "../support/fakes/dashboard.ts";
+import { useSandbox } from "../support/sandbox.ts";
+
+const sandbox = useSandbox();
+const bind = "127.0.0.1:0";
+
+async function listen(listener: RequestListener): Promise<number> {
+  const port = await sandbox.port();
+  const server = createServer(listener).listen(port, "127.0.0.1");
+  onTestFinished(() => void server.close().closeAllConnections());
+  await once(server, "listening");
+  return port;
+}
+
+async function start(options: CreateSerfOptions) {
+  const node = await createSerf({ nodeName: "app", bind, ...options });
+  onTestFinished(() => node.shutdown());
+  return node;
+}
+
+async function usersAt(...ports: readonly (number | undefined)[]) {
+  return (await start({ services: ports.map((port, id) => ({ name: "users", id: `${id}`, port })) })).service("users");
+}
+
+const echo: RequestListener = async (request, response) => response.end(`${request.url} ${await text(request)}`);
+const keys = [..."abcdefghij"];
+
+test("an embedded node runs the checks of the agent", async () => {
+  let status = 503;
+  const port = await listen((_, response) => response.writeHead(status).end());
+  const node = await start({ services: [{ name: "api", port, check: { http: "/health" } }] });
+  await expect.poll(() => node.services()[0]?.health).toBe("down");
+  status = 200;
+  await node.service("api").ready();
+});
+
+test("a node with an invalid service does not start, and frees its port", async () => {
+  const bind = `127.0.0.1:${await sandbox.port()}`;
+  for (const services of [{ name: "api" }, ["api"], [{ name: "api" }, { name: "api" }]])
+    await expect(start({ bind, services: services as never })).rejects.toThrow(/must be a|already provides/);
+  await start({ bind });
+});
+
+test("a request whose connection is refused goes to another instance with a port", async () => {
+  const users = await usersAt(await sandbox.port(), undefined, await listen(echo));
+  for (const key of keys)
+    expect(await (await users.fetch("/a?b", { method: "POST", body: "Ada", key })).text()).toBe("/a?b Ada");
+});
+
+test("if no instance takes a request, the error names the service and the reason", async () => {
+  await expect((await usersAt(await sandbox.port())).fetch("/")).rejects.toThrow(/"users".*ECONNREFUSED/);
+  await expect((await usersAt(undefined)).fetch("/")).rejects.toThrow(/"users".*no port/);
+});
+
+test("a request that has reached an instance is not repeated", async () => {
+  const cut = vi.fn<RequestListener>((request) => request.socket.destroy());
+  await expect((await usersAt(await listen(cut), await listen(cut))).fetch("/")).rejects.toThrow("fetch failed");
+  expect(cut).toHaveBeenCalledOnce();
+});
+
+test("a body that can be read only once is never sent in part to a second instance", async () => {
+  const users = await usersAt(await sandbox.port(), await listen(echo));
+  async function* body() {
+    yield* [Buffer.from("A"), Buffer.from("da")];
+  }
+  const post = async (key: string) =>
+    (await users.fetch("/", { method: "POST", body: body(), duplex: "half", key })).text();
+  const outcomes = await Promise.all(keys.map((key) => post(key).catch(({ message }) => message)));
+  expect(new Set(outcomes)).toEqual(new Set(["/ Ada", "fetch failed"]));
+});
+
+test("neither a path nor a redirect leads a request to another host", async () => {
+  const visit = vi.fn(echo);
+  const other = `127.0.0.1:${await listen(visit)}`;
+  const users = await usersAt(await listen((_, response) => response.writeHead(307, { location: `//${other}` }).end()));
+  for (const path of [`//${other}/`, `/\\${other}/`, `/\t/${other}`, `/..//${other}`, `/@${other}`])
+    expect((await users.fetch(path)).status).toBe(307);
+  for (const path of [`@${other}/`, `http://${other}/`, new URL(`http://${other}/`) as never])
+    await expect(users.fetch(path)).rejects.toMatchObject({ code: "INVALID_OPTION" });
+  await expect(users.fetch("/", { redirect: "follow" })).rejects.toMatchObject({ code: "INVALID_OPTION" });
+  expect(visit).not.toHaveBeenCalled();
+});
+
+test("an instance without a port is listed, but reaches no plugin and no Prometheus", async () => {
+  const agent = await createAgent({ nodeName: "lb", bind, rpcAddress: bind });
+  onTestFinished(() => agent.shutdown());
+  const port = await sandbox.port();
+  await start({ join: [formatEndpoint(agent.bound)], services: [{ name: "api", port }, { name: "jobs" }] });
+  await expect.poll(() => agent.services()).toHaveLength(2);
+  expect(toPluginMember(agent.catalog.inPools(agent.serf.member("app")!))?.instances).toMatchObject([{ port }]);
+
+  const { url, close } = await serveAgent({ address: agent.rpcAddress, authKey: "" }, { listen: bind, pollMs: 20 });
+  onTestFinished(close);
+  await expect.poll(async () => (await askJson(`${url}/v1/services`)).services).toHaveLength(2);
+  expect(await askJson(`${url}/v1/http_sd`)).toMatchObject([{ targets: [`127.0.0.1:${port}`] }]);
+
+  const { stdout } = await commandHere(["services", `-rpc-addr=${agent.rpcAddress}`, "jobs"]);
+  expect(stdout).toBe("jobs  app  calls-only  unchecked\n");
+  expect((await runDoctor(agent.rpcAddress)).ids.filter((id) => /instance|check|weight/.test(id))).toEqual([]);
+});

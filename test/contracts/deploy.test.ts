@@ -150,7 +150,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     await untilFile("began");
     const [opened, calls] = [vi.spyOn(agents[0]!.serf.memberlist.channels, "open"), vi.spyOn(agents[0]!.runs, "call")];
     await expect.poll(() => calls.mock.calls.length).toBeGreaterThanOrEqual(4);
-    expect(opened.mock.calls.length).toBeLessThanOrEqual(2);
+    expect(opened).not.toHaveBeenCalled();
     openGate();
     expect((await running).ok).toBe(true);
   });

@@ -42,12 +42,12 @@ export function callRun(
     receive(resultRecord("unreachable", member === undefined ? "not a member" : `marked as ${member.status}`));
     return undefined;
   }
-  const isRenewal = request.Action === "renew";
   let phase: "asking" | "running" | "over" = "asking";
   const finish = (result: RunRecord): void => {
     if (phase === "over") return;
     phase = "over";
-    if (isRenewal && result.Reason === runReasons.held && result.Version >= runVersions.deploys) channels.keep(line);
+    const isHeld = result.Nonce !== "" || (request.Action === "renew" && result.Reason === runReasons.held);
+    if (isHeld && result.Version >= runVersions.deploys) channels.keep(line);
     else channel.end();
     receive(result);
   };
@@ -58,7 +58,7 @@ export function callRun(
     channel.abort(detail);
     fail({ kind: "lost", detail });
   };
-  const line = channels.open(member, isRenewal, {
+  const line = channels.open(member, request.Action === "renew", {
     received: (message) => {
       const record = decodeRunMessage(commands.run.record, message);
       if (record === undefined) giveUp("invalid record");

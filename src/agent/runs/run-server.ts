@@ -39,7 +39,7 @@ export class RunServer implements ChannelService {
       const request = decodeRunMessage(commands.run.request, message);
       if (request === undefined || (isKept && request.Action !== "renew")) return void channel.abort("invalid request");
       const order = { ...request, from: channel.peer.name };
-      isKept = order.Action === "renew";
+      isKept = order.Action === "renew" || (order.Action === "dry-run" && order.Hold);
       const proceed = (answer: RunRecord | string): void => {
         if (typeof answer !== "string") return void finish(answer);
         receive = (payload) => {

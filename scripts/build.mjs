@@ -186,8 +186,9 @@ if (!process.argv.includes("--command")) {
 for (const name of bundles) renameSync(unfinished(name), join(dist, `${name}.cjs`));
 
 async function bundle(entry, name, options = {}) {
-  const { metafile } = await build({
+  const { metafile, outputFiles } = await build({
     metafile: true,
+    write: false,
     entryPoints: entry && [join(root, entry)],
     outfile: unfinished(name),
     bundle: true,
@@ -206,6 +207,8 @@ async function bundle(entry, name, options = {}) {
     ...options,
   });
   for (const path of Object.keys(metafile.inputs)) bundled.add(path);
+  // V8 keeps the text in memory, and the paths only name the functions that initialize modules.
+  writeFileSync(unfinished(name), outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "init"));
   chmodSync(unfinished(name), 0o755);
 }
 

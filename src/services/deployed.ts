@@ -31,6 +31,12 @@ export function withDeploys(
   });
 }
 
+/** An instance in an operator's maintenance is expected to fail. But a deploy is no success if it has tested none. */
+export function judgedOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
+  const active = instances.filter(({ maintenance = deployReason }) => maintenance === deployReason);
+  return active.length > 0 ? active : instances;
+}
+
 /** Without repeats. It has "" for instances without a version. */
 export function versionsIn(instances: readonly Pick<AnnouncedInstance, "tags">[]): string[] {
   return [...new Set(instances.map(({ tags }) => tags?.[versionTag] ?? ""))];

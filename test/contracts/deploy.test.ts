@@ -37,6 +37,13 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect(order().slice(2)).toEqual(["web-2 shop 2", "web-1 shop 2", "web-2 shop 2"]);
   });
 
+  test("a deploy skips a member that has its version, although one of its instances is in maintenance", async () => {
+    const { client, deploy, order } = await startSites("true", 1);
+    await client.register({ name: "shop", id: "spare", port: 81, check: { command: "false" } });
+    await client.setMaintenance("shop", true, { id: "spare" });
+    expect([(await deploy("shop", "2")).code, (await deploy("shop", "2")).code, order().length]).toEqual([0, 0, 1]);
+  });
+
   test("the printed command goes back on a healthy member whose script has failed, also after a second try", async () => {
     const { command, deploy, order, shown } = await startSites("[ $v = 1 ]");
     await deploy("shop", "1");

@@ -2,8 +2,8 @@
 
 import { serviceNamesIn, unknownVersion } from "../../base/services.ts";
 import type { Serf } from "../../serf/serf.ts";
-import { versionsIn } from "../../services/deployed.ts";
-import { instancesOf } from "../../services/instances.ts";
+import { judgedOf, versionsIn } from "../../services/deployed.ts";
+import { isAvailable } from "../../services/instances.ts";
 import { declaredIn, withDeployed } from "../../services/sources.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 
@@ -35,8 +35,8 @@ export class OwnVersions {
 
   isHealthyWith(service: string, version: string): boolean {
     const instances = this.tags.instances.of(service);
-    const listed = instancesOf({ ...this.serf.localMember, instances }, service);
-    return `${versionsIn(instances)}` === version && listed.every(({ available }) => available);
+    const isHealthy = judgedOf(instances).every(({ verdict }) => isAvailable({ health: verdict }));
+    return `${versionsIn(instances)}` === version && isHealthy;
   }
 
   /** This method and `confirm` throw STATE_FILE_FAILED or TAGS_TOO_LARGE. */

@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { deployReason, isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
+import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { judgedOf } from "../../services/deployed.ts";
 import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { askForChecks, serveChecks } from "./check-channel.ts";
@@ -100,21 +100,16 @@ export class AgentHealth {
 
   private serviceProblem(service: string): string {
     if (!this.tags.declares(service)) return `${service} has no instance. Has its program or container exited?`;
-    const missing = this.judged(service).filter(({ verdict }) => !isAvailable({ health: verdict }));
+    const missing = judgedOf(this.tags.instances.of(service)).filter(
+      ({ verdict }) => !isAvailable({ health: verdict }),
+    );
     return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
-  }
-
-  /** An instance in an operator's maintenance is expected to fail. But a deploy is no success if it has tested none. */
-  private judged(service: string): readonly AnnouncedInstance[] {
-    const all = this.tags.instances.of(service);
-    const active = all.filter(({ maintenance = deployReason }) => maintenance === deployReason);
-    return active.length > 0 ? active : all;
   }
 
   private async collect(only?: string): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined || only !== undefined ? [] : await pluginChecks(plugins);
-    const keys = only === undefined ? undefined : new Set(this.judged(only).map(instanceKey));
+    const keys = only === undefined ? undefined : new Set(judgedOf(this.tags.instances.of(only)).map(instanceKey));
     const own = this.tags.instances.checks.filter(
       ([one]) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined,
     );

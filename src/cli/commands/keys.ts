@@ -52,7 +52,7 @@ export const keysCommand = defineCommand({
     "Give - as the key to read it from standard input. That keeps it out of the process list and the log of sudo.",
     "The exit code is 0 only if all members answered and succeeded. Members that are down keep their keys. Do not remove a key that they need to rejoin.",
   ],
-  example: "keys -install=$(serf keygen)",
+  example: "keys -install=- < new.key",
   options: {
     install: {
       type: text(),

@@ -9,8 +9,8 @@ const warned = new Set<string>();
 
 /** A Map or a promise is an object too, but its contents are not properties. */
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  const type = typeOf(value);
-  return type === "Object" || type === "Module";
+  const type = Object.prototype.toString.call(value);
+  return type === "[object Object]" || type === "[object Module]";
 }
 
 export function warnOfWrongTypes(method: string, options: unknown): void {
@@ -28,11 +28,8 @@ export function warnUnlessRecord(name: string, value: unknown): void {
 /** It does not repeat the value, which can be a key. */
 function warn(name: string, wanted: string, value: unknown): void {
   if (value === undefined || value === null) return;
-  const text = `serf-ts: ${name} must be ${wanted}, is ${typeOf(value)}`;
+  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  const text = `serf-ts: ${name} must be ${wanted}, is ${type}`;
   if (!warned.has(text)) process.emitWarning(text);
   warned.add(text);
-}
-
-function typeOf(value: unknown): string {
-  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }

@@ -11,7 +11,7 @@ declare module "fastify" {
 }
 
 export interface SerfPluginOptions {
-  /** Created with the option `join`. */
+  /** Created with the options `join` and `services`. */
   readonly node: SerfNode;
 }
 
@@ -19,15 +19,21 @@ export interface SerfPluginOptions {
 export const serfPlugin = fastifyPlugin(async (app: FastifyInstance, { node }: SerfPluginOptions) => {
   // The service starts without waiting for the cluster, so that a health check can see that it is not ready.
   let hasJoined = false;
+  let isClosing = false;
   void node.joined.then(() => {
     hasJoined = true;
   });
 
   app.decorate("serf", node);
   app.get("/ready", async (_request, reply) => {
-    const isReady = hasJoined && node.state === "alive";
+    const isReady = hasJoined && !isClosing && node.state === "alive";
     return reply.code(isReady ? 200 : 503).send({ isReady, members: node.members().length });
   });
   // Before the server stops listening: the other members then send no more requests to this instance.
-  app.addHook("preClose", () => node.leave());
+  app.addHook("preClose", async () => {
+    isClosing = true;
+    await node.drain();
+  });
+  // After the last request, because requests may call other members.
+  app.addHook("onClose", () => node.leave());
 });

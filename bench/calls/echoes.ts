@@ -16,6 +16,8 @@ export async function benchEchoes(): Promise<number> {
   // With the option `ca`, the agent would copy the certificate into a key of its pool at each request.
   const agent = new Agent({ keepAlive: true, secureContext: createSecureContext({ ca: pem }) });
   const call = (payload: Buffer) => node.call(`node-${server.child.pid}`, "echo", payload);
+  const service = node.service("echo");
+  const callService = (payload: Buffer) => service.call("echo", payload);
   const post = (payload: Buffer) =>
     new Promise<Buffer>((resolve, reject) => {
       const sent = request({ agent, host: "127.0.0.1", port: server.port, method: "POST" }, (response) => {
@@ -42,8 +44,11 @@ export async function benchEchoes(): Promise<number> {
       return 1;
     };
     const references = { "`node:https`": side(post), gRPC: side(invoke) };
-    for (const width of [1, 32])
+    for (const width of [1, 32]) {
       await compare(`calls of ${payload.length} bytes`, width, width, side(call), references);
+      const byMember = { "calls by member": side(call) };
+      await compare(`calls by service of ${payload.length} bytes`, width, width, side(callService), byMember);
+    }
   }
   grpc.close();
   const count = suspicions() + (await stopServers([server]));

@@ -16,6 +16,7 @@ const { node, address, suspicions } = await startNode(role === "serf" ? argument
 const server = role === "echo" ? serveEchoes() : serveBroadcasts();
 await once(server.listen(0, "127.0.0.1"), "listening");
 process.on("message", () => process.send!(suspicions())).on("disconnect", () => process.exit(0));
+if (role === "echo") await node.provide({ name: "echo" });
 const grpcPort = role === "echo" ? await serveGrpc() : 0;
 process.send!({ address, grpcPort, port: (server.address() as AddressInfo).port });
 

@@ -12,7 +12,7 @@ import { bundlePrograms } from "./bundle-programs.ts";
 
 const run = promisify(execFile);
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const programs = ["README.md", "docs/guides/LIBRARY.md"].flatMap(documentedPrograms);
+const programs = ["README.md", "docs/guides/LIBRARY.md", "docs/reference/LIBRARY.md"].flatMap(documentedPrograms);
 
 describe("example programs in the documentation", () => {
   const sandbox = useSandbox();

@@ -239,11 +239,13 @@ test("the HTTP agent of the manual takes a burst of 200 requests", async () => {
   const { a, b, sleep } = await setUp();
   const server = createServer((_request, response) => void sleep(200).then(() => response.end("ok")));
   b.serveStream("http", ({ stream }) => server.emit("connection", stream));
-  const { code } = documentedPrograms("docs/guides/LIBRARY.md").find((one) => one.code.includes("new Agent"))!;
+  const { code } = documentedPrograms("docs/reference/LIBRARY.md").find((one) => one.code.includes("new Agent"))!;
   const script = transformSync(code.slice(code.indexOf("const agent")), { loader: "ts" }).code;
   const agent = new Function("Agent", "node", `${script}; return agent`)(Agent, a);
   const request = async () => text((await once(get({ host: "b", agent }), "response"))[0]);
   expect(await times(200, request)).toEqual(Array(200).fill("ok"));
+  await b.leave();
+  expect(await times(200, () => outcome(request()))).toEqual(Array(200).fill("CALL_NOT_SENT"));
 });
 
 test("a destroyed stream delivers the bytes already written, and then fails", async () => {

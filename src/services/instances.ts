@@ -38,7 +38,7 @@ export function hasPort({ port }: Pick<ServiceInstance, "port">): boolean {
 
 /** Returns the address of an instance for people. */
 export function showAddress(instance: ServiceInstance): string {
-  return hasPort(instance) ? formatEndpoint(instance) : "calls-only";
+  return hasPort(instance) ? formatEndpoint(instance) : "no-port";
 }
 
 /** A member that has left announces none. */

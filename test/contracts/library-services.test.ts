@@ -108,6 +108,6 @@ test("an instance without a port is listed, but reaches no plugin and no Prometh
   expect(await askJson(`${url}/v1/http_sd`)).toMatchObject([{ targets: [`127.0.0.1:${port}`] }]);
 
   const { stdout } = await commandHere(["services", `-rpc-addr=${agent.rpcAddress}`, "jobs"]);
-  expect(stdout).toBe("jobs  app  calls-only  unchecked\n");
+  expect(stdout).toBe("jobs  app  no-port  unchecked\n");
   expect((await runDoctor(agent.rpcAddress)).ids.filter((id) => /instance|check|weight/.test(id))).toEqual([]);
 });

@@ -1,5 +1,6 @@
 import { expectFunction, expectList, expectText, expectTexts, payloadBytes } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
+import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import type { Endpoint } from "../base/address.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import { goQuote } from "../base/go-quote.ts";
@@ -191,6 +192,7 @@ export class Agent extends ClusterNode implements ServedAgent {
    * with TIMEOUT or NOT_RUNNING.
    */
   async forceLeave(name: string, options: boolean | { readonly prune?: boolean } = {}): Promise<void> {
+    if (typeof options !== "boolean") warnOfWrongTypes("forceLeave", options);
     const { prune = false } = typeof options === "boolean" ? { prune: options } : options;
     const how = prune ? " (prune)" : "";
     this.log("INFO", `Force leaving node${how}: ${name}`);
@@ -208,6 +210,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     payload: Uint8Array | string = "",
     options: boolean | { readonly coalesce?: boolean } = {},
   ): Promise<void> {
+    if (typeof options !== "boolean") warnOfWrongTypes("userEvent", options);
     const { coalesce = true } = typeof options === "boolean" ? { coalesce: options } : options;
     const bytes = payloadBytes(payload);
     const request = `${name}. Coalesced: ${coalesce}. Payload: ${goQuote(bytes)}`;

@@ -236,9 +236,10 @@ export class SerfClient extends InstanceCalls {
   on<K extends ClientEvent["kind"]>(
     kind: K,
     listener: (event: ClientEventOf<K>) => void,
-    { signal }: { readonly signal?: AbortSignal } = {},
+    options: { readonly signal?: AbortSignal } = {},
   ): () => void {
-    return this.eventReader.listeners.add(kind, listener, { signal });
+    warnOfWrongTypes("on", options);
+    return this.eventReader.listeners.add(kind, listener, { signal: options.signal });
   }
 
   /** Removes a listener added with `on`. */
@@ -254,7 +255,10 @@ export class SerfClient extends InstanceCalls {
     kind: K,
     how: ((event: ClientEventOf<K>) => void) | { readonly signal?: AbortSignal } = {},
   ): this | Promise<ClientEventOf<K>> {
-    if (typeof how !== "function") return this.eventReader.next(kind, how.signal);
+    if (typeof how !== "function") {
+      warnOfWrongTypes("once", how);
+      return this.eventReader.next(kind, how.signal);
+    }
     this.eventReader.listeners.add(kind, how, { isOnce: true });
     return this;
   }
@@ -266,6 +270,7 @@ export class SerfClient extends InstanceCalls {
    * @deprecated Use `events`.
    */
   async stream(filter = "*", options: StreamOptions = {}): Promise<Subscription<AgentEvent | MissedEvents>> {
+    warnOfWrongTypes("stream", options);
     return this.eventReader.subscribe(filter, options);
   }
 
@@ -300,7 +305,6 @@ export class SerfClient extends InstanceCalls {
    * Rejects only if nothing has run: with INVALID_OPTION, NOT_SUPPORTED, AGENT_ERROR, or as `connectSerf` does.
    */
   run(name: string, payload?: Uint8Array | string, options: RunOptions = {}): Promise<RunReport> {
-    warnOfWrongTypes("run", options);
     return this.runs.run(name, payload, options);
   }
 
@@ -343,6 +347,7 @@ export class SerfClient extends InstanceCalls {
    */
   async monitor(level = "INFO", options: StreamOptions = {}): Promise<Subscription<string>> {
     expectText("level", level);
+    warnOfWrongTypes("monitor", options);
     const reading = { ...streamBounds(options), convert: ({ Log }: RecordOf<"monitor">) => Log };
     return subscribe(this.link, "monitor", { LogLevel: level }, reading);
   }

@@ -49,8 +49,14 @@ test("agents and clients warn of options of a wrong type too", async () => {
   const client = await connectSerf({ address: agent.rpcAddress });
   expect(await client.members("failed" as never)).toHaveLength(1);
   await expect(client.setMaintenance("shop", true, "blue" as never)).rejects.toThrow("must be a plain object");
+  await expect(client.deploy("shop", "1", map)).rejects.toThrow("must be a plain object");
+  await client.stream("*", 5 as never);
+  await client.monitor("ERR", 5 as never);
+  await client.listRuns(map);
+  await agent.userEvent("deploy", "", { coalesce: 0 as never });
   client.close();
-  expect(warnings()).toEqual([expect.stringContaining("WeakMap"), expect.stringContaining("options of members")]);
+  const expected = ["WeakMap", "of members", "of stream", "of monitor", "of a run", "coalesce"];
+  expect(warnings()).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
 
 test("options that say none, and objects of a class, cause no warning", async () => {

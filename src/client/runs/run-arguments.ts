@@ -1,6 +1,7 @@
 /** Checks the arguments of a run. All functions throw INVALID_OPTION. */
 
 import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../async/arguments.ts";
+import { warnOfWrongTypes } from "../../async/wrong-types.ts";
 import { SerfError } from "../../base/errors.ts";
 import { orList } from "../../base/or-list.ts";
 import { isServiceName, isVersion } from "../../base/services.ts";
@@ -63,6 +64,7 @@ const checks: Checks = {
 
 /** Also refuses unknown options: with a mistyped filter or batch, the script would run everywhere at once. */
 export function checkRunOptions(options: RunOptions): void {
+  warnOfWrongTypes("a run", options);
   for (const [name, value] of Object.entries(options)) {
     expect(Object.hasOwn(checks, name), `unknown option "${name}". Use ${orList(Object.keys(checks))}`);
     if (value !== undefined) checks[name as keyof Checks](name, value as never);

@@ -4,6 +4,7 @@
  */
 
 import { onAbort } from "../../async/abort.ts";
+import { expectRecord } from "../../async/arguments.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
@@ -29,6 +30,7 @@ export class Runs {
   }
 
   async deploy(service: string, version: string, given: DeployOptions): Promise<RunReport> {
+    expectRecord("options", given);
     const { deploy, handler, options } = readDeploy(service, version, given);
     return this.run(handler, undefined, options, deploy);
   }

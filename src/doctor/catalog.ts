@@ -113,6 +113,10 @@ export const catalog = {
   "handler-backed-up": problem("Events wait for a slow handler", "Make it faster, or set its timeout or concurrency."),
   "plugin-failed": problem("A plugin does not work", "Run serf plugin logs NAME on the member."),
   "check-failed": problem("A health check fails", "Repair the service. For planned work, run serf maint -enable."),
+  "instance-missing": problem(
+    "A deployed service has no instance on a member",
+    "Start or deploy it again. To retire it, run serf deregister SERVICE there.",
+  ),
   "instances-unfetched": problem(
     "The instances of a member cannot be fetched, so pools and DNS may be outdated",
     "Open its gossip port for TCP, and read its log.",

@@ -5,6 +5,7 @@ import type { ListedInstance } from "../base/service-instance.ts";
 import { deployReason, drainReason, lacksList } from "../base/services.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
+import { missingId } from "../services/deployed.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { countVersions } from "../services/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
@@ -18,6 +19,7 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
   return [
     ...alive.flatMap((one) => unfetched(one, facts.agent)),
     ...resting(alive),
+    ...vanished(alive),
     ...mixedVersions(alive),
     ...weightless(facts),
     ...missed(facts, alive),
@@ -36,6 +38,14 @@ function resting(alive: readonly AgentMember[]): Symptom[] {
     return keys.length === 0 ? [] : [[listNames(keys), name] as const];
   });
   return grouped("instance-maintenance", pairs);
+}
+
+function vanished(alive: readonly AgentMember[]): Symptom[] {
+  const missing = alive.flatMap(servicesOf).filter(({ id, health }) => id === missingId && health === "down");
+  return grouped(
+    "instance-missing",
+    missing.map(({ node, service }) => [service, node]),
+  );
 }
 
 function mixedVersions(alive: readonly AgentMember[]): Symptom[] {

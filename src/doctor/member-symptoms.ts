@@ -1,6 +1,7 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
 import { isCutOff, isServing, lacksList, maintenanceOf } from "../base/services.ts";
+import { missingId } from "../services/deployed.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
@@ -147,7 +148,7 @@ function checks(facts: Facts): Symptom[] {
       if (!isServing(member)) return [["has the tag check=down", member.name]];
       // Its tags also show "down" for an instance in maintenance, or with the weight 0.
       if (lacksList(member)) return [];
-      const down = servicesOf(member).filter(({ health }) => health === "down");
+      const down = servicesOf(member).filter(({ health, id }) => health === "down" && id !== missingId);
       if (member.instances !== undefined && down.length > 0)
         return [[`${listNames(down.map(instanceKey))} ${down.length === 1 ? "is" : "are"} down`, member.name]];
       return down.map(({ service }) => [`the service ${service} is down`, member.name]);

@@ -53,7 +53,7 @@ export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running",
 export const runReasons = {
   cancelledBy: "cancelled by ",
   draining: "draining",
-  hasVersion: "skipped: it already has this version",
+  hasVersion: "skipped: it has this version. To repeat, add -force",
   held: "held",
   noRecord: "no record",
   noTicket: "the signed order is for another member, was used before, or the agent has restarted since",

@@ -7,13 +7,21 @@ export interface Deployed {
   readonly service: string;
   /** The last version that is known to have run here, or "". */
   readonly version: string;
-  /** A script has begun since, and has not succeeded. The service can have any version, or no instance. */
+  /** A script has begun since, and has not succeeded. */
   readonly isInDoubt: boolean;
   /** The versions that instances declared themselves at that time. One that declares another has been changed since. */
   readonly overrides: readonly string[];
+  /** A plain run of this handler can change the version too. */
+  readonly handler: string;
+  /** Of a former instance, or 0. */
+  readonly port: number;
+  /** If the configuration then lacks the service, the operator has retired it. A missing container proves nothing. */
+  readonly isConfigured: boolean;
 }
 
-/** A service in doubt keeps one instance that is down, so that pools count its member, and the next deploy finds it. */
+export const missingId = "missing";
+
+/** A service without instances keeps one that is down, so that pools count its member, and the next deploy finds it. */
 export function withDeploys(
   instances: readonly AnnouncedInstance[],
   deployed: readonly Deployed[],
@@ -21,8 +29,8 @@ export function withDeploys(
 ): readonly AnnouncedInstance[] {
   const byService = new Map(deployed.map((one) => [one.service, one]));
   const missing = deployed
-    .filter(({ service, isInDoubt }) => isInDoubt && !instances.some((one) => one.service === service))
-    .map(({ service }): AnnouncedInstance => ({ service, id: service, port: 0, verdict: "down" }));
+    .filter(({ service }) => !instances.some((one) => one.service === service))
+    .map(({ service, port }): AnnouncedInstance => ({ service, id: missingId, port, verdict: "down" }));
   return [...instances, ...missing].map((given) => {
     const one = drained.has(given.service) ? { ...given, maintenance: given.maintenance ?? deployReason } : given;
     const [last, own] = [byService.get(one.service), one.tags?.[versionTag]];

@@ -76,6 +76,12 @@ export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sou
   return { ...sources, registered, maintenance, deployed };
 }
 
+export function withConfigured(sources: Sources, configured: readonly Declaration[]): Sources {
+  const names = new Set(configured.map(({ service }) => service));
+  const kept = sources.deployed.filter(({ service, isConfigured }) => !isConfigured || names.has(service));
+  return { ...sources, configured, deployed: kept.length < sources.deployed.length ? kept : sources.deployed };
+}
+
 export function withDeployed(sources: Sources, last: Deployed): Sources {
   const others = sources.deployed.filter(({ service }) => service !== last.service);
   return { ...sources, deployed: [...others, last].slice(-instancesMax) };

@@ -1,6 +1,7 @@
 /** The dashboard with members that have lists of instances. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
+import { compareInstances } from "../../src/dashboard/history/member-events.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { startBrokenShop, startInstancePair } from "../support/agents/instance-pair.ts";
@@ -66,6 +67,15 @@ test("metrics count failing instances in one series, and the history names them 
   await client.deregister("shop", { id: "pink" });
   answer.status = 200;
   await expect.poll(() => history("text=shop/red+on+owner+is+up"), soon).toHaveLength(1);
+});
+
+test("a check that fails while a deploy drains its instance is news only after the drain", () => {
+  const down = { service: "shop", id: "shop", port: 80, verdict: "down" } as const;
+  const drained = { ...down, maintenance: "serf deploy" };
+  expect([compareInstances([], [drained]), compareInstances([drained], [down])]).toEqual([
+    undefined,
+    { down: ["shop"], up: [] },
+  ]);
 });
 
 test("changes of a list add nothing to the history, and its hash cannot be edited", async () => {

@@ -28,7 +28,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect((await deploy("-dry-run", "shop", "2")).stdout).toMatch(/1 would run: web-1.*\n1 skipped: web-2/);
     const { code, stdout } = await deploy("shop", "2");
     expect([code, order()]).toEqual([0, ["web-2 shop 2", "web-1 shop 2"]]);
-    expect(stdout).toContain("1 ok: web-2 (skipped: it already has this version)");
+    expect(stdout).toContain("1 ok: web-2 (skipped: it has this version. To repeat, add -force)");
     expect((await client.listRuns()).runs.map(({ state }) => state)).toEqual(["ok", "ok"]);
     writeFileSync(path("down-shop-web-2"), "");
     await expect.poll(shown).toBe("up 2, down 2");
@@ -79,6 +79,47 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     await expect.poll(() => shown("api")).toBe("up 3");
   });
 
+  test("a member whose container exits after a deploy stays in its pool, until the operator retires it", async () => {
+    const { agents, client, command, restart, shown } = await startSites("true");
+    const container = { name: "api", id: "api-1", port: 81, health: "up" } as const;
+    for (const { ownTags } of agents)
+      ownTags.setPluginInstances("docker", [{ ...container, check: { command: "true" } } as never]);
+    await expect.poll(() => shown("api")).toBe("up -, up -");
+    await client.deploy("api", "2", { ...quick, nodes: ["web-1"] });
+    await restart(0);
+    await expect.poll(() => shown("api")).toBe("down 2, up -");
+    expect(agents[0]!.serf.localMember.tags["svc.api"]).toBe("81:down");
+    expect((await command("doctor")).stdout).toContain("serf deregister");
+    expect(statuses(await client.deploy("api", "2", { ...quick, healthTimeoutMs: 500 }))).toBe("failed skipped");
+    await client.deregister("api");
+    expect(await shown("api")).toBe("up -");
+  });
+
+  test("a deployed service that is removed from the configuration is retired", async () => {
+    const { agents, deploy, launch } = await startSites("true", 1);
+    await deploy("shop", "2");
+    await agents[0]!.shutdown();
+    await launch(0, { services: [] });
+    expect(agents[0]!.services()).toEqual([]);
+  });
+
+  test("a plain run of the handler makes the version unknown, so that the next deploy skips no member", async () => {
+    const { deploy, order, serf, shown } = await startSites("true", 1);
+    await deploy("shop", "1");
+    await serf("job", "2");
+    expect([await shown(), await shown("blog")]).toEqual(["up ?", "up -"]);
+    await deploy("shop", "1");
+    expect(order()).toHaveLength(3);
+  });
+
+  test("the command that goes back does not spread a canary", async () => {
+    const { command, deploy, shown } = await startSites("[ $v != 3 ]");
+    await deploy("shop", "1");
+    await deploy("-node=web-1", "shop", "2");
+    await command(...lastCommand((await deploy("shop", "3")).stdout));
+    expect(await shown()).toBe("up 2, up 1");
+  });
+
   test("a member that goes down after its script loses its version, and stops the deploy", async () => {
     const { client, path, shown } = await startSites("true");
     const onProgress = ({ kind }: { kind: string }) => kind === "result" && writeFileSync(path("down-shop-web-1"), "");
@@ -120,7 +161,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
       waitHealthy: false,
       onNotice: (it) => notices.push(it),
     });
-    expect([report.deploy?.former, await shown("api")]).toEqual(["1", "unchecked 2"]);
+    expect([report.deploy?.former, await shown("api")]).toEqual([{ "web-1": "1" }, "unchecked 2"]);
     expect(notices).not.toContainEqual(expect.objectContaining({ phase: "draining" }));
     await register("3");
     expect(await shown("api")).toBe("unchecked 3");

@@ -5,7 +5,7 @@ import * as v from "valibot";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { readServices } from "../../services/declaration.ts";
 import { reasonLengthMax } from "../../services/instance-list.ts";
-import { noSources, type Sources, withRegistered } from "../../services/sources.ts";
+import { noSources, type Sources, withConfigured, withRegistered } from "../../services/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
@@ -19,7 +19,15 @@ const file = {
     maintenance: v.array(v.object({ service: v.string(), id: v.string(), reason })),
     deployed: v.optional(
       v.array(
-        v.object({ service: v.string(), version: v.string(), isInDoubt: v.boolean(), overrides: v.array(v.string()) }),
+        v.object({
+          service: v.string(),
+          version: v.string(),
+          isInDoubt: v.boolean(),
+          overrides: v.array(v.string()),
+          handler: v.string(),
+          port: v.number(),
+          isConfigured: v.boolean(),
+        }),
       ),
     ),
   }),
@@ -33,7 +41,7 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
   const { registered = [], maintenance = [], deployed = [] } = (dataDir !== "" && readStateFile(path, file)) || {};
   const texts = registered.map((one) => JSON.stringify(one));
   try {
-    return { ...withRegistered(noSources, texts), configured, maintenance, deployed };
+    return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed }, configured);
   } catch (error) {
     const message = `Failed to read the ${file.what}: ${path}: ${messageOf(error)}`;
     throw new SerfError("STATE_FILE_FAILED", message, { hint: file.hint });

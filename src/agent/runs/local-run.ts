@@ -138,7 +138,7 @@ export class LocalRun {
     this.isSaved = isOnDisk || records.lastingFiles(record) !== undefined;
     await this.unlessStopping();
     if (record.cancelledBy !== "") return ["skipped", runReasons.cancelledBy + record.cancelledBy];
-    if (record.deploy) this.deps.versions.doubt(record.deploy.service);
+    this.deps.versions.doubt(record);
     this.tell("started");
     const ending = await this.follow(this.start(script, payload));
     const outcome = this.judge(ending);
@@ -258,9 +258,8 @@ export class LocalRun {
   }
 
   private confirm(): Outcome {
-    const { deploy } = this.record;
     try {
-      if (deploy) this.deps.versions.confirm(deploy.service, deploy.version);
+      this.deps.versions.confirm(this.record);
       return ok;
     } catch (error) {
       return ["failed", `the new version runs, but cannot be noted: ${messageOf(error)}`];

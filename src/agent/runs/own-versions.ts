@@ -2,10 +2,13 @@
 
 import { serviceNamesIn, unknownVersion } from "../../base/services.ts";
 import type { Serf } from "../../serf/serf.ts";
-import { judgedOf, versionsIn } from "../../services/deployed.ts";
+import { type Deployed, judgedOf, versionsIn } from "../../services/deployed.ts";
 import { isAvailable } from "../../services/instances.ts";
 import { declaredIn, withDeployed } from "../../services/sources.ts";
 import type { OwnTags } from "../services/own-tags.ts";
+import type { StoredRun } from "./run-records.ts";
+
+type Run = Pick<StoredRun, "deploy" | "name">;
 
 export class OwnVersions {
   private readonly tags: OwnTags;
@@ -39,16 +42,28 @@ export class OwnVersions {
     return `${versionsIn(instances)}` === version && isHealthy;
   }
 
-  /** This method and `confirm` throw STATE_FILE_FAILED or TAGS_TOO_LARGE. */
-  doubt(service: string, version = this.lastKnown(service)): void {
-    if (version === "" && this.tags.instances.of(service).length === 0) return;
-    this.tags.changeInstances((sources) => withDeployed(sources, { service, version, isInDoubt: true, overrides: [] }));
+  /** Call it before a script starts, and if its success is taken back. For a deploy, it throws as `confirm` does. */
+  doubt({ deploy, name: handler }: Run): void {
+    if (deploy) return void this.note({ service: deploy.service, version: deploy.former, handler, isInDoubt: true });
+    try {
+      for (const last of this.tags.deployed)
+        if (last.handler === handler) this.note({ ...last, version: "", isInDoubt: true });
+    } catch {
+      // A full disk must not keep out a plain run.
+    }
   }
 
-  confirm(service: string, version: string): void {
+  /** Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
+  confirm({ deploy, name: handler }: Run): void {
+    if (deploy) this.note({ service: deploy.service, version: deploy.version, handler, isInDoubt: false });
+  }
+
+  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt">): void {
+    const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;
+    const port = this.tags.instances.of(last.service)[0]?.port ?? 0;
     this.tags.changeInstances((sources) => {
-      const overrides = versionsIn(declaredIn(sources).filter((one) => one.service === service));
-      return withDeployed(sources, { service, version, isInDoubt: false, overrides });
+      const overrides = versionsIn(declaredIn(sources).filter(isOwn));
+      return withDeployed(sources, { ...last, overrides, port, isConfigured: sources.configured.some(isOwn) });
     });
   }
 }

@@ -183,7 +183,7 @@ export class RunTarget {
     }
     record.problem ||= Problem.slice(0, textLengthMax);
     if (hasFallen || Problem !== "") void this.deps.records.save(record);
-    if (hasFallen && record.deploy) this.deps.versions.doubt(record.deploy.service, record.deploy.former);
+    if (hasFallen) this.deps.versions.doubt(record);
     return resultRecord("skipped", "released");
   }
 

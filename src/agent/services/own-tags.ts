@@ -19,7 +19,7 @@ import { type Declaration, readServices, toAnnounced } from "../../services/decl
 import { type Deployed, withDeploys } from "../../services/deployed.ts";
 import { OwnInstances } from "../../services/own-instances.ts";
 import { probeInstance } from "../../services/probe.ts";
-import { declaredIn, type Sources, withPlugin } from "../../services/sources.ts";
+import { declaredIn, type Sources, withConfigured, withPlugin } from "../../services/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { readSources, saveSources } from "../data-dir/instances-file.ts";
 import { copyMaintenance, readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";
@@ -153,7 +153,7 @@ export class OwnTags {
     const hasSameServices = isDeepStrictEqual(wanted, sources.configured);
     if (changed.length + removed.length === 0 && hasSameServices) return;
     const edited = this.edited(Object.fromEntries(changed), removed);
-    this.change(edited, hasSameServices ? sources : { ...sources, configured: wanted });
+    this.change(edited, hasSameServices ? sources : withConfigured(sources, wanted));
     this.configured = tags;
     await this.announce();
   }

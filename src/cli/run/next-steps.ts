@@ -3,6 +3,7 @@
 import { untilAborted } from "../../async/abort.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
+import { runReasons } from "../../rpc/runs.ts";
 import type { Invocation } from "../command.ts";
 import { deployOptions, type RunInvocation, runOptions } from "./options.ts";
 import { exactly, formatRunCommand } from "./summary.ts";
@@ -26,16 +27,26 @@ export async function stepsAfterRun(report: RunReport, { args, given, options }:
 export function stepsAfterDeploy(report: RunReport, { args, given, options }: Invocation<typeof deployOptions>) {
   const { deploy, results } = report;
   const rest = results.filter(({ status }) => status !== "ok");
+  if (results.length === 0) return ["For the first instance of a service, name its members with -node."];
   if (rest.length === 0) return [];
   const isPartial = options.nodes.length + options.tags.length > 0;
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
-  const back = { ...given, ...(isPartial && only(results)), force: undefined, pauseMs: undefined };
-  const former = [args[0]!, deploy?.former ?? "FORMER_VERSION"];
-  const hasChanged = results.some(({ status }) => !["skipped", "refused", "unreachable"].includes(status));
+  const changed = results.filter(
+    ({ reason, status }) => !["skipped", "refused", "unreachable"].includes(status) && reason !== runReasons.hasVersion,
+  );
+  const versions = [...new Set(Object.values(deploy?.former ?? {}))];
+  const back = versions.flatMap((version) => {
+    // If the members had several versions, each gets its own, and a canary does not spread.
+    const own = versions.length > 1 ? changed.filter(({ node }) => deploy?.former?.[node] === version) : results;
+    const flags = { ...given, ...((isPartial || own !== results) && only(own)), force: undefined, pauseMs: undefined };
+    return own.length > 0 ? `\n  ${formatRunCommand(deployOptions, flags, [args[0]!, version], "deploy")}` : [];
+  });
   return [
     ...warnings(report, given),
     `\nTo try again:\n  ${formatRunCommand(deployOptions, repeat, args, "deploy")}`,
-    hasChanged ? `To go back:\n  ${formatRunCommand(deployOptions, back, former, "deploy")}` : "",
+    changed.length > 0
+      ? `To go back:${back.join("") || " deploy the former version, which the members do not know."}`
+      : "",
   ];
 }
 

@@ -101,7 +101,7 @@ export class CalledRun {
       name,
       state: stateOf(ok, results),
       ...(notes.length > 0 && { notes }),
-      ...(deploy && { deploy: describeDeploy(deploy, [...this.before.values()]) }),
+      ...(deploy && { deploy: describeDeploy(deploy, this.before) }),
     };
   }
 

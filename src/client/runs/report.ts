@@ -9,16 +9,12 @@ export function stateOf(ok: boolean, results: readonly RunResult[], isComplete =
   return isOpen && results.every(({ status }) => ["ok", "skipped", "unknown"].includes(status)) ? "unknown" : "failed";
 }
 
-/** `former` is the other version that most targets had. */
 export function describeDeploy(
   { Service: service, Version: version }: NonNullable<RunRequest["Deploy"]>,
-  before: readonly { readonly Version: string }[],
+  before: ReadonlyMap<string, { readonly Version: string }>,
 ) {
-  const counts = new Map<string, number>();
-  for (const { Version } of before)
-    if (Version !== version && isVersion(Version)) counts.set(Version, (counts.get(Version) ?? 0) + 1);
-  const [former] = [...counts].sort(([, a], [, b]) => b - a)[0] ?? [];
-  return { service, version, ...(former && { former }) };
+  const others = [...before].filter(([, { Version }]) => Version !== version && isVersion(Version));
+  return { service, version, former: Object.fromEntries(others.map(([node, { Version }]) => [node, Version])) };
 }
 
 /** Returns the report as `serf run -format=json` prints it. */

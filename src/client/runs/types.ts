@@ -110,8 +110,12 @@ export interface RunReport {
   readonly name?: string;
   /** What the caller should know besides, such as members that are left out. */
   readonly notes?: readonly string[];
-  /** Only for a deploy. Its caller also learns the other version that most targets had before. */
-  readonly deploy?: { readonly service: string; readonly version: string; readonly former?: string };
+  /** Only for a deploy. Its caller also learns which other version each target had before. */
+  readonly deploy?: {
+    readonly service: string;
+    readonly version: string;
+    readonly former?: Readonly<Record<string, string>>;
+  };
   /** Set if `stopRun` would end the run early without a signature. */
   readonly stoppable?: true;
 }

@@ -1,5 +1,5 @@
 import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { listTag, serviceNamesIn } from "../../base/services.ts";
+import { deployReason, listTag, serviceNamesIn } from "../../base/services.ts";
 import { instanceKey } from "../../services/instances.ts";
 import type { AppliedChange } from "../member-map.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
@@ -45,12 +45,13 @@ export function memberEvents(
   return events;
 }
 
-/** Returns undefined unless the check of an instance has begun or ceased to fail. */
+/** Returns undefined unless the check of an instance has begun or ceased to fail. That is expected in a deploy. */
 export function compareInstances(
   old: readonly AnnouncedInstance[] = [],
   now: readonly AnnouncedInstance[] = [],
 ): MemberEvent["instances"] {
-  const keysOf = (list: typeof now, verdict: string) => list.filter((one) => one.verdict === verdict).map(instanceKey);
+  const keysOf = (list: typeof now, verdict: string) =>
+    list.filter((one) => one.verdict === verdict && one.maintenance !== deployReason).map(instanceKey);
   const wasDown = new Set(keysOf(old, "down"));
   const down = abridge(keysOf(now, "down").filter((key) => !wasDown.has(key)));
   const up = abridge(keysOf(now, "up").filter((key) => wasDown.has(key)));

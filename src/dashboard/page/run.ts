@@ -20,7 +20,9 @@ export interface Run {
   readonly name: string;
   readonly state: "running" | "ok" | "failed" | "unknown";
   readonly dryRun: boolean;
-  readonly deploy?: { readonly service: string; readonly version: string; readonly former?: string } | undefined;
+  readonly deploy?:
+    | { readonly service: string; readonly version: string; readonly former?: Readonly<Record<string, string>> }
+    | undefined;
   readonly notes?: readonly string[] | undefined;
   /** Set while this server can keep further scripts from starting. */
   readonly stoppable?: true | undefined;

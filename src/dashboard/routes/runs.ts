@@ -23,7 +23,7 @@ const row = v.object({
   durationMs: v.number(),
 });
 const deploy = v.exactOptional(
-  v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.string()) }),
+  v.object({ service: v.string(), version: v.string(), former: v.exactOptional(v.record(v.string(), v.string())) }),
 );
 const results = [
   { node: "web-1", status: "ok", exitCode: 0, reason: "", output: "done\n", outputCut: false, durationMs: 840 },

@@ -74,7 +74,7 @@ export function Overview({ connection, parts, verdict }: OverviewProps): JSX.Ele
           )}
         </section>
         <div>
-          {members.some(({ tags }) => Object.hasOwn(tags, listTag)) && <OpenDeploys />}
+          {members.some(({ tags }) => Object.hasOwn(tags, listTag)) && <OpenDeploys members={members} />}
           {troubleStates.some((state) => counts[state] > 0) && <Troubled members={members} />}
           {agent?.missing && <Missing names={agent.missing} mayForget={isCurrent && !agent.readOnly} />}
           <ServiceSummary members={members} />

@@ -1,4 +1,6 @@
 import type { JSX } from "preact";
+import { instancesOf } from "../../../services/instances.ts";
+import type { Member } from "../member.ts";
 import { type RunEntry, runStates, titleOf } from "../run.ts";
 import { useAnswer } from "./answer.tsx";
 import { Moment } from "./moment.tsx";
@@ -27,9 +29,10 @@ export function RunRows({ runs }: Pick<ListedRuns, "runs">): JSX.Element {
 }
 
 /** The last deploy of each service, while it runs or if it has failed. */
-export function OpenDeploys(): JSX.Element | null {
+export function OpenDeploys({ members }: { readonly members: readonly Member[] }): JSX.Element | null {
   const { value } = useAnswer<ListedRuns>("/v1/deploys", { againMs: () => 5_000 });
-  const runs = value?.runs.filter(({ state }) => state === "running" || state === "failed") ?? [];
+  const exists = ({ deploy }: RunEntry) => members.some((one) => instancesOf(one, deploy!.service).length > 0);
+  const runs = value?.runs.filter((run) => run.state === "running" || (run.state === "failed" && exists(run))) ?? [];
   if (runs.length === 0) return null;
   return (
     <section aria-labelledby="deploys">

@@ -27,12 +27,16 @@ function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boo
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
+  const former = [...new Set(Object.values(deploy?.former ?? {}))].join(" or ");
   const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
       <Headline state={runStates[state]} text={text} more={summarizeRun(run)} />
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
-      {state === "failed" && !dryRun && deploy?.former && <p>To go back, deploy version {deploy.former}.</p>}
+      {state === "failed" && !dryRun && former && <p>To go back, deploy the former version: {former}.</p>}
+      {state === "running" && !stoppable && (
+        <p class="muted">To end it: serf run -cancel {id}, with -sign if it is signed.</p>
+      )}
       {stoppable && mayStop && !dryRun && (
         <Action label="Start no more scripts" done="Waiting for the running scripts." act={() => stopRun(id)} />
       )}

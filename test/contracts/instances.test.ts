@@ -36,7 +36,7 @@ test("registered instances and their maintenance survive a restart, also in a fi
   writeFileSync(`${dataDir}/instances`, `\uFEFF${readFileSync(`${dataDir}/instances`, "utf8")}`);
   const { serf, agent } = await start({ dataDir });
   expect(await serf("services")).toBe(
-    "0 shop a 10.0.0.9:8001 maintenance slow id=blue weight=2 version=1.2\nshop a 127.0.0.1:8002 unchecked\n",
+    "0 shop a 10.0.0.9:8001 maintenance slow id=blue weight=2 version=1.2\nshop a 127.0.0.1:8002 unchecked\nThe versions of shop differ: 1.2 (1 instance), no version (1 instance)\n",
   );
   expect(await serf("deregister -id blue shop")).toBe("0 Deregistered shop/blue\n");
   expect([agent.serf.localMember.tags, await serf("maint")]).toEqual([

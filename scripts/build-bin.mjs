@@ -15,7 +15,7 @@ const compilerFolder = join(root, "scripts/standalone");
 const embedded = "/$bunfs/root";
 /** The command comes first. It loads the others by name, as its own modules or as threads. */
 const bundles = [
-  "serf",
+  "serf-command",
   "serf-agent",
   "serf-simulate",
   "serf-dashboard",

@@ -1,5 +1,6 @@
 // Builds everything in dist:
-// - serf.cjs: the command. CommonJS starts faster than an ES module.
+// - serf.cjs: loads the other bundles with their cached code.
+// - serf-command.cjs: the command. CommonJS starts faster than an ES module.
 // - serf-agent.cjs: `serf agent` and `serf dev`. They are large, so the other commands do not load them.
 // - serf-simulate.cjs and serf-dashboard.cjs: `serf simulate` and `serf dashboard`, separate for the same reason.
 // - serf-plugin-thread.cjs: the code of a plugin's thread, with the built-in plugins.
@@ -153,6 +154,7 @@ const bundles = [
   "serf-agent",
   "serf-simulate",
   "serf-dashboard",
+  "serf-command",
   "serf",
 ];
 process.once("exit", () => {
@@ -176,7 +178,8 @@ await bundle("src/plugins/thread/main.ts", "serf-plugin-thread", {
 await bundle("src/plugins/index.ts", "serf-plugins");
 await bundle("src/cli/simulate/simulate.ts", "serf-simulate");
 await bundle("src/dashboard/index.ts", "serf-dashboard");
-await bundle("src/cli/main.ts", "serf", { plugins: [...plugins, loadedLate(lateModulesOfCommand)] });
+await bundle("src/cli/start.ts", "serf");
+await bundle("src/cli/main.ts", "serf-command", { plugins: [...plugins, loadedLate(lateModulesOfCommand)] });
 
 if (!process.argv.includes("--command")) {
   for (const path of await buildLibrary(dist)) bundled.add(path);

@@ -1,8 +1,6 @@
-#!/usr/bin/env node
 import "./process/signals.ts";
 import type { Terminal } from "./command.ts";
 import { runCommandLine } from "./command-line.ts";
-import { keepCompiledCode } from "./process/compiled-code.ts";
 import { nameProcess, readInvocation } from "./process/process-name.ts";
 import { rawEnvironment, rawWords } from "./process/raw-input.ts";
 import { isTerminal, ProcessScreen, printable } from "./process/screen.ts";
@@ -48,7 +46,6 @@ async function main(): Promise<number> {
   const invocation = readInvocation();
   // SIGHUP would end an agent that is still loading. It has not read its files yet, so there is nothing to reload.
   if (invocation.words[0] === "agent") process.on("SIGHUP", () => undefined);
-  if (!isStandalone) keepCompiledCode();
   // Before the process gets its name, which overwrites the arguments that the system keeps.
   const words = rawWords(invocation.words);
   if (!isStandalone) nameProcess(invocation.path, invocation.words);

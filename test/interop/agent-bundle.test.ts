@@ -2,7 +2,6 @@
 
 import { execFileSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
-import module from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
@@ -24,14 +23,12 @@ test("the agent's bundle is smaller than 1,010 kB", () => {
 
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));
 
-const keepsCompiledCode = "enableCompileCache" in module;
-
-test.skipIf(!keepsCompiledCode)("the agent stores its compile cache in the user's cache directory", async () => {
+test("the agent's bundle has its compiled code in the user's cache directory", async () => {
   const sandbox = new Sandbox();
   onTestFinished(() => sandbox.close());
   const caches = await sandbox.folder();
-  execFileSync(process.execPath, [command, "agent", "-help"], { env: { ...process.env, XDG_CACHE_HOME: caches } });
-  expect(readdirSync(join(caches, "serf-ts"), { recursive: true }).length).toBeGreaterThan(1);
+  execFileSync(process.execPath, [command, "validate"], { env: { ...process.env, XDG_CACHE_HOME: caches } });
+  expect(readdirSync(join(caches, "serf-ts"))).toContain("serf-agent.cjs.validate");
 });
 
 /** Node's own modules that a process has loaded after these. */

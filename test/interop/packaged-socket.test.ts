@@ -66,7 +66,7 @@ describe.skipIf(!canOpenShellSession() || whyNoMounts() !== undefined)("the sock
     await startAgent();
     await run("chown 65534:65534 /var/lib/serf");
     // The clone can be in a home that only root may read.
-    await run(`cp ${command} /var/lib/`);
+    await run(`cp ${command} '${import.meta.dirname}/../../dist/serf-command.cjs' /var/lib/`);
     const asUser = "setpriv --reuid=65533 --regid=65533 --clear-groups /var/lib/node /var/lib/serf.cjs";
     expect(await run(`${asUser} members 2>/dev/null`)).toBe(refused);
     for (const words of ["members", "healthcheck", "wait -timeout=0"])

@@ -27,7 +27,7 @@ if (unknown.length > 0) {
 
 let failed = 0;
 /** The longest begin first, so that none runs alone in the end. */
-const longest = ["deploy-pipeline", "elastic-web", "web-load-balancer"];
+const longest = ["deploy-pipeline", "elastic-web", "web-load-balancer", "two-sites"];
 const waiting = (wanted.length > 0 ? wanted : all).toSorted((a, b) => longest.indexOf(b) - longest.indexOf(a));
 process.exitCode = await contain(async (env, signal) => {
   await Promise.all(Array.from({ length: sideBySide }, () => checkNext({ env, signal })));

@@ -23,21 +23,47 @@ const everyMachine = `cp /package.deb /root/serf-ts_1_all.deb
   printf 'Package: node-here\\nVersion: 1\\nArchitecture: all\\nProvides: nodejs (= 20.19)\\nMaintainer: x\\nDescription: x\\n' >/srv/node/DEBIAN/control
   dpkg-deb -b /srv/node && dpkg -i /srv/node.deb
   chown prometheus /var/lib/prometheus`;
-const webServer = `for version in 1.0 1.1; do
-    mkdir -p /srv/web/$version && echo ok >/srv/web/$version/health && echo "$(hostname) $version" >/srv/web/$version/index.html
+const balancer = `for site in www blog; do
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=$site.example -keyout key -out crt
+    cat crt key >/etc/ssl/private/$site.pem
+    cat crt >>trusted.pem
+    echo 10.0.0.1 $site.example >>/etc/hosts
   done
-  ln -s 1.0 /srv/web/current
-  systemd-run --unit=web --working-directory=/srv/web/current python3 -m http.server 8000`;
+  echo cacert=/root/trusted.pem >.curlrc`;
+/** SIGTERM ends a service at once. With "?slow", it sends the body 2 seconds after the head, so HAProxy cannot retry. */
+const webServer = `cat >/srv/server.py <<END
+import http.server, sys, time
+class Handler(http.server.SimpleHTTPRequestHandler):
+    def copyfile(self, *files):
+        if "slow" in self.path: time.sleep(2)
+        super().copyfile(*files)
+http.server.ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
+END
+  port=8000
+  for service in web blog; do
+    for version in 1.0 1.1; do
+      echo ok | install -D /dev/stdin /srv/$service/$version/health
+      echo "$(hostname) $version" >/srv/$service/$version/index.html
+    done
+    ln -s 1.0 /srv/$service/current
+    systemd-run --unit=$service --working-directory=/srv/$service/current python3 /srv/server.py $((port++))
+  done`;
 const newerPackage = `dpkg-deb -R /package.deb /srv/newer && sed -i 's/^Version: .*/Version: 99/' /srv/newer/DEBIAN/control
   rm /root/*.deb && dpkg-deb -Znone -b /srv/newer /root/serf-ts_99_all.deb`;
-const client = `systemd-run --unit=client -p StandardOutput=file:/root/requests sh -c \\
-  'while :; do curl -sf -m 10 http://10.0.0.1/ || echo failed; sleep 0.2; done'`;
+const client = `systemd-run --unit=client -E HOME=/root -p StandardOutput=file:/root/requests sh -c \\
+  'while :; do curl -sf -m 10 --fail-early -o /dev/null https://blog.example/ https://www.example/ || echo failed; sleep 0.2; done'`;
+const slowClients = `systemd-run -E HOME=/root -p StandardOutput=append:/root/slow sh -c \\
+  'while :; do for site in www blog; do curl -sf -m 20 https://$site.example/?slow || echo failed & done; sleep 0.3; done'`;
+const configurePools = (edit: string) => `serf plugin configure haproxy pools="$(sed '${edit}' pools.json)"`;
+const addForeignAddress = 's/"\\*:443"/&, "10.9.9.9:81"/';
 
 describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_000 }, () => {
   const sandbox = useSandbox();
   const machines = new Map<string, SpareSystem>();
   /** What the reader copies from the output of one command into another. */
-  const pasted = { KEY: "", PUBLIC_KEY: "" };
+  let publicKey = "";
+  /** The commands of the guide that have run, with their expanded arguments. */
+  let commandLines = "";
   const followed = new Set<GuideStep>();
   let room: MachineRoom;
 
@@ -53,11 +79,16 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   const until = (name: string, script: string) =>
     waitFor(() => run(name, script), { what: script, deadlineMs: 90_000, intervalMs: 1_000 });
 
+  const read = async (file: string) => (await run("lb-1", `cat ${file}`)).trim();
+  const copy = async (file: string, to: string) => run(to, `echo ${await read(file)} >${file}`);
+
   async function play(step: GuideStep, name: string, edit = (script: string) => script): Promise<void> {
-    const script = step.script.replace(/\b(PUBLIC_)?KEY\b/g, (word) => pasted[word as keyof typeof pasted]);
-    const output = await run(name, edit(script));
-    pasted.KEY = output.match(/^[\w+/]{43}=$/m)?.[0] ?? pasted.KEY;
-    pasted.PUBLIC_KEY = output.match(/^ssh-ed25519 .*/m)?.[0] ?? pasted.PUBLIC_KEY;
+    const script = edit(step.script.replace("PUBLIC_KEY", publicKey));
+    const output = await run(name, `exec 9>trace; BASH_XTRACEFD=9; set -x\n${script}`);
+    commandLines += await run(name, "cat trace");
+    publicKey = output.match(/^ssh-ed25519 .*/m)?.[0] ?? publicKey;
+    const keyFile = script.match(/^serf keygen .* (\w+\.key)$/m)?.[1];
+    if (keyFile !== undefined) for (const other of ["web-1", "web-2"]) await copy(keyFile, other);
     followed.add(step);
   }
   const stepsOf = (section: RegExp) => guideSteps.filter((step) => section.test(step.section));
@@ -68,7 +99,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   async function boot(name: string, address: string): Promise<void> {
     machines.set(name, await room.boot(name, `${address}/16`));
     await run(name, everyMachine);
-    if (name.startsWith("web")) await run(name, webServer);
+    await run(name, name === "lb-1" ? balancer : webServer);
   }
   const expectAnswers = (...answers: string[]) =>
     until("lb-1", `[ "$(tail -n 8 requests | sort -u | xargs)" = "${answers.join(" ")}" ]`);
@@ -84,7 +115,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
   test("three agents of the user serf form an encrypted cluster, which other users and networks cannot reach", async () => {
     await follow(stepsOf(/^[12]\./));
     expect(await run("web-1", "serf info; ps -o user= -C serf")).toMatch(/encrypted = true\n[\s\S]*\nserf\n$/);
-    await expect(run("web-1", "runuser -u nobody -- serf members")).rejects.toThrow(/permission denied/i);
+    await expect(run("web-1", "runuser -u nobody -- serf members")).rejects.toThrow("no permission to open");
     await expect(run("web-1", "serf members -rpc-addr=127.0.0.1:7373")).rejects.toThrow("connection refused");
     const knock = (from: string) =>
       `python3 -c 'import socket; socket.create_connection(("10.0.0.1", 7946), 2, ("${from}", 0))'`;
@@ -93,8 +124,9 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     await run("web-1", "ip address delete 10.0.9.9/16 dev eth0");
   });
 
-  test("HAProxy serves both web servers, and a reload over a broken file fails without harm", async () => {
+  test("HAProxy serves both sites by HTTPS, and a reload over a broken file fails without harm", async () => {
     await follow(stepsOf(/^3\./));
+    expect(await run("lb-1", "curl -s -w %{redirect_url} http://blog.example/a")).toBe("https://blog.example/a");
     await run("lb-1", client);
     await expectAnswers("web-1 1.0", "web-2 1.0");
     await expect(run("web-1", "echo { >/etc/serf/typo.json; systemctl reload serf")).rejects.toThrow(
@@ -108,7 +140,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     // Only the balancer is refused. If web-2's own check failed, it would still be down in the next test.
     const rule = "ip saddr 10.0.0.1 tcp dport 8000 tcp flags syn reject with tcp reset";
     await run("web-2", `nft insert rule inet serf input ${rule}`);
-    await run("lb-1", "seq 40 | xargs -P 8 -I@ curl -sf -o /dev/null http://10.0.0.1/");
+    await run("lb-1", "seq 40 | xargs -P 8 -I@ curl -sf -o /dev/null https://www.example/");
     await run("web-2", "systemctl restart nftables");
     await expectAnswers("web-1 1.0", "web-2 1.0");
     await expectNoFailure();
@@ -116,9 +148,7 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
 
   test("serf plugin configure fails, and keeps the options, if HAProxy cannot open an address", async () => {
     await run("lb-1", "systemctl stop client");
-    await expect(run("lb-1", "serf plugin configure haproxy bind='*:80' bind=10.9.9.9:81")).rejects.toThrow(
-      "It keeps its former options",
-    );
+    await expect(run("lb-1", configurePools(addForeignAddress))).rejects.toThrow("It keeps its former options");
     expect(await run("lb-1", "cat /var/lib/serf/plugins/haproxy.json")).not.toContain("10.9.9.9");
     await run("lb-1", `serf doctor; rm requests; ${client}`);
     await expectAnswers("web-1 1.0", "web-2 1.0");
@@ -126,23 +156,35 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
 
   test("after a restart with an address that HAProxy cannot open, the pool still follows maintenance", async () => {
     const file = "/var/lib/serf/plugins/haproxy.json";
-    await run("lb-1", `systemctl stop client; sed -i 's/"\\*:80"/&, "10.9.9.9:81"/' ${file}; systemctl restart serf`);
+    await run("lb-1", `systemctl stop client; sed -i '${addForeignAddress}' ${file}; systemctl restart serf`);
     await until("lb-1", "serf plugin list | grep 'running.*old configuration'");
-    await expect(run("lb-1", "serf plugin configure haproxy balance=first")).rejects.toThrow("former options");
+    await expect(run("lb-1", configurePools(`${addForeignAddress}; s/"host"/"balance": "first", &/`))).rejects.toThrow(
+      "former options",
+    );
     await run("lb-1", `serf plugin list | grep 'haproxy.* running'; rm requests; ${client}`);
     await run("web-1", "serf maint -enable");
     await expectAnswers("web-2 1.0");
     await run("web-1", "serf maint -disable");
     await expectAnswers("web-1 1.0", "web-2 1.0");
-    await run("lb-1", "serf plugin configure haproxy bind='*:80'");
+    await run("lb-1", configurePools(""));
     await expectNoFailure();
   });
 
   test("a signed deploy loses no request, and an unsigned one is refused", async () => {
     await follow(stepsOf(/^4\./));
-    await expect(run("lb-1", "serf run -service web deploy 1.0")).rejects.toThrow("2 refused");
+    await expect(run("lb-1", "serf deploy web 1.0")).rejects.toThrow(/refused.*sign/);
     await expectAnswers("web-1 1.1", "web-2 1.1");
+    expect(await run("lb-1", "curl -sf https://blog.example/")).toMatch(/^web-\d 1\.0\n$/);
     await expectNoFailure();
+  });
+
+  test.for([
+    ["nftables", "1.0", "not a service"],
+    ["web", "../blog/1.0", "not a version"],
+    ["web", "9", "version 9 is missing"],
+  ])("the script of root refuses %s %s", async ([service, version, message]) => {
+    const script = `echo ${version} | SERF_RUN_SERVICE=${service} runuser -u serf -- sudo /usr/local/sbin/deploy-site`;
+    await expect(run("web-1", script)).rejects.toThrow(message);
   });
 
   test("Prometheus scrapes the dashboard with its token, and alerts while a plugin does not work", async () => {
@@ -152,14 +194,14 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     expect(await run("lb-1", "curl -s -w %{http_code} 127.0.0.1:7380/v1/members")).toMatch(/401$/);
     const edit = (from: string, to: string) =>
       run("lb-1", `sed -i 's/:${from}"/:${to}"/' /var/lib/serf/plugins/haproxy.json; systemctl reload serf`);
-    await edit("80", "80 bogus");
+    await edit("443", "443 bogus");
     await until("lb-1", `${alerts} | grep SerfPluginFailing`);
-    await edit("80 bogus", "80");
+    await edit("443 bogus", "443");
     await until("lb-1", "serf doctor");
   });
 
-  test("a changed key outlasts an upgrade, and neither loses a request", async () => {
-    const before = pasted.KEY;
+  test("a changed key outlasts an upgrade, neither loses a request, and no command line has a secret", async () => {
+    const before = await read("serf.key");
     const steps = stepsOf(/^Change the key/);
     // The page says that the second block can be repeated.
     await follow([...steps.slice(0, 2), ...steps.slice(1)]);
@@ -167,8 +209,13 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     const pid = await run("web-2", "systemctl show -p MainPID serf");
     await follow(stepsOf(/^Upgrade/));
     expect(await run("web-2", "systemctl show -p MainPID serf")).not.toBe(pid);
-    expect((await run("web-2", "serf keys -list")).match(/\S+(?= +\[3\/3\])/g)).toEqual([pasted.KEY]);
-    expect(pasted.KEY).not.toBe(before);
+    const key = await read("serf.key");
+    expect((await run("web-2", "serf keys -list")).match(/\S+(?= +\[3\/3\])/g)).toEqual([key]);
+    expect(key).not.toBe(before);
+    expect(JSON.parse(await read("/etc/serf/key.json"))).toEqual({ encrypt_key: key });
+    expect(commandLines).toContain("serf keys -use=-");
+    for (const secret of [before, key, await read("/etc/prometheus/serf.token")])
+      expect(commandLines).not.toContain(secret);
     await expectNoFailure();
   });
 
@@ -177,11 +224,27 @@ describe.skipIf(obstacle !== undefined)("the production guide", { timeout: 400_0
     await Promise.all([boot("web-3", "10.0.0.4"), until("lb-1", `${alerts} | grep 'SerfMemberFailed.*web-2'`)]);
     const [changeList, removeLost] = stepsOf(/^Replace a seed/);
     await follow([changeList!]);
+    await copy("serf.key", "web-3");
     for (const step of stepsOf(/^[1-4]\./).filter(({ machines }) => machines.includes("web-2")))
       await play(step, "web-3", (script) => script.replace('"10.0.0.3"', '"10.0.0.4"'));
     await follow([removeLost!]);
-    await expectAnswers("web-1 1.1", "web-3 1.0");
+    await expectAnswers("web-1 1.1", "web-3 1.1");
     await until("lb-1", `${alerts} | grep -F '"alerts":[]'`);
     expect(followed.size).toBe(guideSteps.length);
+  });
+
+  test("an orderly shutdown of a web server loses no request", async () => {
+    await run("lb-1", `systemctl stop client; ${slowClients}`);
+    await until("lb-1", "grep 'web-3 1.1' slow && grep 'web-3 1.0' slow");
+    const machine = machines.get("web-3")!;
+    machine.run("systemctl poweroff");
+    await waitFor(() => machine.run("true").status !== 0, {
+      what: "web-3 to be off",
+      deadlineMs: 120_000,
+      intervalMs: 1_000,
+    });
+    const answered = (await read("slow")).split("\n").length;
+    await until("lb-1", `[ $(wc -l <slow) -gt ${answered + 30} ]`);
+    expect(await read("slow")).not.toContain("failed");
   });
 });

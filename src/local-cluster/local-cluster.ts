@@ -217,6 +217,8 @@ export class LocalCluster {
         const agent = await this.startAgentAt(name, port, rpcPort, servesRpc);
         // `join` turns broadcasts on when all nodes have joined.
         agent.serf.memberlist.disseminate("none");
+        // A seed joins each unknown member that probes it, and announces that to all.
+        agent.serf.joining.hasTriedAddresses = true;
         return { agent, name, endpoint: agent.bound };
       } catch (error) {
         const isTaken = error instanceof SerfError && error.code === "ADDRESS_IN_USE" && this.nextPort !== 0;

@@ -61,7 +61,8 @@ export class Joining {
   private awaitsFormer = false;
   /** The attempts under way that are not retries and began before the node had joined. */
   private firstAttempts = 0;
-  private hasTriedAddresses = false;
+  /** @internal Until then, the node may be a seed. */
+  hasTriedAddresses = false;
   /** The last attempt that reached only this node itself. */
   private ownAnswer: JoinResult | undefined;
   private attempts = 0;

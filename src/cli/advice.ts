@@ -2,12 +2,19 @@
 
 import type { Terminal } from "./command.ts";
 
+/** An RPC port closes a join in the same way as a member with another label, so the cause is not certain. */
+export const rpcPortAdvice = [
+  /Failed to join .*closed the connection without an answer/,
+  "Is that an agent's RPC port, such as 7373? Join the port of its -bind instead, by default 7946.",
+] as const;
+
 /**
  * Advice by the error message. It is printed separately, because the errors match HashiCorp Serf's and scripts depend on
  * them.
  */
 const advice: readonly (readonly [error: RegExp, advice: string])[] = [
   [/Failed to join .*: connect: connection refused\s*$/, "Start an agent there first, or add its port to the address."],
+  rpcPortAdvice,
   [
     /^Error connecting .*: connect: (connection refused|no such file or directory)$/,
     'Is the agent running? Start it with "serf agent", or set its address with -rpc-addr.',

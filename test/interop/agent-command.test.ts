@@ -16,6 +16,27 @@ import { askAgent, fastest } from "./ask-agent.ts";
 const ontoFullDisk = ["sh", "-c", 'exec "$@" >/dev/full', "sh"];
 const kinds: readonly Kind[] = requirePeer("serf") === undefined ? ["ours"] : ["ours", "debian"];
 
+describe("a join to an RPC port", () => {
+  const sandbox = useSandbox();
+
+  test.each(kinds)("serf join and serf agent -join name the RPC port as a cause on stderr (%s)", async (kind) => {
+    const [seed, agent] = await Promise.all([
+      sandbox.startAgent({ kind, name: "seed" }),
+      sandbox.startAgent({ kind: "ours", name: "web" }),
+    ]);
+    for (const words of [
+      ["join", `-rpc-addr=${agent.rpcAddress}`],
+      ["agent", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-join"],
+    ]) {
+      expect(await serfCommand("ours", [...words, seed.rpcAddress])).toMatchObject({
+        code: 1,
+        stdout: expect.stringContaining("Failed to join"),
+        stderr: expect.stringMatching(/RPC port.*-bind/),
+      });
+    }
+  });
+});
+
 describe("banner and log", () => {
   const sandbox = useSandbox();
 

@@ -14,6 +14,7 @@ import type { Option, OptionSource } from "../../base/options.ts";
 import { setOrigin } from "../../host/process-origin.ts";
 import type { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { removeRunVariables } from "../../rpc/run-variables.ts";
+import { rpcPortAdvice } from "../advice.ts";
 import { restorePluginServices, startPlugins } from "../agent/agent-plugins.ts";
 import { Banner } from "../agent/banner.ts";
 import { EarlySignals } from "../agent/early-signals.ts";
@@ -144,6 +145,8 @@ async function joinAtStart(agent: Agent, { startJoin, replay }: AgentConfig, ban
   const problem = joinErrorText(outcome);
   if (problem === "") banner.detail(`Join completed. Synced with ${outcome.joined} initial agents`);
   else banner.announce(problem, "ERR");
+  const [symptom, advice] = rpcPortAdvice;
+  if (symptom.test(problem)) process.stderr.write(`${advice}\n`);
   return problem === "";
 }
 

@@ -98,6 +98,35 @@ describe("command line parsing", () => {
     expect(parseCommandLine(["event", "--", "-h"])).toMatchObject({ wantsHelp: false, args: ["--", "-h"] });
   });
 
+  test("serf help prints the same as -h, with or without a command", async () => {
+    for (const words of [[], ["event"], ["plugin", "install"], ["jion"]])
+      expect(await run("help", ...words)).toEqual(await run(...words, "-h"));
+    expect(await run("help", "help")).toEqual(await run("-h"));
+    expect(parseCommandLine(["event", "help"])).toMatchObject({ wantsHelp: false, args: ["help"] });
+  });
+
+  test("the overview lists each command once, under its task", async () => {
+    const { errors } = await run("-h");
+    expect(errors.match(/(?<=^ {4})\S+(?= {2,}[A-Z])/gm)?.sort()).toEqual(Object.keys(commandLoaders).sort());
+    expect(errors).toMatch(/\n\nManage services:\n( {4}.*\n)* {4}deploy /);
+  });
+
+  test("--json suggests the command's own flag for JSON, if it has one", async () => {
+    const problem = "flag provided but not defined: -json";
+    expect(await run("members", "--json")).toMatchObject({
+      exitCode: 1,
+      errors: `${problem}\nDid you mean -format=json?`,
+    });
+    expect((await run("agent", "-json")).errors).toBe(`${problem}\nDid you mean -log-format=json?`);
+    expect((await run("leave", "--json")).errors).toBe(problem);
+  });
+
+  test("serf tags suggests the flag for a tag that stands alone", async () => {
+    const errors = 'Unexpected argument "role=web".\nTo set this tag, use -set role=web.';
+    expect(await run("tags", "role=web")).toMatchObject({ exitCode: 1, errors });
+    expect((await run("tags", "list")).errors).toContain('Use -set key=value or -delete key. "serf members" shows');
+  });
+
   test("flags before the subcommand are rejected", async () => {
     const { exitCode, out, errors } = await run("--foo", "event");
     expect([exitCode, out]).toEqual([1, ""]);

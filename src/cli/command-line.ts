@@ -3,7 +3,7 @@
 import { nearestWord } from "../base/nearest-word.ts";
 import { resolveOptions } from "../base/options.ts";
 import type { Command, Terminal } from "./command.ts";
-import { commandLoaders } from "./commands/index.ts";
+import { commandLoaders, commandsByTask } from "./commands/index.ts";
 import { type FlagMistake, parseFlags } from "./flags.ts";
 import { renderHelp, renderOverview, renderUsage } from "./help.ts";
 import { findStrayWord } from "./stray-words.ts";
@@ -21,6 +21,7 @@ export interface CommandLine {
 }
 
 export function parseCommandLine(words: readonly string[]): CommandLine {
+  if (words[0] === "help") return { ...parseCommandLine(words.slice(1)), wantsHelp: true };
   const terminator = words.indexOf("--");
   const flags = words.slice(0, terminator < 0 ? undefined : terminator);
   const wantsHelp = flags.some((word) => helpFlags.includes(word));
@@ -37,7 +38,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
   const { name, args, wantsHelp, flagsBeforeName } = parseCommandLine(words);
   const load = Object.hasOwn(commandLoaders, name) ? commandLoaders[name] : undefined;
   if (load === undefined) {
-    terminal.printError(renderOverview(await loadAll()));
+    terminal.printError(renderOverview(await loadAll(), commandsByTask));
     if (name !== "") terminal.printError(`\n${unknownCommand(name)}`);
     return name === "" && wantsHelp ? 0 : 127;
   }

@@ -88,7 +88,8 @@ function nearestFlag(declarations: OptionDeclarations, flag: string): string | u
 }
 
 function unknownFlag(declarations: OptionDeclarations, flag: string): FlagMistake {
-  const nearest = nearestFlag(declarations, flag);
+  const format = ["format", "log-format"].find((name) => findOption(declarations, "flag", name) !== undefined);
+  const nearest = flag === "json" && format !== undefined ? `${format}=json` : nearestFlag(declarations, flag);
   const advice = nearest === undefined ? undefined : `Did you mean -${nearest}?`;
   return { problem: `flag provided but not defined: -${flag}`, advice };
 }

@@ -36,16 +36,14 @@ export function renderUsage({ name, usage }: Command): string {
 }
 
 /** Renders the output of `serf` without a command. */
-export function renderOverview(commands: readonly Command[]): string {
+export function renderOverview(commands: readonly Command[], tasks: Readonly<Record<string, string[]>>): string {
   const columns = Math.max(...commands.map(({ name }) => name.length));
-  const lines = commands.map(({ name, synopsis }) => `    ${name.padEnd(columns)}    ${synopsis}`);
+  const lines = new Map(commands.map(({ name, synopsis }) => [name, `    ${name.padEnd(columns)}    ${synopsis}`]));
   return [
     "Usage: serf [--version] [--help] <command> [<args>]",
     "",
-    "Commands:",
-    ...lines,
-    "",
-    "To see the options of a command, run: serf <command> -h",
+    ...Object.entries(tasks).flatMap(([task, names]) => [`${task}:`, ...names.map((name) => lines.get(name)), ""]),
+    "To see the options of a command, run: serf help <command>",
   ].join("\n");
 }
 
@@ -79,7 +77,6 @@ export function flagForms(option: Option<unknown>): readonly string[] {
 
 /** Returns the sentence about the default value, or an empty string if it needs none. */
 export function describeDefault({ type, default: value, flagNegates }: Option<unknown>): string {
-  if (value === undefined) return "";
   if (value === undefined) return "";
   if (type.name === "duration") return ` Default: ${formatDuration(value as number)}.`;
   if (flagNegates || value === false || value === "" || typeof value === "object") return "";

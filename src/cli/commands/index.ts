@@ -1,6 +1,17 @@
 import type { Command } from "../command.ts";
 
-/** Every command by name, in the order of the overview. Each module is loaded on demand, for a fast start. */
+/** The headings of the overview, each with its commands. */
+export const commandsByTask = {
+  "Try it out": ["dev", "simulate"],
+  "Run a cluster": ["agent", "validate", "join", "leave", "force-leave", "tags", "plugin", "keygen", "keys"],
+  "Watch a cluster": ["members", "dashboard", "monitor", "wait"],
+  "Manage services": ["services", "register", "deregister", "deploy", "maint"],
+  "Start scripts on members": ["run", "event", "query"],
+  "Find problems": ["doctor", "info", "healthcheck", "reachability", "rtt"],
+  "Other commands": ["completion", "cleanup", "version"],
+};
+
+/** Every command by name, in the order of the reference. Each module is loaded on demand, for a fast start. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Command>>> = {
   agent: async () => (await import("./agent-bundle.ts")).agentCommand,
   cleanup: async () => (await import("./cleanup.ts")).cleanupCommand,

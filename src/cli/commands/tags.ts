@@ -12,6 +12,10 @@ export const tagsCommand = defineCommand({
   synopsis: "Change the tags of an agent",
   description: ["Change the tags of a running agent's own node.", "The other members receive the event member-update."],
   example: "tags -set role=web -delete maintenance",
+  wordAdvice: (word) =>
+    word.includes("=")
+      ? `To set this tag, use -set ${word}.`
+      : 'Use -set key=value or -delete key. "serf members" shows the tags.',
   options: {
     set: {
       type: texts(),

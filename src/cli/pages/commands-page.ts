@@ -32,7 +32,7 @@ export async function renderCommandsPage(): Promise<string> {
   const formatRow = [formatted.map(({ name }) => name).join(", "), "`-format=json`", "Print JSON instead of text."];
   return `# Commands
 
-\`serf COMMAND -h\` explains a command. The exit code is 0 for success, 127 for an unknown command and 1 for other errors.
+\`serf help COMMAND\` explains a command. The exit code is 0 for success, 127 for an unknown command and 1 for other errors.
 
 ${table(["Command", "Purpose", "Example"], commands.map(commandRow))}
 

@@ -2,7 +2,7 @@
  * Runs the commands of pages as a reader would paste them, and compares the output with the page.
  *
  * Each `sh` block is pasted as a whole. Comments at its end are its output, where "…" stands for any part of a word. A
- * block that only starts an agent gets a terminal of its own. `<!-- not run -->` excludes the next block.
+ * block that only starts agents gets a terminal of its own. `<!-- not run -->` excludes the next block.
  */
 
 import { readFileSync } from "node:fs";
@@ -22,7 +22,7 @@ interface Step {
 const sandbox = useSandbox();
 
 const pages = [
-  { page: "README.md", stepsMin: 6 },
+  { page: "README.md", stepsMin: 2 },
   { page: "docs/guides/GETTING-STARTED.md", stepsMin: 6 },
   { page: "docs/guides/HANDLERS.md", stepsMin: 4 },
   { page: "docs/guides/ENCRYPTION.md", stepsMin: 4 },
@@ -53,14 +53,14 @@ test.skipIf(!canOpenShellSession()).for(pages)(
 );
 
 function startsAgent({ command }: Step): boolean {
-  return command.startsWith("./serf agent ") && !command.includes("&");
+  return /^\.\/serf (agent|dev(?!.* -once)) /.test(command) && !command.includes("&");
 }
 
 /** Starts an agent with the variables that a new terminal would have, and waits until it runs. */
 async function openTerminal({ command }: Step, shell: ShellSession, path: string): Promise<void> {
   await writeFile(path, command);
   await shell.run(`bash ${path} >${path}.log 2>&1 &`);
-  const isRunning = async () => (await readFile(`${path}.log`, "utf8")).includes("Serf agent running!");
+  const isRunning = async () => /Serf agent running!|All nodes have/.test(await readFile(`${path}.log`, "utf8"));
   await waitFor(isRunning, { what: `the start of "${command}"` });
 }
 

@@ -134,6 +134,14 @@ describe("source code conventions", () => {
     expect(wrong).toEqual([]);
   });
 
+  test("the drawing in ARCHITECTURE.md shows every module before those that it may import", () => {
+    const page = readFileSync(join(root, "docs/dev/ARCHITECTURE.md"), "utf8");
+    const drawing = page.split("```").find((block) => /^\s+the command /.test(block));
+    const drawn: string[] = drawing?.match(/(?<=src\/)\S+/g) ?? [];
+    expect(drawn.toSorted()).toEqual(Object.keys(mayImport).sort());
+    expect(drawn.filter((room, at) => mayImport[room]?.some((other) => drawn.indexOf(other) < at))).toEqual([]);
+  });
+
   test("the source files have no circular imports", () => {
     expect(findCircle(production)).toBeUndefined();
   });

@@ -4,7 +4,7 @@
 // With `--tools` it only installs, for the npm scripts that need no build.
 // With `--package` it only builds. npm calls it this way after `npm ci` and before it packs a clone. It also does so
 // when a project installs this package from git or from a folder. Tools that it installs for the build are removed
-// again. For `npm pack` and `npm publish`, it also writes the API pages.
+// again.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -33,21 +33,14 @@ withLock(() => {
 });
 
 function preparePackage() {
-  const { npm_command: command, npm_config_ignore_scripts: ignoresScripts } = process.env;
-  const isPacking = ["pack", "publish"].includes(command) && ignoresScripts !== "true";
-  const steps = [...(isBuildStale() ? [build] : []), ...(isPacking ? [writeApiPages] : [])];
-  const installs = steps.length > 0 && !hasTools();
+  if (!isBuildStale()) return;
+  const installs = !hasTools();
   if (installs) install();
   try {
-    for (const step of steps) step();
+    build();
   } finally {
     if (installs) rmSync(join(root, "node_modules"), { recursive: true, force: true });
   }
-}
-
-function writeApiPages() {
-  console.error("serf-ts: writing the API pages ...");
-  execFileSync(process.execPath, [join(root, "scripts/api-pages/write.mjs")], { cwd: root, stdio: ["ignore", 2, 2] });
 }
 
 function hasTools() {

@@ -1,7 +1,7 @@
 // `npm run docs:api`: writes a page for each entry point into docs/api, from the docstrings and the declarations of
-// options. With `--check` it writes nothing, and fails if something public has no docstring.
+// options. It fails if something public has no docstring. With `--check` it writes nothing, and fails if a page is stale.
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -27,12 +27,27 @@ const folder = mkdtempSync(join(tmpdir(), "serf-ts-api-"));
 try {
   await generate(folder);
   const tables = await describeOptions();
-  for (const name of process.argv.includes("--check") ? [] : readdirSync(folder)) {
-    if (name === "README.md") continue;
-    writeFileSync(join(pages, name), improve(readFileSync(join(folder, name), "utf8"), tables));
+  for (const name of new Set([...readdirSync(folder), ...readdirSync(pages)])) {
+    if (name === "README.md" || !name.endsWith(".md")) continue;
+    const page = readPage(folder, name);
+    update(name, page && improve(page, tables));
   }
 } finally {
   rmSync(folder, { recursive: true, force: true });
+}
+
+function readPage(parent, name) {
+  return existsSync(join(parent, name)) ? readFileSync(join(parent, name), "utf8") : undefined;
+}
+
+/** `text` is undefined for the page of a removed entry point. */
+function update(name, text) {
+  if (text === readPage(pages, name)) return;
+  if (process.argv.includes("--check")) {
+    console.error(`docs/api/${name} is stale. Run "npm run docs:api", and commit the result.`);
+    process.exitCode = 1;
+  } else if (text === undefined) rmSync(join(pages, name));
+  else writeFileSync(join(pages, name), text);
 }
 
 async function generate(target) {
@@ -125,7 +140,13 @@ function cell(text) {
 function improve(page, tables) {
   let text = page
     .replace(/(?:`"[A-Z_]+"` \\\| ){9,}`"[A-Z_]+"`/g, "[`ErrorCode`](#errorcode)")
-    .replace(/`ResolvedOptions`\\<\\{ .*? \\}\\>/g, "`MemberlistOptions`")
+    .replace(
+      /(?<=`(memberlist|serf)\?` \| `readonly` \| `Partial`\\<)\[`ResolvedOptions`\]\S*\\<\\\{ .* \\\}\\>/g,
+      (_, property) =>
+        property === "serf"
+          ? "[`SerfOptions`](serf-ts.md#serfoptions)"
+          : "[`MemberlistOptions`](memberlist.md#memberlistoptions)",
+    )
     .replace(/^\| .*\| `Partial\.\w+` \|\n/gm, "");
   for (const [type, table] of tables) {
     const section = new RegExp(`(?<=\\n### ${type}\\n)[\\s\\S]*?(?=\\n\\*\\*\\*\\n|\\n## |$)`);

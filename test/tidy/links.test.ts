@@ -4,8 +4,9 @@ import { expect, test } from "vitest";
 
 const manual = ["docs", "docs/guides", "docs/reference", "docs/dev"];
 const folders = [".", ...manual, "docs/plugins", "test", "examples", ...listFolders("examples")];
+const pages = [...folders.flatMap(listPages), "docs/api/README.md"];
 
-test.each(folders.flatMap(listPages))("%s links only to files and headings that exist", (page) => {
+test.each(pages)("%s links only to files and headings that exist", (page) => {
   const isBroken = ({ path, anchor }: Link) =>
     !existsSync(path) || (anchor !== undefined && !anchorsOf(path).includes(anchor));
   expect(linksOf(page).filter(isBroken)).toEqual([]);

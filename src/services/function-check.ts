@@ -17,9 +17,13 @@ export function probeFunction(check: () => unknown, timers: Timers): Promise<Fin
     const timer = timers.after(timeoutMs, () => fail(`no result within ${formatDuration(timeoutMs)}`));
     void Promise.resolve()
       .then(check)
-      .then((result) =>
-        result === false ? fail("the check returned false") : resolve({ level: "passed", text: "passed" }),
-      )
+      .then((result) => {
+        // `instanceof` would load Node's HTTP client.
+        const { ok, status, [Symbol.toStringTag]: type } = Object(result);
+        if (type === "Response" && !ok) fail(`HTTP ${status}`);
+        else if (result === false) fail("the check returned false");
+        else resolve({ level: "passed", text: "passed" });
+      })
       .catch((error: unknown) => fail(messageOf(error)))
       .finally(() => timer.cancel());
   });

@@ -48,6 +48,7 @@ describe("providing", () => {
     ["throws", () => JSON.parse("no database"), "no database"],
     ["rejects", () => Promise.reject(new Error("no database")), "no database"],
     ["returns false", async () => false, "returned false"],
+    ["returns the response of an error", () => new Response(null, { status: 500 }), "HTTP 500"],
     ["hangs", () => new Promise(() => {}), "no result within 3s"],
   ])("an instance is down while its check %s, and the log says why", async (_, fail, reason) => {
     const lines: string[] = [];

@@ -7,7 +7,7 @@ export interface ProvideOptions extends Omit<ServiceOptions, "port" | "check"> {
   /** Where it listens. Without a port, it takes only calls. */
   readonly port?: number | undefined;
   /**
-   * A function that runs every 5 seconds, and fails if it throws, returns false or takes 3 seconds. Or a check of the
+   * A function that runs every 5 seconds, and fails if it throws, returns false or a bad `Response`, or takes 3 seconds. Or a check of the
    * agent, such as `{ http: "/health" }`.
    */
   readonly check?: (() => unknown) | ServiceOptions["check"];

@@ -65,7 +65,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
   const ownPort = transport.bound.port;
   const { broadcastsMax: lengthMax, retransmitMult } = options;
   const awareness = new Awareness(options.awarenessMaxMultiplier, metrics);
-  const strain = new Strain(awareness, clock, options.probeIntervalMs);
+  const strain = new Strain(awareness, clock, options.probeIntervalMs, table);
   const deps = {
     clock,
     logger,
@@ -86,7 +86,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     awareness,
     strain,
     allowed: new AllowedNetworks(options.allowedNetworks),
-    acks: new AckWaiters(timers, () => strain.noteLateAck()),
+    acks: new AckWaiters(timers, (from) => strain.noteLateAck(from)),
     arrivals: new Arrivals(() => advertised),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
     defaultPort: seedPortOf(transport),

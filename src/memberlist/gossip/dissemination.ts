@@ -30,6 +30,9 @@ const rounds = [
 const churnUpdates = 8;
 const churnPauseMs = 2_000;
 
+/** In an overload, the gossip timer keeps its rate only for this many ticks after a broadcast that could not wait. */
+const hastyTicks = 3;
+
 /** When this number of members has had a turn, all get one again. In a larger cluster, random choices rarely repeat. */
 const turnMax = 64;
 /** The limit on gossip rounds at a shutdown. */
@@ -62,6 +65,8 @@ export class Dissemination {
   private roundTimer: Timer | undefined;
   /** The names of the members that have had their turn to get a copy. */
   private readonly reached = new Set<string>();
+  /** The ticks of the gossip timer since the last broadcast that could not wait. */
+  private quietTicks = 0;
   /** The updates about members that other nodes have sent since the last pause. */
   private readonly updates = { count: 0, lastMs: Number.NEGATIVE_INFINITY };
 
@@ -121,6 +126,7 @@ export class Dissemination {
     this.gossipTimer.start();
     this.hasQueuedOwn ||= isUser && origin === "here" && !this.sendsDirectly;
     if (this.kind === "timer" || origin === "everywhere" || this.canWait(broadcast, isUser)) return 0;
+    this.quietTicks = 0;
     // After the current call, so that all broadcasts of one call share packets.
     this.directTimer ??= this.deps.timers.after(0, () => this.sendBegun());
     if (origin === "elsewhere" || !this.sendsDirectly) return 0;
@@ -192,7 +198,8 @@ export class Dissemination {
   }
 
   private gossip(): void {
-    const { clock, delegates, metrics, options } = this.deps;
+    const { clock, delegates, metrics, options, strain } = this.deps;
+    if (this.isEager && ++this.quietTicks > hastyTicks && this.quietTicks % strain.slowdown !== 0) return;
     const startedMs = clock.monotonicMs();
     const { userData } = delegates;
     const hearsOfAll = userData === undefined || userData.whenQueued !== undefined;

@@ -20,11 +20,11 @@ export class AckWaiters {
   private readonly timers: Timers;
   private readonly waiting = new Map<number, { readonly waiter: AckWaiter; readonly timer: Timer }>();
   private readonly overdue = new Set<number>();
-  private readonly late: () => void;
+  private readonly late: (from: Endpoint) => void;
   private lastSequence = 0;
 
   /** `late` is called for an ack whose ping has expired. */
-  constructor(timers: Timers, late: () => void) {
+  constructor(timers: Timers, late: (from: Endpoint) => void) {
     this.late = late;
     this.timers = timers;
   }
@@ -49,7 +49,7 @@ export class AckWaiters {
 
   /** Unknown acks have no effect. */
   receiveAck(from: Endpoint, ack: Ack, atMs: number): void {
-    if (this.overdue.delete(ack.sequence)) this.late();
+    if (this.overdue.delete(ack.sequence)) this.late(from);
     const entry = this.waiting.get(ack.sequence);
     if (entry === undefined) return;
     this.forget(ack.sequence);

@@ -49,7 +49,7 @@ interface Probe {
  * at once.
  *
  * Bad health only extends the limit of the whole probe, for the relays and the stream. A longer ping timeout would not
- * bring a lost packet back.
+ * bring a lost packet back. In an overload, acks are late and not lost, so both times grow.
  */
 export class Prober {
   private readonly deps: ProberDeps;
@@ -98,7 +98,8 @@ export class Prober {
 
   private probe(target: Member): void {
     const { options, acks, awareness, clock, metrics, timers } = this.deps;
-    const limitMs = awareness.scale(options.probeIntervalMs);
+    const { slowdown } = this.deps.strain;
+    const limitMs = Math.max(awareness.scale(1), slowdown) * options.probeIntervalMs;
     if (limitMs > options.probeIntervalMs) metrics.increment("memberlist.degraded.probe");
     const sequence = acks.expect(limitMs, {
       ack: (payload, atMs, from) => this.receiveAck(probe, from, payload, atMs),
@@ -116,7 +117,7 @@ export class Prober {
       evidence: [],
       nacksExpected: 0,
       isPingAnswered: false,
-      pingTimer: timers.after(options.probeTimeoutMs, () => this.handlePingTimeout(probe)),
+      pingTimer: timers.after(slowdown * options.probeTimeoutMs, () => this.handlePingTimeout(probe)),
       fallback: undefined,
     };
     this.current = probe;
@@ -138,10 +139,12 @@ export class Prober {
 
   private receiveAck(probe: Probe, from: Endpoint, payload: Uint8Array, atMs: number): void {
     probe.isPingAnswered = probe.pingTimer !== undefined || isSameEndpoint(from, probe.target);
-    // After the ping timeout, an ack may come from a relay, and its round trip means nothing.
-    if (probe.pingTimer !== undefined) {
-      this.deps.delegates.ping?.pingCompleted(probe.target, Math.max(0, atMs - probe.startedMs), payload);
-    } else if (probe.isPingAnswered) this.deps.strain.noteLateAck();
+    const { delegates, options, strain } = this.deps;
+    const roundTripMs = Math.max(0, atMs - probe.startedMs);
+    const isLate = probe.pingTimer === undefined || (strain.isOverload && roundTripMs > options.probeTimeoutMs);
+    // A late ack may come from a relay, and its round trip means nothing.
+    if (!isLate) delegates.ping?.pingCompleted(probe.target, roundTripMs, payload);
+    else if (probe.isPingAnswered) strain.noteLateAck(from);
     this.learn(probe, { kind: "ack", atMs });
   }
 

@@ -10,6 +10,8 @@ export interface SuspicionOptions {
   readonly wanted: number;
   readonly minMs: number;
   readonly maxMs: number;
+  /** While true, confirmations do not shorten the time: all nodes suspect a member that waits for a processor. */
+  isOverload?(): boolean;
   /** The member did not refute in time. */
   expired(confirmations: number): void;
 }
@@ -70,6 +72,12 @@ export class Suspicion {
 
   private startTimer(delayMs: number): Timer {
     return this.options.timers.after(delayMs, () => {
+      const { clock, isOverload, maxMs, minMs } = this.options;
+      const leftMs = this.startedMs + maxMs - clock.monotonicMs();
+      if (leftMs >= 1 && isOverload?.()) {
+        this.timer = this.startTimer(Math.min(leftMs, minMs));
+        return;
+      }
       this.running = false;
       this.options.expired(this.confirmations);
     });

@@ -51,7 +51,8 @@ export class Suspicions {
     const minMs = suspicionTimeoutMs(options.suspicionMult, nodeCount, options.probeIntervalMs);
     const maxMs = options.suspicionMaxTimeoutMult * minMs;
     const expired = (confirmations: number): void => this.handleExpired(name, confirmations, wanted);
-    this.running.set(name, new Suspicion({ clock, timers, from, wanted, minMs, maxMs, expired }));
+    const isOverload = () => this.deps.strain.isOverload;
+    this.running.set(name, new Suspicion({ clock, timers, from, wanted, minMs, maxMs, isOverload, expired }));
   }
 
   /** True if the confirmation should be passed on: see `Suspicion.confirm`. */

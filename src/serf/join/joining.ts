@@ -23,7 +23,7 @@ const discoveryMs = 1_500;
 const knocksDueMs = 3_000;
 /** Later than this after its start, a node may meet a cluster that only has the same names as its former one. */
 const namesCountMs = 10_000;
-/** The shortest time between two joins of nodes that knock. */
+/** The shortest time between two joins of nodes that knock. Beside a slow join of its own, a node has only one. */
 const knockerPauseMs = 500;
 
 export interface JoiningDeps extends SerfDeps {
@@ -229,10 +229,12 @@ export class Joining {
     const knock = { isByName, isFromMember };
     const state = this.hasJoined ? "joined" : this.current;
     if (!joinsKnocker({ state, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
-    this.nextKnockerMs = nowMs + knockerPauseMs;
+    this.nextKnockerMs =
+      nowMs + (isByName && this.running.size > 0 ? memberlist.options.streamTimeoutMs : knockerPauseMs);
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
     // As if that member had begun the push/pull.
     memberlist.join([address], ({ joined }) => {
+      this.nextKnockerMs = nowMs + knockerPauseMs;
       if (joined === 0 || this.isStopped) return;
       mark("a node joins the member that knocked");
       this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);

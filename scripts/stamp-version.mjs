@@ -23,7 +23,6 @@ const places = [
   ["Dockerfile", named, version],
   ["deploy/kubernetes/serf.yaml", named, version],
   ["deploy/nomad/serf.nomad.hcl", named, version],
-  ["docs/guides/INSTALL.md", named, version],
   ["test/engines/programs.ts", named, version],
   ...(isRelease
     ? [

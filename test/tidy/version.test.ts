@@ -1,16 +1,31 @@
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
-test.each([
-  "Dockerfile",
-  "test/engines/programs.ts",
-  "docs/guides/INSTALL.md",
-  "deploy/kubernetes/serf.yaml",
-  "deploy/nomad/serf.nomad.hcl",
-])("%s names the same version as package.json", (path) => {
-  const { version } = JSON.parse(read("package.json"));
-  const named = read(path).match(/(?<=serf-ts[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g) ?? [];
-  expect([...new Set(named)]).toEqual([version]);
+test.each(["Dockerfile", "test/engines/programs.ts", "deploy/kubernetes/serf.yaml", "deploy/nomad/serf.nomad.hcl"])(
+  "%s names the same version as package.json",
+  (path) => {
+    const { version } = JSON.parse(read("package.json"));
+    const named = read(path).match(/(?<=serf-ts[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g) ?? [];
+    expect([...new Set(named)]).toEqual([version]);
+  },
+);
+
+test("user pages leave versions of serf-ts to the changelog and docs/UPGRADING.md", () => {
+  const known: { version: string }[] = [
+    JSON.parse(read("package.json")),
+    ...JSON.parse(read("test/releases/releases.json")),
+  ];
+  const namesVersion = (line: string) =>
+    line.match(/\d+(?:\.\d+)+/g)?.some((number) => known.some(({ version }) => version === number));
+  const pages = ["docs", "docs/guides", "docs/plugins", "docs/reference"]
+    .flatMap((folder) => readdirSync(folder).map((name) => `${folder}/${name}`))
+    .filter((path) => path.endsWith(".md") && path !== "docs/UPGRADING.md");
+  const lines = pages.flatMap((page) =>
+    read(page)
+      .split("\n")
+      .map((line) => `${page}: ${line}`),
+  );
+  expect(lines.filter(namesVersion)).toEqual([]);
 });

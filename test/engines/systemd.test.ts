@@ -61,7 +61,7 @@ test("a Podman container that a handler started keeps running, with conmon, when
   expect(run("systemctl is-enabled podman-restart")).toBe("enabled");
 });
 
-test("the hardened service answers DNS on port 53 with the capability that docs/guides/INSTALL.md names", async () => {
+test("the hardened service answers DNS on port 53 with the capability that the manual names", async () => {
   run(`systemctl disable --now serf; rm -r /etc/systemd/system/serf.service /etc/serf /var/lib/serf
     id serf || useradd --system serf
     cd /opt/serf-ts/deploy

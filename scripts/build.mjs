@@ -211,7 +211,7 @@ async function bundle(entry, name, options = {}) {
   });
   for (const path of Object.keys(metafile.inputs)) bundled.add(path);
   // V8 keeps the text in memory, and the paths only name the functions that initialize modules.
-  writeFileSync(unfinished(name), outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "init"));
+  writeFileSync(unfinished(name), outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "_"));
   chmodSync(unfinished(name), 0o755);
 }
 

@@ -209,7 +209,7 @@ export class SerfClient extends InstanceCalls {
     return toMetrics(await this.link.call("telemetry", undefined));
   }
 
-  /** Returns the health checks of the agent's node, or of another member. Agents before 0.3.0 fail as with `telemetry`. */
+  /** Returns the health checks of the agent's node, or of another member. Older agents fail as with `telemetry`. */
   async checks(node = ""): Promise<readonly CheckView[]> {
     return JSON.parse((await this.link.call("checks", { Node: node })).Checks);
   }

@@ -14,7 +14,7 @@ export interface InstanceChange {
   readonly saved: boolean;
 }
 
-/** Agents before 0.5.0 reject the changes with AGENT_ERROR ("Unsupported command"), and close the connection. */
+/** Older agents reject the changes with AGENT_ERROR ("Unsupported command"), and close the connection. */
 export class InstanceCalls {
   /** @internal */
   protected readonly link: AgentLink;

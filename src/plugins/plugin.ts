@@ -127,7 +127,7 @@ export interface PluginContext<O = unknown> {
   readonly events: PluginEvents;
   readonly queries: PluginQueries;
   readonly tags: PluginTags;
-  /** Agents before 0.5.0 do not have it. */
+  /** Older agents do not have it. */
   readonly services?: PluginServices;
   readonly agent: PluginAgent;
   readonly logger: PluginLogger;

@@ -127,7 +127,8 @@ describe("rejected senders", () => {
 });
 
 describe("advice after a failed join", () => {
-  const silence = "the member closed the connection without an answer. Check that both have the same label";
+  const silence =
+    "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port";
   it.each<[what: string, first: Partial<MemberlistOptions>, second: Partial<MemberlistOptions>, why: string]>([
     ["with another key", { keys: [keyA] }, { keys: [keyB] }, "the member uses a different encryption key"],
     [

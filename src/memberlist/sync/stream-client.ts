@@ -8,7 +8,7 @@ import { StreamReader } from "./stream-reader.ts";
 
 /** A member closes without an answer if the label is wrong, or if it is overloaded. */
 export const refusedSilently =
-  "the member closed the connection without an answer. Check that both have the same label";
+  "the member closed the connection without an answer. Check that both have the same label, and that this is not its RPC port";
 
 export interface StreamFailure {
   readonly kind: "failed";

@@ -70,9 +70,13 @@ function explain({ doc, default: value }) {
   return `${doc}${isEmpty ? "" : ` Default: ${JSON.stringify(value)}.`}`.replaceAll("*/", "*\\/");
 }
 
+/** No editor shows these to a program. */
+const privateComments = /^ +\/\*\*.*\*\/\n(?= +private )/gm;
+
 function removeUnreachable(folder, entries) {
   const reached = new Set(entries.map((path) => join(folder, path)));
   for (const file of reached) {
+    writeFileSync(file, readFileSync(file, "utf8").replace(privateComments, ""));
     for (const [, path] of readFileSync(file, "utf8").matchAll(/(?:from |import\()"(\.[^"]+)\.ts"/g)) {
       reached.add(join(dirname(file), `${path}.d.ts`));
     }

@@ -118,6 +118,7 @@ describe("command line parsing", () => {
       errors: `${problem}\nDid you mean -format=json?`,
     });
     expect((await run("agent", "-json")).errors).toBe(`${problem}\nDid you mean -log-format=json?`);
+    expect((await run("plugin", "list", "--json")).out).toContain("Did you mean -format=json?");
     expect((await run("leave", "--json")).errors).toBe(problem);
   });
 

@@ -66,6 +66,15 @@ describe.skipIf(process.platform === "win32")("the cache of compiled code", () =
     expect([run(), existsSync(join(home, ".cache"))]).toEqual(["source", false]);
   });
 
+  test("a cache that does not fit leaves no file", async () => {
+    const { cache, home } = await setUp();
+    const limited = ["-c", 'ulimit -f 0; exec "$@"', "sh", process.execPath, join(home, "serf.cjs"), "members"];
+    expect([`${execFileSync("/bin/sh", limited, { env: { HOME: home } })}`, existsSync(cache)]).toEqual([
+      "source",
+      false,
+    ]);
+  });
+
   test("a command works without a place for its cache, and creates no home", async () => {
     const { cache, home, run } = await setUp();
     for (const HOME of ["", "relative", cache, join(home, "none")]) expect(run({ HOME })).toBe("source");

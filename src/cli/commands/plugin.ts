@@ -163,7 +163,7 @@ function gatherFlags({ args, given }: Invocation<typeof options>): Request | str
     words.push(word);
     const endsFlags = following[0] === "--";
     const parsed = parseFlags(options, following);
-    if ("problem" in parsed) return parsed.problem;
+    if ("problem" in parsed) return [parsed.problem, parsed.advice].filter(Boolean).join("\n");
     all = { ...all, ...parsed.given };
     if (endsFlags) {
       words.push(...parsed.rest);

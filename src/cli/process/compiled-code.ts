@@ -81,8 +81,13 @@ function write(path: string, code: Buffer, sumOf: (code: Buffer) => number): voi
   const sum = Buffer.alloc(sumBytes);
   sum.writeUInt32LE(sumOf(code));
   rmSync(path, { force: true });
-  // A reader of half the file finds a wrong checksum.
-  writeFileSync(path, Buffer.concat([sum, code]), { flag: "wx", mode: 0o600 });
+  try {
+    // A reader of half the file finds a wrong checksum.
+    writeFileSync(path, Buffer.concat([sum, code]), { flag: "wx", mode: 0o600 });
+  } catch {
+    // It must not keep the last room of a full disk.
+    rmSync(path, { force: true });
+  }
 }
 
 /** The cache only saves time, so no error of it matters. */

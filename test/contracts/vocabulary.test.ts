@@ -118,7 +118,10 @@ describe.each(["node", "agent", "client"] as const)("common API: %s", (which) =>
     for (const call of wrong)
       await expect((async () => call())(), String(call)).rejects.toMatchObject({ code: "INVALID_OPTION" });
     any.events({ waitingMax: undefined, signal: undefined }).stop();
+    // The next tests must not get this event.
+    const arrived = which === "node" && agent.once("user");
     await any.userEvent("x", undefined, { coalesce: undefined });
+    await arrived;
   });
 });
 

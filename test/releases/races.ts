@@ -74,6 +74,18 @@ const races: readonly Change[] = [
     /(await stopTwo\(\);)\s+(const \{ code, stdout \}.*)/,
     'for (const name of ["debian-2", "ours-2"]) agents.get(name).process.signal("SIGSTOP"); $2 $1',
   ],
+  // The last event of the node's tests can reach the agent after the agent's tests have begun to listen.
+  [
+    "contracts/vocabulary.test.ts",
+    'await any.userEvent("x", undefined, { coalesce: undefined });',
+    'const arrived = which === "node" && agent.once("user"); $& await arrived;',
+  ],
+  // Since 0.2.0, the timing of 0.1.0 needs this flag. Without it, the test passes only if one packet has all three events.
+  [
+    "interop/coalescing.test.ts",
+    /const args = .*;(?=[\s\S]*quick succession the script sees the last", tries)/,
+    '$& if (newcomerKind === "ours") args.push("-coalesce=trailing");',
+  ],
   // Two tests read the log as soon as the members are listed, which is before the line of the rejoin is written.
   ["interop/differential/stages/files.ts", "Snapshot|Tags/, count: 2", "Snapshot|Tags/, count: 3"],
   [

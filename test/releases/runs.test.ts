@@ -47,6 +47,14 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
     }
   });
 
+  test("a deploy runs nothing if a target or the local agent is a release that would take it for a plain run", async () => {
+    const before = [runsOf(former), runsOf(current)];
+    const deploy = ["deploy", "-handler=job", "web", "4"] as const;
+    expect(await current.attempt(today, ...deploy)).toContain("1 refused: former (a deploy needs serf-ts 0.5.0");
+    expect(await former.attempt(today, ...deploy)).toMatch(/^exit 1\n.*and cannot deploy/);
+    expect([runsOf(former), runsOf(current)]).toEqual(before);
+  });
+
   test.skipIf(hasRollouts).each(["-drain=1s", "-wait-restart", "-sign=key"])(
     "serf run refuses %s if the target or the local agent is a release that would ignore it",
     async (flag) => {

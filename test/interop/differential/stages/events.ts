@@ -4,8 +4,11 @@ import { byOurAgent, type HandlerStep, run, type Stage } from "../step.ts";
 
 const called = (name: string, handler = "all"): HandlerStep => ({ do: "handler", name, handler });
 
-/** How often a member is suspected, and tried again, is a matter of time. Scripts that print too much are a step of their own. */
-const log = /\[(INFO|WARN|ERR)\] (?!memberlist: |serf: attempting reconnect|agent: Script)/;
+/**
+ * How often a member is suspected, and tried again, is a matter of time. So is whether HashiCorp's agent writes to a client
+ * that has just left. Scripts that print too much are a step of their own.
+ */
+const log = /\[(INFO|WARN|ERR)\] (?!memberlist: |serf: attempting reconnect|agent: Script|agent.ipc: Failed to stream)/;
 
 export const events: Stage = {
   title: "events",
@@ -93,7 +96,7 @@ export const events: Stage = {
       until: "Error invoking script",
     },
     run("event -coalesce=false last"),
-    { do: "interrupt", name: "what that one printed", until: '"last"', lines: /./ },
+    { do: "interrupt", name: "what that one printed", until: '"last"', lines: /^(?!.*agent.ipc: Failed to stream)./ },
     { do: "end", name: "SIGTERM ends main", agent: "main", signal: "SIGTERM" },
   ],
 };

@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import type { RunNotice } from "../../src/client/index.ts";
 import { quick, startSites } from "./deploy-cluster.ts";
@@ -110,6 +110,28 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect([await shown(), await shown("blog")]).toEqual(["up ?", "up -"]);
     await deploy("shop", "1");
     expect(order()).toHaveLength(3);
+  });
+
+  test("a version that another handler has set skips no member", async () => {
+    const { client } = await start("", [{ eventHandlers: ["run:job=true", "run:other=true"], services: ["shop:80"] }]);
+    const reasons = [];
+    for (const handler of ["other", "job", "job"])
+      reasons.push((await client.deploy("shop", "2", { handler, waitHealthy: false })).results[0]?.reason);
+    expect(reasons).toEqual(["", "", expect.stringContaining("it has this version")]);
+  });
+
+  test.each([
+    ["does not start while its version is known", "1", ["1"], "up 1"],
+    ["can still go back after a failed deploy", "bad", ["bad", "2", "3"], "up ?"],
+  ])("if versions cannot be saved, the handler of deploys %s", async (_, first, ran, state) => {
+    const { deploy, order, path, serf, shown } = await startSites("[ $v != bad ]", 1);
+    await deploy("shop", first);
+    rmSync(path("d1/instances"));
+    mkdirSync(path("d1/instances/obstacle"), { recursive: true });
+    await serf("job", "2");
+    expect(await deploy("shop", "3")).toMatchObject({ code: 1, stdout: expect.stringContaining("Failed to write") });
+    expect(order().map((line) => line.split(" ").at(-1))).toEqual(ran);
+    await expect.poll(shown).toBe(state);
   });
 
   test("the command that goes back does not spread a canary", async () => {

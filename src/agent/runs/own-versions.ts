@@ -33,29 +33,36 @@ export class OwnVersions {
   lastKnown(service: string): string {
     const [shown = unknownVersion, other] = versionsIn(this.tags.instances.of(service));
     if (shown !== unknownVersion && other === undefined) return shown;
-    return this.tags.deployed.find((one) => one.service === service)?.version ?? "";
+    return this.lastDeploy(service)?.version ?? "";
   }
 
-  isHealthyWith(service: string, version: string): boolean {
+  /** A version that another handler has set does not count: that one does other work, and may need no signature. */
+  isHealthyWith(service: string, version: string, handler: string): boolean {
+    if ((this.lastDeploy(service)?.handler ?? handler) !== handler) return false;
     const instances = this.tags.instances.of(service);
     const isHealthy = judgedOf(instances).every(({ verdict }) => isAvailable({ health: verdict }));
     return `${versionsIn(instances)}` === version && isHealthy;
   }
 
-  /** Call it before a script starts, and if its success is taken back. For a deploy, it throws as `confirm` does. */
+  /** Call it before a script starts, and if its success is taken back. Throws as `confirm` does, if a version stays. */
   doubt({ deploy, name: handler }: Run): void {
-    if (deploy) return void this.note({ service: deploy.service, version: deploy.former, handler, isInDoubt: true });
-    try {
-      for (const last of this.tags.deployed)
-        if (last.handler === handler) this.note({ ...last, version: "", isInDoubt: true });
-    } catch {
-      // A full disk must not keep out a plain run.
+    for (const { service } of deploy ? [deploy] : this.tags.deployed.filter((one) => one.handler === handler)) {
+      try {
+        this.note({ service, version: deploy?.former ?? "", handler, isInDoubt: true });
+      } catch (error) {
+        // A failed deploy that has filled the disk must not keep out the one that goes back.
+        if (!this.lastDeploy(service)?.isInDoubt) throw error;
+      }
     }
   }
 
   /** Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
   confirm({ deploy, name: handler }: Run): void {
     if (deploy) this.note({ service: deploy.service, version: deploy.version, handler, isInDoubt: false });
+  }
+
+  private lastDeploy(service: string): Deployed | undefined {
+    return this.tags.deployed.find((one) => one.service === service);
   }
 
   private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt">): void {

@@ -37,6 +37,18 @@ describe("admission", () => {
     expect((await asked).Cancelled).toBe(false);
   });
 
+  test("a hold takes no deploy but the announced one", async () => {
+    const { target } = new TargetBench();
+    const Deploy = { Force: false, Service: "shop", Version: "1" };
+    const { Nonce = "" } = await target.dryRun(order("dry-run", { Hold: true, Deploy }));
+    const verdicts = [];
+    for (const change of [{ Service: "blog" }, { Version: "2" }, {}])
+      verdicts.push(
+        (await target.dryRun(order("dry-run", { Hold: true, Nonce, Deploy: { ...Deploy, ...change } }))).Status,
+      );
+    expect(verdicts).toEqual(["refused", "refused", "skipped"]);
+  });
+
   test("a handler's concurrency limits its runs, and no run starts twice", () => {
     const bench = new TargetBench();
     bench.scripts = [{ ...job, limits: { concurrency: 2, timeoutMs: 0 } }];

@@ -92,10 +92,12 @@ export class RunTarget {
     if ("Type" in handler) return handler;
     const { Deploy: deploy } = order;
     const { records, versions } = this.deps;
-    const isDone = deploy?.Force === false && versions.isHealthyWith(deploy.Service, deploy.Version);
+    const isDone = deploy?.Force === false && versions.isHealthyWith(deploy.Service, deploy.Version, order.Name);
     const facts = deploy && { Deployed: { Saved: records.hasFolder, Version: versions.lastKnown(deploy.Service) } };
     if (!order.Hold) return resultRecord("skipped", isDone ? runReasons.hasVersion : runReasons.wouldRun, facts);
     const hold = this.holds.get(order.ID) ?? this.newHold(order, randomBytes(16).toString("hex"), true);
+    if (hold.deploy?.service !== deploy?.Service || hold.deploy?.version !== deploy?.Version)
+      return this.refuse(order, "it has announced another deploy");
     hold.signer ||= signer;
     hold.blocks = handler.signers === undefined || hold.signer !== "";
     this.holds.keep(hold);

@@ -117,10 +117,12 @@ for (const engine of ["docker", "podman"] as const)
       await run("green", "-p 8000");
       await served("blue green");
       expect(await sh(`docker pause blue >/dev/null; ${serf} plugin docker list`)).not.toMatch(/blue.*shop/);
+      await served("green");
       await sh("docker unpause blue");
       await served("blue green");
       await expectNoFailedRequest(async () => {
-        await sh("docker restart green");
+        // Without a time, Podman's remote client kills at once.
+        await Promise.all([sh("docker restart -t 100 green"), served("blue")]);
         await served("blue green");
         await sh("docker kill -s HUP green; docker stop -t 100 blue >/dev/null 2>&1 &");
         await served("green");

@@ -47,7 +47,8 @@ export async function benchEchoes(): Promise<number> {
     for (const width of [1, 32]) {
       await compare(`calls of ${payload.length} bytes`, width, width, side(call), references);
       const byMember = { "calls by member": side(call) };
-      await compare(`calls by service of ${payload.length} bytes`, width, width, side(callService), byMember);
+      // Five rounds vary by more than these two differ.
+      await compare(`calls by service of ${payload.length} bytes`, width, width, side(callService), byMember, 31);
     }
   }
   grpc.close();

@@ -11,8 +11,6 @@ export const library: typeof import("../../src/index.ts") = await import(
   new URL("../../dist/index.js", import.meta.url).href
 );
 
-const rounds = 5;
-
 const same = (bytes: Buffer) => bytes;
 /** Without Protocol Buffers, so that all sides carry the same bytes and encode nothing. */
 export const grpcEcho = {
@@ -79,6 +77,7 @@ export async function compare(
   width: number,
   ours: Work,
   references: Record<string, Work>,
+  rounds = 5,
 ) {
   const sides = [ours, ...Object.values(references)];
   const all = sides.map((): Round[] => []);

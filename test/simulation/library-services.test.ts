@@ -174,6 +174,17 @@ describe("using", () => {
     expect(new Set(await times(20, () => outcome(users.call("new"))))).toEqual(new Set(["n2"]));
   });
 
+  test("a later attempt has the first bytes, although the caller and other calls have gone on", async () => {
+    const { c, users } = await setUpUsers({}, {});
+    c.serve("echo", ({ payload }) => payload);
+    const buffer = Buffer.alloc(8);
+    for (const length of [4, 2, 8]) {
+      const letters = [..."abcdef"];
+      const calls = letters.map((letter) => outcome(users.call("echo", buffer.fill(letter).subarray(0, length))));
+      expect(await Promise.all(calls)).toEqual(letters.map((letter) => letter.repeat(length)));
+    }
+  });
+
   test.each(["CALL_FAILED", "CALL_RESULT_UNKNOWN"])("a call that ends with %s is not repeated", async (code) => {
     const { cluster, b, c, users } = await setUpUsers({}, {});
     const pay = vi.fn(async (node: SerfNode) =>

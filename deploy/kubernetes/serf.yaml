@@ -21,7 +21,7 @@ spec:
       port: 7946
       protocol: UDP
 ---
-# To encrypt: kubectl create secret generic serf --from-literal=encrypt-key="$(serf keygen)"
+# To encrypt: serf keygen | kubectl create secret generic serf --from-file=encrypt-key=/dev/stdin
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

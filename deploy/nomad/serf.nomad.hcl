@@ -1,5 +1,5 @@
 # An agent on every client of Nomad: nomad job run serf.nomad.hcl
-# To encrypt, first: nomad var put nomad/jobs/serf encrypt_key="$(serf keygen)"
+# To encrypt, first: serf keygen | nomad var put nomad/jobs/serf encrypt_key=-
 # The agents find each other by Nomad's own list of services. The Dockerfile of serf-ts builds the image.
 variable "image" {
   type    = string

@@ -145,7 +145,8 @@ function renderText({ description, method }: Route): readonly string[] {
 
 /** Shows how to send a body. The OpenAPI document has an example of each answer. */
 function renderRequest({ bodyExample, method, path }: Route): string {
-  const url = `${address}${path.replace("{name}", path.includes("queries") ? "load" : "deploy")}`;
+  const name = { "/v1/queries/{name}": "load", "/v1/deploys/{name}": "shop" }[path] ?? "deploy";
+  const url = `${address}${path.replace("{name}", name)}`;
   const text = typeof bodyExample === "string" ? bodyExample : JSON.stringify(bodyExample);
   return `$ curl ${method === "POST" ? "" : `-X ${method} `}-d '${text}' ${url}`;
 }

@@ -35,7 +35,7 @@ afterAll(() => Promise.all(servers.map((server) => server.kill())));
 
 test("Kubernetes admits three pods with their volumes under the Pod Security level restricted", async () => {
   await until("! kubectl run plain --image plain --dry-run=server 2>&1", /violates PodSecurity/);
-  await sh(`kubectl create secret generic serf --from-literal=encrypt-key=${oldKey}
+  await sh(`echo ${oldKey} | kubectl create secret generic serf --from-file=encrypt-key=/dev/stdin
     kubectl apply --validate=strict --warnings-as-errors -f deploy/kubernetes/serf.yaml`);
   await until("kubectl get pods -o name", /serf-0.*serf-1.*serf-2/s, ...servers);
   await until("kubectl get poddisruptionbudget serf -o jsonpath={.status.expectedPods}", /^3$/, ...servers);

@@ -71,7 +71,7 @@ test("the agents on two Nomad clients find each other without an encryption key"
 });
 
 test("agents read their key from a Nomad variable, and neither the job nor the container shows it", async () => {
-  await sh(`nomad var put nomad/jobs/serf encrypt_key=${oldKey}; nomad job run -detach ${job}`);
+  await sh(`echo ${oldKey} | nomad var put nomad/jobs/serf encrypt_key=-; nomad job run -detach ${job}`);
   await until(`${serf("one")} keys -list`, new RegExp(`${oldKey} +\\[2/2\\]`), ...servers);
   expect(await sh(`nomad job inspect serf; ${docker("one")} inspect ${container("one")}`)).not.toContain(oldKey);
 });

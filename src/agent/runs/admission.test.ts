@@ -87,3 +87,8 @@ test.each<[string, EventScript[], EventScript | string]>([
 ])("a run %s", (_, scripts, expected) => {
   expect(chooseHandler(scripts, "job", serfMember("web-1"))).toEqual(expected);
 });
+
+test("the advice for a handler that is named with its prefix has the name alone", () => {
+  expect(chooseHandler([job], "run:job", serfMember("a"))).toContain('Did you mean "job"?');
+  expect(chooseHandler([], "run:job", serfMember("a"))).toContain("-event-handler=run:job=");
+});

@@ -12,11 +12,12 @@ export function chooseHandler(scripts: readonly EventScript[], name: string, sel
   const all = scripts.filter(({ filter }) => filter.event === "run");
   const named = all.filter(({ filter }) => filter.name === name);
   if (named.length === 0) {
+    const meant = name.replace(/^run:/, "");
     const nearest = nearestWord(
-      name,
+      meant,
       all.map(({ filter }) => filter.name),
     );
-    const advice = nearest === undefined ? `Add -event-handler=run:${name}=SCRIPT` : `Did you mean "${nearest}"?`;
+    const advice = nearest === undefined ? `Add -event-handler=run:${meant}=SCRIPT` : `Did you mean "${nearest}"?`;
     return `no handler run:${name}. ${advice}`;
   }
   const [handler, second] = named.filter(({ members }) => members?.matches(self) ?? true);

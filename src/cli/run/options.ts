@@ -161,7 +161,12 @@ export const deployOptions = {
     doc: "Time for running requests before each script. Without this flag, a service on one member is not drained.",
   },
   restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
-  handler: { ...service, default: "deploy", doc: "Run the handler run:NAME.", flag: "handler" },
+  handler: {
+    ...service,
+    default: "deploy",
+    doc: "The handler run:NAME that installs the version. For other steps, use serf run.",
+    flag: "handler",
+  },
   force: { ...list, doc: "Also deploy to members that are healthy with this version.", flag: "force" },
 } as const;
 

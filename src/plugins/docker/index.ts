@@ -110,7 +110,7 @@ class Registrar {
       else if (Date.now() - startedMs > startMs)
         for (const one of instances.filter(({ service }) => verdicts.get(`${service}/${name}`) === "down"))
           problems.push(
-            `${one.service} fails its check at ${formatEndpoint(one)}. Check the label's port and path, and that the program listens on 0.0.0.0`,
+            `${one.service} fails its check at ${formatEndpoint(one)}. Check its log, the label's port and path, and that it listens on 0.0.0.0`,
           );
       return { name, state, instances, problems };
     });

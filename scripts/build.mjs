@@ -163,7 +163,10 @@ process.once("exit", () => {
 // Load the agent by `require`, so that esbuild wraps each module in a function. V8 then parses them one by one, which
 // saves about 2 MB of memory.
 await bundle(undefined, "serf-agent", {
-  stdin: { contents: 'module.exports = require("./src/cli/commands/agent-bundle.ts");', resolveDir: root },
+  stdin: {
+    contents: '"use strict"; module.exports = require("./src/cli/commands/agent-bundle.ts");',
+    resolveDir: root,
+  },
   plugins: [...plugins, callsLeftOut, loadedLate(lateModules)],
 });
 // V8 keeps the source text of loaded modules in memory. These modules are large, and few agents need them.
@@ -211,7 +214,9 @@ async function bundle(entry, name, options = {}) {
   });
   for (const path of Object.keys(metafile.inputs)) bundled.add(path);
   // V8 keeps the text in memory, and the paths only name the functions that initialize modules.
-  writeFileSync(unfinished(name), outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "_"));
+  const text = outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "_");
+  const isStrict = text.startsWith('"use strict"');
+  writeFileSync(unfinished(name), isStrict ? text.replace(/(?<==__esm\(\{_\(\)\{)"use strict";?/g, "") : text);
   chmodSync(unfinished(name), 0o755);
 }
 

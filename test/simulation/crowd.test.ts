@@ -39,6 +39,20 @@ test("an overloaded crowd knows of a killed process within two seconds, and of a
   expect(hasFailed()).toBe(true);
 });
 
+test("a node logs the beginning and the end of an overload once, and has a gauge for it", () => {
+  const { network, nodes, observer } = startCrowd(40, 10);
+  const { logger, metrics } = observer.host;
+  const lines = () => logger.lines.filter(({ message }) => message.includes("overload")).map(({ level }) => level);
+  expect([lines(), metrics.gauges.get("memberlist.overload")]).toEqual([["WARN"], 1]);
+  network.setLink(
+    undefined,
+    nodes.map(({ host }) => host),
+    { latency: 1 },
+  );
+  network.run(70_000);
+  expect([lines(), metrics.gauges.get("memberlist.overload")]).toEqual([["WARN", "INFO"], 0]);
+});
+
 test("a member of an overloaded crowd sends less than half the packets while others change", () => {
   const [calm, overloaded] = [0, 10].map((lateCount) => {
     const { network, nodes, observer } = startCrowd(40, lateCount);

@@ -86,8 +86,9 @@ export class Prober {
   }
 
   private handleTurn(): void {
-    const { crashes, membership, peers } = this.deps;
+    const { crashes, membership, peers, strain } = this.deps;
     crashes.review();
+    strain.report(this.deps);
     if (this.current !== undefined) {
       this.turnMissed = true;
       return;

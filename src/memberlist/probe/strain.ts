@@ -1,5 +1,5 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
-import type { Clock } from "../../base/host.ts";
+import type { Clock, Host } from "../../base/host.ts";
 import type { Awareness } from "./awareness.ts";
 
 /** After a late ack, a node is as careful as with the worst default health score. */
@@ -23,6 +23,7 @@ export class Strain {
   private lastLate = { from: "", atMs: Number.NEGATIVE_INFINITY };
   /** The last late ack of another member than that one. */
   private otherLateMs = Number.NEGATIVE_INFINITY;
+  private wasOverload = false;
 
   constructor(awareness: Awareness, clock: Clock, probeIntervalMs: number, members: { readonly length: number }) {
     this.members = members;
@@ -49,6 +50,15 @@ export class Strain {
   /** Stretches probes and gossip in an overload. Their packets would otherwise keep it going. */
   get slowdown(): number {
     return this.isOverload ? lateFactor : 1;
+  }
+
+  /** Tells the operator if an overload has begun or ended since the last call. */
+  report({ logger, metrics }: Pick<Host, "logger" | "metrics">): void {
+    if (this.isOverload === this.wasOverload) return;
+    this.wasOverload = !this.wasOverload;
+    metrics.gauge("memberlist.overload", Number(this.wasOverload));
+    if (!this.wasOverload) logger.log("INFO", "memberlist: The overload has ended");
+    else logger.log("WARN", "memberlist: Several members answer late. Failure detection is slower in this overload");
   }
 
   noteLateAck(sender: Endpoint): void {

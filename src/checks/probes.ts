@@ -6,6 +6,7 @@ import { messageOf } from "../base/errors.ts";
 import { OutputTail } from "../base/output-tail.ts";
 import type { ProcessResult, RunOptions } from "../base/program-options.ts";
 import { dropBody, type HttpRequest, readHttp } from "../host/http-request.ts";
+import { setTimeLimit } from "../host/time-limit.ts";
 import type { Target } from "./targets.ts";
 
 /** The result of one check. A warning counts as passed. */
@@ -131,7 +132,7 @@ export async function probeTcp({ host, port }: Target, timeoutMs: number): Promi
 /** Calls `read` when the connection is open, closes it, and resolves to the result. */
 export function opened<T>(socket: Socket, event: string, timeoutMs: number, read: () => T): Promise<T> {
   return new Promise<T>((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no connection in ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeLimit(() => reject(new Error(`no connection in ${timeoutMs} ms`)), timeoutMs);
     socket.once(event, () => resolve(read()));
     socket.on("error", reject);
     socket.once("close", () => {

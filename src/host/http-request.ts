@@ -10,6 +10,7 @@ import { type ConnectionOptions, connect as connectSecure } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { messageOf } from "../base/errors.ts";
 import { chooseProxy } from "./proxy-choice.ts";
+import { setTimeLimit } from "./time-limit.ts";
 
 /** A request and its limits. */
 export interface HttpRequest {
@@ -66,7 +67,7 @@ export async function readHttp<T>(
   read: (response: IncomingMessage, limit: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const limit = new AbortController();
-  const timer = setTimeout(() => limit.abort(new Error(`no answer in ${wanted.timeoutMs} ms`)), wanted.timeoutMs);
+  const timer = setTimeLimit(() => limit.abort(new Error(`no answer in ${wanted.timeoutMs} ms`)), wanted.timeoutMs);
   const cancel = (): void => limit.abort(new Error("the request was cancelled"));
   wanted.signal?.addEventListener("abort", cancel);
   if (wanted.signal?.aborted) cancel();

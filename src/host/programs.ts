@@ -11,6 +11,7 @@ import type { ProcessResult, RunOptions, StartOptions } from "../base/program-op
 import { LineReader } from "./line-reader.ts";
 import { type OpenableStdio, openStdio } from "./openable-stdio.ts";
 import { system } from "./system.ts";
+import { setTimeLimit } from "./time-limit.ts";
 
 export interface ProgramListener {
   /** The program's output is not read further until the promise settles. */
@@ -54,7 +55,7 @@ export class Programs {
     child.stdin?.on("error", () => undefined).end(input);
     const [stdout, stderr] = outputs.map(keepsEnd ? collectEnd : collect);
     let timedOut = false;
-    const timer = setTimeout(() => {
+    const timer = setTimeLimit(() => {
       timedOut = true;
       void this.end(child);
     }, timeoutMs);
@@ -212,7 +213,7 @@ function outputEnded(outputs: readonly (Readable | null)[]): Promise<void> {
   const open = streams.filter((stream) => !stream.closed);
   return new Promise((resolve) => {
     if (open.length === 0) return resolve();
-    const timer = setTimeout(() => {
+    const timer = setTimeLimit(() => {
       for (const stream of open) stream.destroy();
     }, lingerMs);
     let left = open.length;

@@ -2,6 +2,7 @@
 
 import { connect } from "node:net";
 import { unreachable } from "../base/errors.ts";
+import { setTimeLimit } from "../host/time-limit.ts";
 import type { PluginQueryResult } from "../plugins/plugin.ts";
 import type { RequestInput, RequestOutput } from "../plugins/runtime/link.ts";
 import type { ThreadRequest } from "../plugins/thread/messages.ts";
@@ -49,13 +50,14 @@ export class AgentServices {
 
   private connect({ address, port, timeoutMs }: RequestInput<"connect">): Promise<RequestOutput<"connect">> {
     return new Promise((resolve) => {
-      const socket = connect({ host: address, port, timeout: timeoutMs }).unref();
+      const socket = connect({ host: address, port }).unref();
+      const timer = setTimeLimit(() => end("silent"), timeoutMs).unref();
       const end = (result: RequestOutput<"connect">): void => {
+        clearTimeout(timer);
         socket.destroy();
         resolve(result);
       };
       socket.once("connect", () => end("accepted"));
-      socket.once("timeout", () => end("silent"));
       socket.on("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));
     });
   }

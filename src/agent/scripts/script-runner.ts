@@ -5,6 +5,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger, Metrics } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
+import { setTimeLimit } from "../../host/time-limit.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { describeEvent, respondTo } from "../messages.ts";
@@ -266,7 +267,7 @@ class TimeLimit {
 
   constructor(timeoutMs: number, started: StartedScript) {
     this.problem = `time limit of ${formatDuration(timeoutMs)} exceeded`;
-    this.timer = setTimeout(() => {
+    this.timer = setTimeLimit(() => {
       this.isExceeded = started.stop();
     }, timeoutMs).unref();
   }

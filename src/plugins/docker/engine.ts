@@ -3,6 +3,7 @@
 import { get, type IncomingMessage } from "node:http";
 import * as v from "valibot";
 import { messageOf } from "../../base/errors.ts";
+import { setTimeLimit } from "../shared/system.ts";
 
 const answerMsMax = 5_000;
 const answerLengthMax = 32 * 1024 * 1024;
@@ -105,7 +106,7 @@ export class Engine {
     let timer: NodeJS.Timeout | undefined;
     try {
       return await new Promise<T>((resolve, reject) => {
-        timer = setTimeout(() => reject(new Error(`no answer in ${answerMsMax / 1000} seconds`)), answerMsMax);
+        timer = setTimeLimit(() => reject(new Error(`no answer in ${answerMsMax / 1000} seconds`)), answerMsMax);
         request.on("error", reject).on("response", (response) => {
           const code = response.statusCode;
           if (code === 200) Promise.resolve(read(response.setEncoding("utf8"))).then(resolve, reject);

@@ -1,6 +1,7 @@
 /** Sends commands to the sockets of HAProxy's workers and master process. Each command has its own connection. */
 
 import { connect } from "node:net";
+import { setTimeLimit } from "../shared/system.ts";
 
 const answerMsMax = 5_000;
 const answerBytesMax = 16 * 1024 * 1024;
@@ -11,9 +12,10 @@ export function askSocket(path: string, command: string, timeoutMs = answerMsMax
     const socket = connect({ path });
     const chunks: Uint8Array[] = [];
     let bytes = 0;
-    socket.setTimeout(timeoutMs, () => {
+    const timer = setTimeLimit(() => {
       socket.destroy(new Error(`${path} does not answer "${command}" within ${timeoutMs / 1000} s`));
-    });
+    }, timeoutMs);
+    socket.on("close", () => clearTimeout(timer));
     // The master process answers only after the client has closed its side.
     socket.on("connect", () => socket.end(`${command}\n`));
     socket.on("data", (chunk: Uint8Array) => {

@@ -36,7 +36,8 @@ for (const command of versionCommands) {
 }
 
 const podman = (await openEngine()) ?? stop("These tests need root and Podman.");
-const folder = mkdtempSync(join(tmpdir(), "serf-ts-engines-"));
+// The name is short, because the path of HAProxy's socket below it has a limit of 90 bytes.
+const folder = mkdtempSync(join(tmpdir(), "e-"));
 // Ctrl-C ends the tests. This program stays, to remove the folder.
 process.on("SIGINT", () => undefined);
 try {

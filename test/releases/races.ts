@@ -41,6 +41,13 @@ const races: readonly Change[] = [
   ["support/agent.ts", "deadlineMs = 30_000", "deadlineMs = Object.keys(statuses).length > 3 ? 75_000 : 30_000"],
   ["interop/rolling-upgrade.test.ts", "to see all tags`", "$&, deadlineMs: 75_000"],
   ["interop/rolling-upgrade.test.ts", /\}, 60_000\)/g, "}, 120_000)"],
+  // With the profile `local`, HashiCorp's agent sends a query or a leave only twice, at times to the same member.
+  [
+    "interop/query.test.ts",
+    /kind: (founder|newcomer),(?=\s+name.*\s+(args|join))/g,
+    '$& profile: founder === "debian" ? "lan" : "local",',
+  ],
+  ["interop/differential/play.ts", /agent : "debian",\s+name,(?=\s+args)/, '$& profile: "lan",'],
   // All stages at once starve each other, and the files beside them.
   [
     "interop/differential/table.ts",

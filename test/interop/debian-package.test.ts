@@ -1,6 +1,6 @@
 /**
  * The Debian package, installed by dpkg in a spare system: it takes the place of Debian's own serf, its service's command runs as its user,
- * and after a purge only its user is left. `npm test -- deb` runs this in a fresh Debian besides.
+ * and a purge deletes its files. `npm test -- deb` runs this in a fresh Debian besides.
  */
 
 import { execFileSync } from "node:child_process";
@@ -85,6 +85,7 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     expect(agent.exit).toBe(0);
     expect(run("stat -c '%U %a' /var/lib/serf")).toBe("serf 750\n");
     expect(run("stat -c %U /var/lib/serf/snapshot")).toBe("serf\n");
+    expect(run("ls /var/lib/serf/.cache/serf-ts")).toContain("serf-agent.cjs.agent\n");
   });
 
   test("the Debian package installs manual pages, shell completions and licenses", () => {
@@ -119,11 +120,16 @@ describe.skipIf(obstacle !== undefined)("the Debian package", () => {
     run("dpkg-statoverride --remove /etc/serf");
   });
 
-  test("removing the Debian package keeps configuration and state, and purging it leaves no file", () => {
+  test("removing the Debian package keeps configuration and state, and a purge leaves only the caches of typed commands", () => {
     run("dpkg --remove serf-ts");
     expect(system.run("serf version").status).toBe(127);
     run("test -e /etc/serf/10-package.json -a -e /var/lib/serf/snapshot");
     run("dpkg --purge serf-ts");
+    // Root has typed these commands above. A package does not delete files in the homes of users.
+    expect(run("ls ~/.cache/serf-ts").trim().split("\n")).toEqual(
+      ["members", "plugin", "version"].map((command) => `serf-command.cjs.${command}`),
+    );
+    run("rm -r ~/.cache/serf-ts");
     expect(system.changes().filter((path) => path.includes("serf"))).toEqual([]);
     const ownedByNobody = "find /etc /usr /var -xdev \\( -nouser -o -nogroup \\) -newer /package.deb";
     expect(run(ownedByNobody)).toBe("");

@@ -14,6 +14,15 @@ const base = "/mnt";
 export const unifiedControlGroups = existsSync("/sys/fs/cgroup/unified") ? "/sys/fs/cgroup/unified" : "/sys/fs/cgroup";
 let bootedCount = 0;
 
+/** With this machine's variables or its cache of compiled code, a result would depend on what has run here before. */
+const environment = [
+  "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+  "HOME=/root",
+  "DEBIAN_FRONTEND=noninteractive",
+  "LANG=C.UTF-8",
+];
+const emptyCache = "rm -rf /root/.cache/serf-ts; install -d -o root -m 0700 /root /root/.cache";
+
 /** $1: the folder below. $2: a package to bring along, or nothing. $3: a script that changes the files. */
 const layers = `
 set -e
@@ -22,7 +31,7 @@ mkdir ${base}/upper ${base}/work ${base}/root
 mount -t overlay -o "lowerdir=$1,upperdir=${base}/upper,workdir=${base}/work" overlay ${base}/root
 mount -t proc proc ${base}/root/proc
 [ "$2" = "" ] || cp "$2" ${base}/root/package.deb
-chroot ${base}/root sh -ec "$3"
+chroot ${base}/root sh -ec "${emptyCache}; $3"
 ip link set lo up`;
 
 /** Nothing runs in it but what tests start. */
@@ -113,10 +122,7 @@ export class SpareSystem {
 
   /** Runs a script in it, as root. */
   run(script: string): Outcome {
-    const { status, stdout } = spawnSync("nsenter", [...this.entering(), ...shell(script)], {
-      encoding: "utf8",
-      env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", HOME: "/root", DEBIAN_FRONTEND: "noninteractive", LANG: "C.UTF-8" },
-    });
+    const { status, stdout } = spawnSync("nsenter", [...this.entering(), ...shell(script)], { encoding: "utf8" });
     return { status: status ?? -1, output: stdout };
   }
 
@@ -149,7 +155,8 @@ export class SpareSystem {
   }
 
   private entering(): string[] {
-    return [...this.namespaces(), "chroot", this.controlGroup === undefined ? `${base}/root` : "/"];
+    const root = this.controlGroup === undefined ? `${base}/root` : "/";
+    return [...this.namespaces(), "env", "-i", ...environment, "chroot", root];
   }
 
   private namespaces(): string[] {

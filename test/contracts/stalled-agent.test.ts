@@ -3,27 +3,33 @@
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
-import { type AddressInfo, createServer as createSocketServer } from "node:net";
+import { type AddressInfo, createServer as createSocketServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
+import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
 import { failingOnError, probeCommand, probeHttp, probeTcp } from "../../src/checks/probes.ts";
 import { Programs } from "../../src/host/programs.ts";
 import { system } from "../../src/host/system.ts";
+import { AgentServices } from "../../src/plugin-host/agent-services.ts";
+import { Engine } from "../../src/plugins/docker/engine.ts";
 import { askSocket } from "../../src/plugins/haproxy/runtime-socket.ts";
+import { RecordingMetrics } from "../../src/simulator/recorder.ts";
+import { serfMember } from "../support/fakes/members.ts";
 
 const timeoutMs = 300;
 
 /** Blocks this thread for longer than the time limit, in each turn of the event loop, until `work` has ended. */
-function starved<T>(work: () => Promise<T>): Promise<T> {
+function starved<T>(work: () => Promise<T>, firstStallMs = timeoutMs): Promise<T> {
   let next: NodeJS.Immediate;
-  const stall = () => {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, timeoutMs + 20);
+  const stall = (stallMs = timeoutMs) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, stallMs + 20);
     next = setImmediate(stall);
   };
   return new Promise<T>((resolve) => {
     setImmediate(() => resolve(work()));
-    next = setImmediate(stall);
+    next = setImmediate(stall, firstStallMs);
   }).finally(() => clearImmediate(next));
 }
 
@@ -32,6 +38,17 @@ async function startService() {
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   return (server.address() as AddressInfo).port;
+}
+
+async function listenOnPath(server: Server) {
+  const folder = mkdtempSync(join(tmpdir(), "serf-stall-"));
+  const path = join(folder, "socket");
+  await once(server.listen(path), "listening");
+  onTestFinished(() => {
+    server.close();
+    rmSync(folder, { recursive: true });
+  });
+  return path;
 }
 
 test.each([
@@ -56,13 +73,39 @@ test("the command check of a starved agent passes if the command ends in time", 
 });
 
 test("a starved agent reads the answer of HAProxy's socket", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "serf-stall-"));
-  const path = join(folder, "admin.sock");
   const server = createSocketServer((socket) => socket.on("error", () => {}).once("data", () => socket.end("done\n")));
-  await once(server.listen(path), "listening");
-  onTestFinished(() => {
-    server.close();
-    rmSync(folder, { recursive: true });
-  });
+  const path = await listenOnPath(server);
   expect(await starved(() => askSocket(path, "show info", timeoutMs))).toBe("done");
+});
+
+test("a starved agent reads the answer of the container engine", { timeout: 30_000 }, async () => {
+  const path = await listenOnPath(createServer((_, response) => response.end('[{"Id": "a"}]')));
+  const engine = new Engine(path, new AbortController().signal);
+  expect(await starved(() => engine.list(), 5_000)).toMatchObject([{ Id: "a" }]);
+});
+
+test("a starved agent does not take a listening member for a silent one", async () => {
+  const input = { address: "127.0.0.1", port: await startService(), timeoutMs };
+  const services = new AgentServices({} as never);
+  expect(await starved(() => services.serve({ name: "connect", input } as never))).toBe("accepted");
+});
+
+test("a starved agent does not report a time limit for a handler that has ended in time", async () => {
+  const scripts = parseEventHandler("user=true");
+  if ("problem" in scripts) throw new Error(scripts.problem);
+  let end: () => void;
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
+  const runner = new ScriptRunner({
+    scripts: scripts.map((script) => ({ ...script, limits: { timeoutMs, concurrency: 1 } })),
+    self: () => serfMember("self"),
+    logger: { enabled: () => true, log: (_, line) => line.includes("script output") && end() },
+    metrics: new RecordingMetrics(),
+  });
+  await starved(() => {
+    runner.handle({ kind: "user", name: "deploy", payload: Buffer.alloc(0), lamportTime: 1, coalesce: false });
+    return ended;
+  });
+  expect([...runner.failures]).toEqual([]);
 });

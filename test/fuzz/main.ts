@@ -105,7 +105,7 @@ function keep(name: string, learned: readonly Uint8Array[]): void {
 function describeVersion(): string {
   try {
     const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8" }).trim();
-    return `${version} at ${commit}`;
+    return `at ${commit}`;
   } catch {
     return version;
   }

@@ -12,14 +12,14 @@ test.each(["Dockerfile", "test/engines/programs.ts", "deploy/kubernetes/serf.yam
   },
 );
 
-test("user pages leave versions of serf-ts to the changelog and docs/UPGRADING.md", () => {
+test("pages leave versions of serf-ts to the changelog and docs/UPGRADING.md", () => {
   const known: { version: string }[] = [
     JSON.parse(read("package.json")),
     ...JSON.parse(read("test/releases/releases.json")),
   ];
   const namesVersion = (line: string) =>
     line.match(/\d+(?:\.\d+)+/g)?.some((number) => known.some(({ version }) => version === number));
-  const pages = ["docs", "docs/guides", "docs/plugins", "docs/reference"]
+  const pages = ["docs", "docs/dev", "docs/guides", "docs/plugins", "docs/reference"]
     .flatMap((folder) => readdirSync(folder).map((name) => `${folder}/${name}`))
     .filter((path) => path.endsWith(".md") && path !== "docs/UPGRADING.md");
   const lines = pages.flatMap((page) =>

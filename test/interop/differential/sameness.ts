@@ -85,7 +85,8 @@ function inOrder(text: string): string {
 
 /** The reference lists tags as a Go map comes: in another order each time. */
 function sortedTags(text: string): string {
-  return text.replaceAll(/\S+=[^\s,]*(,\S+=[^\s,]*)+/g, (tags) => tags.split(",").sort().join(","));
+  // Without the look-behind, the search restarts at each letter of a long payload, and blocks the other stages for seconds.
+  return text.replaceAll(/(?<!\S)\S+=[^\s,]*(,\S+=[^\s,]*)+/g, (tags) => tags.split(",").sort().join(","));
 }
 
 function specially(command: string, text: string): string {

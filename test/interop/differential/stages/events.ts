@@ -14,12 +14,13 @@ export const events: Stage = {
   title: "events",
   shows: "both",
   handlers: {
-    all: { filter: "" },
     deploy: { filter: "user:deploy" },
     users: { filter: "user", says: "heard" },
     comings: { filter: "member-join,member-leave" },
     load: { filter: "query:load", says: "42" },
     stars: { filter: "*" },
+    // Scripts run in this order. So a step that waits for the last one has waited for the others.
+    all: { filter: "" },
   },
   steps: [
     {
@@ -71,8 +72,10 @@ export const events: Stage = {
     run("event -coalesce=false deploy two"),
     called("an event to a node without a role"),
     run("event -coalesce=false broken"),
+    called("an event for a script that fails"),
     { do: "log", name: "a script that fails", lines: /Error invoking script/, count: 1 },
     run("event -coalesce=false wordy"),
+    called("an event for a script that prints too much"),
     { do: "log", name: "a script that prints too much", lines: /script output: xx/, count: 1 },
     {
       do: "log",
@@ -88,7 +91,7 @@ export const events: Stage = {
     { do: "remaining", name: "member-join,member-leave", handler: "comings" },
     { do: "remaining", name: "query:load", handler: "load" },
     { do: "remaining", name: "*", handler: "stars" },
-    { do: "interrupt", name: "what the monitor printed", lines: log },
+    { do: "interrupt", name: "what the monitor printed", until: '"wordy"', lines: log },
     {
       do: "follow",
       name: "another monitor starts, for errors alone",

@@ -11,10 +11,10 @@ export type CheckState = "up" | "warning" | "down";
 export class HealthCheck<O extends CheckOptions = CheckOptions> {
   readonly name: string;
   readonly options: O;
-  /** Undefined until the first result, which counts at once. */
+  /** Undefined until the first failure, or until `firstRise` checks have passed. */
   isUp: boolean | undefined;
-  /** If its owner sets this, the first passed check counts at once, even after failures. That check clears it. */
-  isNew = false;
+  /** The checks that have passed since the last failure, or since `recount`. */
+  passesInRow = 0;
   state: CheckState | undefined;
   /** The time of the last change of state, in milliseconds since 1970, and the result that caused it. */
   sinceMs = 0;
@@ -25,23 +25,40 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
   /** When the last check began, in milliseconds since 1970. Undefined if it has failed. */
   passedMs: number | undefined;
   private readonly probe: Probe;
-  /** The number of results in a row that contradict `isUp`. */
-  private contradictions = 0;
+  /** The passes in a row that a service needs for its first verdict. After a failure, it needs `rise`. */
+  private readonly firstRise: number;
+  private failuresInRow = 0;
+  /** False while a check runs that began before `recount`. */
+  private countsPass = true;
 
-  constructor(name: string, options: O, probe: Probe) {
+  constructor(name: string, options: O, probe: Probe, firstRise = 1) {
     this.name = name;
     this.options = options;
     this.probe = probe;
+    this.firstRise = firstRise;
+  }
+
+  /** Whether the last `rise` checks have passed. */
+  get hasRisen(): boolean {
+    return this.passesInRow >= this.options.rise;
+  }
+
+  /** Counts only the passes of checks that begin from now on. The state stays. */
+  recount(): void {
+    this.passesInRow = 0;
+    this.countsPass = false;
   }
 
   /** Runs the check once. Resolves to whether the state has changed. */
   async look(wallClockMs: () => number): Promise<boolean> {
     const beganMs = wallClockMs();
+    this.countsPass = true;
     const finding = await this.probe();
     this.passedMs = finding.level === "failed" ? undefined : beganMs;
     this.result = finding.text;
     this.output = finding.output;
-    this.weigh(finding.level !== "failed");
+    if (finding.level === "failed") this.countFailure();
+    else this.countPass();
     const state = this.stateAfter(finding);
     if (state === this.state) return false;
     this.state = state;
@@ -50,16 +67,20 @@ export class HealthCheck<O extends CheckOptions = CheckOptions> {
     return true;
   }
 
-  private weigh(passes: boolean): void {
-    this.contradictions = passes === this.isUp ? 0 : this.contradictions + 1;
-    const needed = passes ? (this.isNew ? 1 : this.options.rise) : this.options.fall;
-    this.isNew &&= !passes;
-    if (this.isUp !== undefined && this.contradictions < needed) return;
-    this.isUp = passes;
-    this.contradictions = 0;
+  private countPass(): void {
+    this.failuresInRow = 0;
+    if (this.countsPass) this.passesInRow += 1;
+    if (this.passesInRow >= (this.isUp === undefined ? this.firstRise : this.options.rise)) this.isUp = true;
   }
 
-  private stateAfter({ level }: Finding): CheckState {
+  private countFailure(): void {
+    this.passesInRow = 0;
+    this.failuresInRow += 1;
+    if (this.isUp === undefined || this.failuresInRow >= this.options.fall) this.isUp = false;
+  }
+
+  private stateAfter({ level }: Finding): CheckState | undefined {
+    if (this.isUp === undefined) return undefined;
     if (!this.isUp) return "down";
     // The option `fall` permits this failure, so the state stays.
     if (level === "failed") return this.state ?? "up";

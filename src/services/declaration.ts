@@ -11,10 +11,21 @@ import { type CheckOptions, checkFields, findCheckProblem } from "../checks/opti
 import { findInstanceProblem, instancesMax } from "./instance-list.ts";
 import { instanceKey, weightMax } from "./instances.ts";
 
+/** The check of an instance, with what follows from the options that the operator has set. */
+export interface InstanceCheck extends CheckOptions {
+  /** The passes in a row that a new instance needs, unless a check fails first. */
+  readonly firstRise: number;
+  /** It is a command with an `interval`. Only a run that waits for its result runs it sooner. */
+  readonly keepsInterval: boolean;
+}
+
+/** Pools keep the instances of a restarting agent for a minute, so their first verdict must come well before that. */
+const firstVerdictMsMax = 30_000;
+
 /** An instance of this node. */
 export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept"> {
   /** Its target can be incomplete: see `checkAt`. */
-  readonly check?: CheckOptions | undefined;
+  readonly check?: InstanceCheck | undefined;
   /** The verdict of the plugin that has declared it. The check must pass too. */
   readonly health?: "starting" | "up" | "down" | undefined;
 }
@@ -113,12 +124,22 @@ export function serviceToJson(text: string): Checked<object> {
   }
 }
 
-function readCheck(json: unknown, port: number): Checked<CheckOptions> {
+function readCheck(json: unknown, port: number): Checked<InstanceCheck> {
   const read = readByKeys({ ...checkFields, tag: option(text(), healthTag, "") }, json) as Checked<
     CheckOptions & { readonly tag: string }
   >;
   if ("problem" in read) return read;
   if (read.value.tag !== healthTag) return { problem: "leave out tag, because the service has its own" };
   const problem = findCheckProblem(port === 0 ? read.value : checkAt(read.value, "127.0.0.1", port));
-  return problem === undefined ? read : { problem };
+  return problem === undefined ? { value: toInstanceCheck(read.value, json as object) } : { problem };
+}
+
+/** `given` is the check as the operator wrote it. */
+export function toInstanceCheck(options: CheckOptions, given: object): InstanceCheck {
+  const setKeys = Object.entries(given).flatMap(([key, value]) =>
+    value === null || value === "" ? [] : key.toLowerCase(),
+  );
+  const keepsInterval = options.command !== "" && setKeys.includes("interval");
+  const risesTooSlowly = keepsInterval && (options.rise - 1) * options.intervalMs > firstVerdictMsMax;
+  return { ...options, keepsInterval, firstRise: setKeys.includes("rise") && !risesTooSlowly ? options.rise : 1 };
 }

@@ -6,8 +6,9 @@ import type { Timers } from "../base/host.ts";
 import { resolveOptions } from "../base/options.ts";
 import { checkFields } from "../checks/options.ts";
 import type { Finding } from "../checks/probes.ts";
+import { toInstanceCheck } from "./declaration.ts";
 
-export const functionCheckOptions = resolveOptions(checkFields, {});
+export const functionCheckOptions = toInstanceCheck(resolveOptions(checkFields, {}), {});
 
 /** Never rejects. */
 export function probeFunction(check: () => unknown, timers: Timers): Promise<Finding> {

@@ -3,13 +3,11 @@ import type { AnnouncedInstance, ServiceVerdict } from "../base/service-instance
 import { CheckLoop } from "../checks/check-loop.ts";
 import { HealthCheck } from "../checks/health-check.ts";
 import type { Finding } from "../checks/probes.ts";
-import { type Declaration, toAnnounced } from "./declaration.ts";
+import { CheckPace } from "./check-pace.ts";
+import { type Declaration, type InstanceCheck, toAnnounced } from "./declaration.ts";
 import { instanceKey, isAvailable } from "./instances.ts";
 import type { Scheduler } from "./restarts.ts";
 
-/** Until its first good answer, a new instance is checked at this interval, at most this often. */
-const startIntervalMs = 500;
-const startChecksMax = 600;
 /** The longest that the former address of an instance stands in for a new one that fails its check. */
 const handOverMsMax = 60_000;
 
@@ -20,10 +18,16 @@ export interface WatchDeps extends Scheduler {
   changed(declaration: Declaration, check?: HealthCheck): void;
 }
 
+interface Checking {
+  readonly check: HealthCheck<InstanceCheck>;
+  readonly pace: CheckPace;
+  readonly loop: CheckLoop;
+}
+
 /** Runs the check of one instance at one address, from its creation until `stop`. */
 export class InstanceWatch {
-  readonly check: HealthCheck | undefined;
-  readonly loop: CheckLoop | undefined;
+  /** Undefined for an instance without a check. */
+  private readonly checking: Checking | undefined;
   private declaration: Declaration;
   private readonly deps: WatchDeps;
   private readonly stopping = new AbortController();
@@ -32,24 +36,27 @@ export class InstanceWatch {
   /** The same instance at its former address, which serves until this one does. */
   private former: { readonly watch: InstanceWatch; readonly cancel: () => void } | undefined;
 
-  constructor(declaration: Declaration, deps: WatchDeps) {
+  constructor(declaration: Declaration, deps: WatchDeps, firstRise = declaration.check?.firstRise) {
     this.declaration = declaration;
     this.deps = deps;
     if (declaration.check === undefined) return;
     const probe = () => deps.probe(declaration, this.stopping.signal);
-    const check = new HealthCheck(declaration.check.name || instanceKey(declaration), declaration.check, probe);
-    let checks = 0;
-    check.isNew = true;
-    this.check = check;
-    this.loop = new CheckLoop(check, {
-      after: (ms, fire) =>
-        deps.after(check.isNew && ++checks < startChecksMax ? Math.min(ms, startIntervalMs) : ms, fire),
+    const name = declaration.check.name || instanceKey(declaration);
+    const check = new HealthCheck(name, declaration.check, probe, firstRise);
+    const pace = new CheckPace(check);
+    const loop = new CheckLoop(check, {
+      after: (_, fire) => deps.after(pace.nextDelayMs(), fire),
       looked: (hasChanged) => {
         if (this.serves) this.releaseFormer()?.stop();
         if (hasChanged) deps.changed(this.declaration, check);
       },
     });
-    void this.loop.runNow();
+    this.checking = { check, pace, loop };
+    void loop.runNow();
+  }
+
+  get check(): HealthCheck | undefined {
+    return this.checking?.check;
   }
 
   get announced(): AnnouncedInstance {
@@ -78,9 +85,30 @@ export class InstanceWatch {
     return watch;
   }
 
+  /** Returns a watch without a verdict, for an instance whose program a script may have replaced. */
+  renew(): InstanceWatch {
+    this.stop();
+    return new InstanceWatch(this.declaration, this.deps, this.declaration.check?.rise);
+  }
+
+  /** Looks at the instance after a script whose run does not wait for it. The verdict stays until a check changes it. */
+  recheck(): void {
+    if (this.declaration.check?.keepsInterval) return;
+    this.check?.recount();
+    this.hurry();
+  }
+
+  /** A run calls this again and again while it waits for `rise` passes. It hurries every kind of check. */
+  hurry(): void {
+    if (this.checking === undefined || this.checking.check.hasRisen) return;
+    const { loop, pace } = this.checking;
+    if (!pace.isQuick) void loop.runNow();
+    pace.hurry();
+  }
+
   stop(): void {
     this.releaseFormer()?.stop();
-    this.loop?.stop();
+    this.checking?.loop.stop();
     this.stopping.abort();
   }
 

@@ -96,15 +96,19 @@ export class OwnInstances {
     for (const [key, watch] of former) if (!this.watches.has(key)) watch.stop();
   }
 
-  /** Begins checks anew, because their programs may have been replaced. */
+  /** Drops the verdicts of drained instances after a script. Without `service`, this and the next concern all. */
   forgetVerdicts(service?: string): void {
-    const { declared } = this;
-    this.set(declared.filter((one) => service !== undefined && one.service !== service));
-    this.set(declared);
+    for (const [key, watch] of this.watchesOf(service)) this.watches.set(key, watch.renew());
   }
 
-  runCheck(key: string): void {
-    void this.watches.get(key)?.loop?.runNow();
+  /** See `InstanceWatch.recheck`. */
+  recheck(service?: string): void {
+    for (const [, watch] of this.watchesOf(service)) watch.recheck();
+  }
+
+  /** See `InstanceWatch.hurry`. */
+  hurry(key: string): void {
+    this.watches.get(key)?.hurry();
   }
 
   /** Sends the tags. Without `done`, only if they have changed. Throws as `setTags` does. */
@@ -127,6 +131,10 @@ export class OwnInstances {
       maintenance: one.maintenance,
     }));
     return this.deps.amend?.(own) ?? own;
+  }
+
+  private watchesOf(service: string | undefined): [key: string, watch: InstanceWatch][] {
+    return [...this.watches].filter(([, watch]) => service === undefined || watch.announced.service === service);
   }
 
   private receiveVerdict(one: Declaration, check: HealthCheck | undefined): void {

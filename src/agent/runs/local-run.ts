@@ -25,7 +25,7 @@ import type { RunRecords, StoredRun } from "./run-records.ts";
 export interface LocalRunDeps {
   readonly host: Pick<Host, "clock" | "timers" | "logger">;
   readonly records: RunRecords;
-  readonly tags: Pick<OwnTags, "announce" | "beginDrain" | "endDrain" | "forgetVerdicts">;
+  readonly tags: Pick<OwnTags, "announce" | "beginDrain" | "endDrain" | "forgetVerdicts" | "recheck">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly serf: Pick<Serf, "localMember" | "state">;
   readonly startScript: typeof startScript;
@@ -217,7 +217,10 @@ export class LocalRun {
   private async afterScript(outcome: Outcome): Promise<Outcome> {
     const { record } = this;
     const { drainMs, healthMs } = record.plan;
-    if (drainMs === 0 && (outcome !== ok || healthMs === 0)) return outcome;
+    if (drainMs === 0 && (outcome !== ok || healthMs === 0)) {
+      this.deps.tags.recheck(record.deploy?.service);
+      return outcome;
+    }
     record.phase = "checking";
     if (outcome === ok) this.tell("checking");
     if (drainMs > 0) this.deps.tags.forgetVerdicts(record.deploy?.service);

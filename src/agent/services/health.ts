@@ -27,10 +27,12 @@ interface Check extends CheckView {
   readonly passedMs: number | undefined;
   /** The instance of the plugin `check` that runs it. */
   readonly instance?: string;
+  /** Only for the check of a service: the passes since the script, and how many it needs. */
+  readonly passes?: { readonly inRow: number; readonly needed: number };
 }
 
 const pollMs = 100;
-/** A check that has not passed yet is asked again after this time, so that a long interval delays no run. */
+/** The plugin `check` is asked again after this time if a check has not passed yet, so that a long interval delays no run. */
 const askAgainMs = 5_000;
 const pluginAnswerMsMax = 2_000;
 const resultLengthMax = 1_000;
@@ -50,13 +52,14 @@ export class AgentHealth {
   async checks(node = ""): Promise<readonly CheckView[]> {
     const { serf } = this.agent;
     if (node !== "" && node !== serf.localMember.name) return askForChecks(serf, node);
-    return (await this.collect()).map(({ passedMs: _, instance: __, ...view }) => view);
+    return (await this.collect()).map(({ passedMs: _, instance: __, passes: ___, ...view }) => view);
   }
 
   /**
-   * Resolves when every check has passed again, and the tags put the node into its pools. Checks that began before the
-   * call do not count. If the signal fires first, it resolves with what is missing. With
-   * `allowsMaintenance`, the checks are enough for a node in maintenance. With `service`, only its instances count.
+   * Resolves when every check has passed again, and the tags put the node into its pools. An instance needs `rise`
+   * passes in a row. Checks that began before the call do not count. If the signal fires first, it resolves with what
+   * is missing. With `allowsMaintenance`, the checks are enough for a node in maintenance. With `service`, only its
+   * instances count.
    */
   async untilPassed(signal: AbortSignal, allowsMaintenance = false, service?: string): Promise<HealthVerdict> {
     const { plugins, serf } = this.agent;
@@ -64,11 +67,14 @@ export class AgentHealth {
     const sinceMs = Date.now();
     // Times have whole milliseconds, and a check must begin in a later one.
     await sleep(2);
+    for (const [, check] of this.judgedChecks(service)) check.recount();
     for (let askMs = 0; ; ) {
       const checks = await this.collect(service);
+      const open = checks.filter((check) => problemOf(check, sinceMs) !== undefined);
+      for (const { service, id = service } of open) this.tags.instances.hurry(instanceKey({ service, id }));
       if (performance.now() >= askMs) {
         askMs = performance.now() + askAgainMs;
-        this.runNow(checks.filter((check) => problemOf(check, sinceMs) !== undefined));
+        this.askPlugins(open);
       }
       const problem =
         checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") ||
@@ -80,8 +86,7 @@ export class AgentHealth {
   }
 
   /** Does not wait for the results. An instance that does not answer shows that in `collect`. */
-  private runNow(checks: readonly Check[]): void {
-    for (const { service, id = service } of checks) this.tags.instances.runCheck(instanceKey({ service, id }));
+  private askPlugins(checks: readonly Check[]): void {
     for (const name of new Set(checks.flatMap(({ instance }) => instance ?? [])))
       this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
   }
@@ -106,15 +111,17 @@ export class AgentHealth {
     return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
   }
 
+  private judgedChecks(only?: string) {
+    const keys = only === undefined ? undefined : new Set(judgedOf(this.tags.instances.of(only)).map(instanceKey));
+    return this.tags.instances.checks.filter(([one]) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
+  }
+
   private async collect(only?: string): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined || only !== undefined ? [] : await pluginChecks(plugins);
-    const keys = only === undefined ? undefined : new Set(judgedOf(this.tags.instances.of(only)).map(instanceKey));
-    const own = this.tags.instances.checks.filter(
-      ([one]) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined,
-    );
-    const ofServices = own.map(([{ service, id }, check]) => ({
+    const ofServices = this.judgedChecks(only).map(([{ service, id }, check]) => ({
       ...toCheck(statusOf(check)),
+      passes: { inRow: check.passesInRow, needed: check.options.rise },
       service,
       ...(id !== service && { id }),
     }));
@@ -127,11 +134,14 @@ export class AgentHealth {
 }
 
 function problemOf(check: Check, sinceMs: number): string | undefined {
-  const { name, state, passedMs } = check;
+  const { name, state, passedMs, passes } = check;
   const result = explainResult(check);
   if (state === "down") return `${name} is down: ${result}`;
   if (passedMs === undefined && result !== "") return `${name} has not passed: ${result}`;
-  return passedMs === undefined || passedMs <= sinceMs ? `${name} was not checked again yet` : undefined;
+  if (passedMs === undefined || passedMs <= sinceMs) return `${name} was not checked again yet`;
+  if (passes !== undefined && passes.inRow < passes.needed)
+    return `${name} has passed only ${passes.inRow} of ${passes.needed} checks in a row`;
+  return undefined;
 }
 
 async function instancesOfPlugin(plugins: AgentPlugins, name: string): Promise<string[]> {

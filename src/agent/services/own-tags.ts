@@ -117,6 +117,11 @@ export class OwnTags {
     this.instances.forgetVerdicts(service);
   }
 
+  /** @internal */
+  recheck(service?: string): void {
+    this.instances.recheck(service);
+  }
+
   /** Rejects with TIMEOUT or NOT_RUNNING. */
   async announce(): Promise<void> {
     await completed((done) => this.instances.publish(this.deps.serf(), done));

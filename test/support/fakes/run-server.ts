@@ -24,7 +24,7 @@ const versions = {
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {
   const deps: RunTargetDeps = {
     records: new RunRecords("", ignore),
-    tags: { announce: async () => {}, beginDrain: ignore, endDrain: ignore, forgetVerdicts: ignore },
+    tags: { announce: async () => {}, beginDrain: ignore, endDrain: ignore, forgetVerdicts: ignore, recheck: ignore },
     versions,
     scripts: () => [job],
     health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
@@ -101,6 +101,7 @@ export class TargetBench {
         beginDrain: (id) => void this.drains.add(id),
         endDrain: (id) => void this.drains.delete(id),
         forgetVerdicts: () => void this.trace.push("forget"),
+        recheck: ignore,
       },
       scripts: () => this.scripts,
       health: {

@@ -1,0 +1,48 @@
+/**
+ * When the next check of an instance runs. Checks follow each other quickly while the instance is new, and after a
+ * script that may have replaced its program. The pace never changes how many passes it needs.
+ */
+
+import type { HealthCheck } from "../checks/health-check.ts";
+import type { InstanceCheck } from "./declaration.ts";
+
+const afterPassMs = 250;
+const afterFailureMs = 500;
+/** A command with its own interval can be costly, so a run that waits for it repeats a failed one less often. */
+const afterFailedCommandMs = 5_000;
+/** About five minutes for an instance that never comes up. */
+const quickChecksMax = 600;
+
+export class CheckPace {
+  private readonly check: HealthCheck<InstanceCheck>;
+  /** Set during quick checks. They end when the instance is up and has `passes` in a row. */
+  private haste: { readonly passes: number; checksLeft: number } | undefined;
+
+  constructor(check: HealthCheck<InstanceCheck>) {
+    this.check = check;
+    if (!check.options.keepsInterval) this.haste = { passes: 1, checksLeft: quickChecksMax };
+  }
+
+  get isQuick(): boolean {
+    return this.haste !== undefined;
+  }
+
+  /** Begins quick checks until `rise` have passed in a row. A command with its own interval gets one for each call. */
+  hurry(): void {
+    const { keepsInterval, rise } = this.check.options;
+    this.haste = { passes: rise, checksLeft: keepsInterval ? 1 : quickChecksMax };
+  }
+
+  /** Call it once after each result. */
+  nextDelayMs(): number {
+    const { haste } = this;
+    const { isUp, options, passesInRow } = this.check;
+    if (haste === undefined || haste.checksLeft === 0 || (isUp && passesInRow >= haste.passes)) {
+      this.haste = undefined;
+      return options.intervalMs;
+    }
+    haste.checksLeft -= 1;
+    const retryMs = options.keepsInterval ? afterFailedCommandMs : afterFailureMs;
+    return Math.min(options.intervalMs, passesInRow > 0 ? afterPassMs : retryMs);
+  }
+}

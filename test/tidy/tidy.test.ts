@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 
 const root = join(dirname(fileURLToPath(import.meta.url)), "..", "..");
+/** Comments do not count, so that nobody shortens one to fit. */
 const fileLinesMax = 400;
 
 /** Files that were longer when they came in, with their length then. Empty is the aim. */
@@ -169,9 +170,9 @@ describe("source code conventions", () => {
   test("no source or test file exceeds its line limit", () => {
     const wrong: string[] = [];
     for (const source of [...sources, ...listSources("test")]) {
-      const lines = source.text.split("\n").length - 1;
+      const lines = source.text.split("\n").filter((line) => !/^\s*(\/\/|\/\*|\*)/.test(line)).length - 1;
       const limit = longFiles[source.path] ?? (source.isTest ? 2 * fileLinesMax : fileLinesMax);
-      if (lines > limit) wrong.push(`${source.path}: ${lines} lines, at most ${limit}`);
+      if (lines > limit) wrong.push(`${source.path}: ${lines} lines without comments, at most ${limit}`);
     }
     expect(wrong).toEqual([]);
   });

@@ -31,7 +31,7 @@ import type { LogBuffer } from "./log/log-buffer.ts";
 import { describeEvent, keyInitiations } from "./messages.ts";
 import { processReadings, type Resource, ResourceWatch } from "./resources/resource-watch.ts";
 import type { RpcServer } from "./rpc/rpc-server.ts";
-import type { AgentExaminer, AgentPlugins, ServedAgent } from "./rpc/served-agent.ts";
+import type { AgentExaminer, AgentPlugins, PluginAccess, ServedAgent } from "./rpc/served-agent.ts";
 import { restoreRuns, serveRuns } from "./runs/agent-runs.ts";
 import type { AgentRuns } from "./runs/run-caller.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
@@ -61,6 +61,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly examiner: AgentExaminer;
   /** @internal */
   readonly ownTags: OwnTags;
+  /** @internal A reload does not change it. */
+  readonly pluginAccess: PluginAccess;
 
   private config: AgentConfig;
   private readonly host: NodeHost;
@@ -83,6 +85,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     const host = withSeedCommands(deps.host, () => this.config.retryJoin);
     super(logs, host);
     this.config = config;
+    this.pluginAccess = config.pluginAccess;
     this.ownTags = new OwnTags(config, restored.tags, { host, serf: () => this.serf, log: this.log.bind(this) });
     this.host = host;
     this.telemetry = telemetry;

@@ -5,6 +5,7 @@ import type { ServiceOptions } from "../base/service-instance.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import type { DirectoryLock } from "../host/directory-lock.ts";
 import { describeFailures } from "../serf/join/join-failures.ts";
+import { serviceToText } from "../services/service-text.ts";
 import { resolveNetwork } from "./addresses.ts";
 import type { Agent } from "./agent.ts";
 import { type AgentConfig, loadConfig } from "./config/config.ts";
@@ -12,7 +13,6 @@ import { claimDataDir } from "./data-dir/claim.ts";
 import { retryJoinPlan } from "./discovery/retry-join.ts";
 import { openAgentLog } from "./log/agent-log.ts";
 import type { AgentOptions } from "./options/agent-options.ts";
-import { asText } from "./options/events.ts";
 import { startAgent } from "./start-agent.ts";
 
 /** The options of `serf agent`. */
@@ -41,7 +41,7 @@ export async function createAgent(
   { printLine = () => undefined }: CreateAgentSurroundings = {},
 ): Promise<Agent> {
   warnOfWrongTypes("createAgent", options);
-  const services = Array.isArray(options.services) ? options.services.map(asText) : options.services;
+  const services = Array.isArray(options.services) ? options.services.map(serviceToText) : options.services;
   const { config, notices } = loadConfig(withoutUndefined({ ...options, services }), hostname());
   const log = openAgentLog(config, printLine);
   log.release();

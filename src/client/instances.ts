@@ -6,11 +6,12 @@ import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
 import { listServices } from "../services/instances.ts";
+import { serviceToText } from "../services/service-text.ts";
 import type { AgentLink } from "./connection.ts";
 
 /** The result of a change of instances. */
 export interface InstanceChange {
-  /** Whether it survives a restart of the agent. That needs `data_dir`. */
+  /** Whether it survives a restart of the agent. That needs `data_dir`, and room on its disk. */
   readonly saved: boolean;
 }
 
@@ -34,8 +35,7 @@ export class InstanceCalls {
    * one is invalid, nothing changes. Only the agent's owner may call it.
    */
   async register(...instances: readonly (string | ServiceOptions)[]): Promise<InstanceChange> {
-    const Services = instances.map((one) => (typeof one === "string" ? one : JSON.stringify(one ?? null)));
-    return { saved: (await this.link.call("register", { Services })).Saved };
+    return { saved: (await this.link.call("register", { Services: instances.map(serviceToText) })).Saved };
   }
 
   /** Removes an instance that `register` has added. */

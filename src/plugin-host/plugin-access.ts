@@ -1,10 +1,7 @@
 /** Decides who may perform a plugin action. docs/SECURITY.md has the same table. */
 
-import { ownerRefusal, type PluginCaller } from "../agent/rpc/served-agent.ts";
+import { ownerRefusal, type PluginAccess, type PluginCaller, whyRestricted } from "../agent/rpc/served-agent.ts";
 import type { PluginActionName, PluginOptionView } from "../rpc/plugin-actions.ts";
-
-/** The values of the option `plugin_access`. */
-export type PluginAccess = "owner" | "anyone" | "files";
 
 export interface ActionRule {
   /** The client chooses a command, code or a path, or can read secrets. */
@@ -40,11 +37,6 @@ export async function findRefusal(
     return `"${what}" is turned off by plugin_access=files. Change the plugin's file, and send SIGHUP to the agent`;
   const why = rule.needsOwner ? await whyRestricted(access, caller) : undefined;
   return why && ownerRefusal(`use "${what}"`, why);
-}
-
-/** Resolves to undefined if the caller has the owner's rights. */
-export async function whyRestricted(access: PluginAccess, caller: PluginCaller | undefined) {
-  return access === "anyone" ? undefined : caller?.whyNotOwner();
 }
 
 /** Hides configured strings, lists and objects. Commands, URLs and variables often hold passwords. */

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { actionRules, type PluginAccess } from "./plugin-access.ts";
+import type { PluginAccess } from "../agent/rpc/served-agent.ts";
+import { actionRules } from "./plugin-access.ts";
 import { PluginCommands } from "./plugin-commands.ts";
 
 const options = [

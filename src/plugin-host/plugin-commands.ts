@@ -3,6 +3,7 @@
 import * as v from "valibot";
 import type { LogBuffer } from "../agent/log/log-buffer.ts";
 import type { PluginCaller } from "../agent/rpc/served-agent.ts";
+import { type PluginAccess, whyRestricted } from "../agent/rpc/served-agent.ts";
 import { SerfError } from "../base/errors.ts";
 import type {
   PluginActionInput,
@@ -12,7 +13,7 @@ import type {
   PluginFound,
 } from "../rpc/plugin-actions.ts";
 import { searchPackages } from "./npm.ts";
-import { actionRules, findRefusal, type PluginAccess, whyRestricted, withoutTexts } from "./plugin-access.ts";
+import { actionRules, findRefusal, withoutTexts } from "./plugin-access.ts";
 import type { PluginAdmin } from "./plugin-admin.ts";
 import type { PluginHost } from "./plugin-host.ts";
 import type { PluginInstance } from "./plugin-instance.ts";

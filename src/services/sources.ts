@@ -7,6 +7,7 @@ import { type Declaration, expectFewInstances, readService, serviceToJson } from
 import type { Deployed } from "./deployed.ts";
 import { instancesMax, reasonLengthMax } from "./instance-list.ts";
 import { instanceKey } from "./instances.ts";
+import { serviceToText } from "./service-text.ts";
 
 /** With an empty ID, it stands for all instances of the service on this node, also future ones. */
 export interface InstanceChoice {
@@ -108,7 +109,7 @@ export function withPlugin(sources: Sources, plugin: string, given: readonly Pic
   const problems = given.map(({ health, ...fields }) => {
     if (taken.size >= instancesMax) return `this node already has ${instancesMax} instances`;
     if (![undefined, "starting", "up", "down"].includes(health)) return "health must be starting, up or down";
-    const read = readService(JSON.stringify(fields));
+    const read = readService(serviceToText(fields));
     if ("problem" in read) return read.problem;
     if (taken.has(instanceKey(read.value))) return `this node already has the instance ${instanceKey(read.value)}`;
     taken.add(instanceKey(read.value));

@@ -92,6 +92,11 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     }
   });
 
+  test("with plugin_access=anyone, another local user can register instances", async () => {
+    const { serf } = await startAgent(() => ["-plugin-access=anyone"]);
+    expect(await serf({ user: stranger }, "register", "api:80")).toMatchObject({ code: 0 });
+  });
+
   test("another local user can use only the commands that neither choose code to run nor reveal secrets", async () => {
     const { folder, serf } = await startAgent(() => ["-event-handler=run:job=true"]);
     const programsOption = `programs=${JSON.stringify({ name: "p", command: ["sleep", "60"], env: { PASSWORD: "hush" } })}`;

@@ -76,6 +76,6 @@ export function textsOrObjects(): OptionType<readonly string[]> {
   };
 }
 
-export function asText(entry: unknown): unknown {
+function asText(entry: unknown): unknown {
   return typeof entry === "object" && entry !== null ? JSON.stringify(entry) : entry;
 }

@@ -1,45 +1,112 @@
-/** The RPC commands that change the instances of this node. */
+/** The RPC commands that change the instances of this node. `apply` has the policy that they share. */
 
 import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
 import { type RequestOf, rpcErrors } from "../../rpc/commands.ts";
+import { readService } from "../../services/declaration.ts";
+import { instancesMax } from "../../services/instance-list.ts";
+import { instanceKey } from "../../services/instances.ts";
 import { type Sources, withMaintenance, withoutRegistered, withRegistered } from "../../services/sources.ts";
-import { ownerRefusal, type PluginCaller, type ServedAgent } from "./served-agent.ts";
+import { ownerRefusal, type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
 
-type Client = PluginCaller & { readonly agent: ServedAgent };
+interface ChangingClient extends PluginCaller {
+  readonly agent: ServedAgent;
+  readonly logger: Logger;
+  /** Such as "ipc.client: 127.0.0.1:50000". */
+  readonly name: string;
+}
+
+interface Change {
+  /** Throws if the request is invalid. */
+  edit(sources: Sources): Sources;
+  /** For the log, such as "deregistered shop/blue". */
+  readonly done: string;
+  /** A check can be a command, and an address leads the cluster's requests elsewhere. */
+  readonly needsOwner: boolean;
+  readonly choosesCommand?: boolean;
+  /** The answer comes after the gossip, because the client may stop the instance next. */
+  readonly awaitsGossip: boolean;
+}
+
+/** The most instances that one line of the log names. */
+const namedMax = 20;
+const commandRefusal =
+  "A command as the check of a registered instance is turned off by plugin_access=files. Use an HTTP or TCP check, or declare the instance in the configuration";
 
 /** @internal */
 export const instanceHandlers = {
-  register: (client: Client, { Services }: RequestOf<"register">) =>
-    changeAsOwner(client, (sources) => withRegistered(sources, Services), false),
-
-  deregister: (client: Client, { ID, Service }: RequestOf<"deregister">) => {
-    const service = Service.toLowerCase();
-    return changeAsOwner(client, (sources) => withoutRegistered(sources, { service, id: ID || service }));
+  register(client: ChangingClient, { Services }: RequestOf<"register">) {
+    // `withRegistered` refuses the whole request if it has more instances, or an invalid one.
+    const declared = Services.slice(0, instancesMax)
+      .map(readService)
+      .flatMap((read) => ("value" in read ? read.value : []));
+    const named = declared.slice(0, namedMax).map((one) => `${instanceKey(one)} at port ${one.port}`);
+    const others = declared.length - named.length;
+    return apply(client, {
+      edit: (sources) => withRegistered(sources, Services),
+      done: `registered ${named.join(", ") || "nothing"}${others > 0 ? ` and ${others} more` : ""}`,
+      needsOwner: true,
+      choosesCommand: declared.some(({ check }) => Boolean(check?.command)),
+      awaitsGossip: false,
+    });
   },
 
-  maintenance: (client: Client, { Enable, ID, Reason, Service }: RequestOf<"maintenance">) => {
+  deregister(client: ChangingClient, { ID, Service }: RequestOf<"deregister">) {
+    const service = Service.toLowerCase();
+    const choice = { service, id: ID || service };
+    return apply(client, {
+      edit: (sources) => withoutRegistered(sources, choice),
+      done: `deregistered ${instanceKey(choice)}`,
+      needsOwner: true,
+      awaitsGossip: true,
+    });
+  },
+
+  maintenance(client: ChangingClient, { Enable, ID, Reason, Service }: RequestOf<"maintenance">) {
     const choice = { service: Service.toLowerCase(), id: ID };
-    return change(client, (sources) => withMaintenance(sources, choice, Enable ? Reason : undefined));
+    const reason = Enable ? Reason : undefined;
+    return apply(client, {
+      edit: (sources) => withMaintenance(sources, choice, reason),
+      done: describeMaintenance(`${choice.service}/${ID || "*"}`, reason),
+      needsOwner: false,
+      awaitsGossip: true,
+    });
   },
 };
 
-/** A check can be a command, and an address leads the cluster's requests elsewhere. */
-async function changeAsOwner(client: Client, edit: (sources: Sources) => Sources, waits = true) {
-  const why = await client.whyNotOwner();
-  if (why === undefined) return change(client, edit, waits);
-  const error = ownerRefusal("register and deregister instances", why);
-  client.refused(error);
-  return { error, body: { Saved: false } };
+/** @internal Without a reason, the maintenance has ended. */
+export function describeMaintenance(subject: string, reason: string | undefined): string {
+  if (reason === undefined) return `ended the maintenance of ${subject}`;
+  return `began the maintenance of ${subject}${reason && `: ${reason}`}`;
 }
 
-/** With `waits`, the answer comes after the gossip, because the caller may stop the instance next. */
-async function change({ agent: { ownTags } }: Client, edit: (sources: Sources) => Sources, waits = true) {
+/** @internal */
+export function logChange({ logger, name }: ChangingClient, done: string): void {
+  logger.log("INFO", `agent.ipc: ${name} ${escapeUnprintable(done)}`);
+}
+
+async function apply(client: ChangingClient, change: Change) {
+  const { ownTags } = client.agent;
   if (ownTags === undefined) return { error: rpcErrors.unsupportedCommand };
+  const refusal = await findRefusal(client, change);
+  if (refusal !== undefined) {
+    client.refused(refusal);
+    return { error: refusal, body: { Saved: false } };
+  }
   try {
-    const Saved = ownTags.changeInstances(edit);
-    const late = waits ? await ownTags.announce().catch(messageOf) : undefined;
+    const Saved = ownTags.changeInstances(change.edit);
+    logChange(client, change.done);
+    const late = change.awaitsGossip ? await ownTags.announce().catch(messageOf) : undefined;
     return { error: late ? `the change is made, but some members may not know it yet: ${late}` : "", body: { Saved } };
   } catch (error) {
     return { error: messageOf(error), body: { Saved: false } };
   }
+}
+
+async function findRefusal(client: ChangingClient, change: Change): Promise<string | undefined> {
+  const { pluginAccess = "owner" } = client.agent;
+  const why = change.needsOwner ? await whyRestricted(pluginAccess, client) : undefined;
+  if (why !== undefined) return ownerRefusal("register and deregister instances", why);
+  return change.choosesCommand && pluginAccess === "files" ? commandRefusal : undefined;
 }

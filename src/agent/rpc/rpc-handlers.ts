@@ -8,11 +8,12 @@ import type { Logger } from "../../base/host.ts";
 import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
 import { compileMemberFilter } from "../../base/member-filter.ts";
+import { maintenanceOf, maintenanceTag } from "../../base/services.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
 import { parseEventFilters } from "../scripts/event-filter.ts";
-import { instanceHandlers } from "./instance-handlers.ts";
+import { describeMaintenance, instanceHandlers, logChange } from "./instance-handlers.ts";
 import type { PendingQueries } from "./pending-queries.ts";
 import { createQueryStream } from "./query-stream.ts";
 import { coordinateBody, keyReportBody, type MemberListEncoder, membersBody, metricsBody } from "./rpc-records.ts";
@@ -261,8 +262,12 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return { error: "", afterwards: start };
   },
 
-  tags({ agent }, { Tags, DeleteTags }) {
-    return answer(() => agent.updateTags(Tags, DeleteTags));
+  async tags(client, { Tags, DeleteTags }) {
+    const answered = await answer(() => client.agent.updateTags(Tags, DeleteTags));
+    const reason = maintenanceOf({ tags: Tags });
+    const isMaintenance = reason !== undefined || DeleteTags.includes(maintenanceTag);
+    if (isMaintenance && answered === success) logChange(client, describeMaintenance("this node", reason));
+    return answered;
   },
 
   async checks({ agent }, { Node }) {

@@ -24,6 +24,14 @@ export interface PluginCaller {
   refused(message: string): void;
 }
 
+/** The values of the option `plugin_access`. It decides which clients can choose a command for the agent to run. */
+export type PluginAccess = "owner" | "anyone" | "files";
+
+/** Resolves to undefined if the caller has the owner's rights. */
+export async function whyRestricted(access: PluginAccess, caller: PluginCaller | undefined) {
+  return access === "anyone" ? undefined : caller?.whyNotOwner();
+}
+
 /** Returns the message for a client that may not do `what`. */
 export function ownerRefusal(what: string, why: string): string {
   return `Only the agent's owner may ${what}. This client is not, because ${why}. Run the command on the agent's machine as root or as the agent's user, or set rpc_auth on the agent and pass it with -rpc-auth`;
@@ -53,6 +61,8 @@ export interface ServedAgent {
   readonly catalog?: Catalog;
   /** @internal */
   readonly ownTags?: OwnTags;
+  /** @internal */
+  readonly pluginAccess?: PluginAccess;
   /** @internal */
   readonly runs?: AgentRuns;
   /** @internal */

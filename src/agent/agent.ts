@@ -246,6 +246,13 @@ export class Agent extends ClusterNode implements ServedAgent {
     await this.ownTags.update(set, remove);
   }
 
+  /** @internal As `updateTags`, but a full disk does not keep a failed check from taking the node out of its pools. */
+  async updateTagsForPlugin(set: Tags, remove: readonly string[]): Promise<void> {
+    expectTexts("set", set);
+    expectList("remove", remove);
+    await this.ownTags.update(set, remove, "plugin");
+  }
+
   /**
    * Applies the options that can change at run time: handlers, tags, services, dissemination, fast failure detection, and
    * which signals cause a graceful leave. Only tags that changed in the configuration are set or removed, so that tags
@@ -286,6 +293,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       scripts: this.config.eventScripts,
       maintenance: this.ownTags.maintenance,
       instanceMaintenance: this.ownTags.instanceMaintenance,
+      unsaved: this.ownTags.unsaved,
       plugins: this.plugins?.summary() ?? {},
     });
   }
@@ -350,7 +358,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.isClosing = true;
     this.watch.stop();
     this.stopGauges?.();
-    this.ownTags.instances.stop();
+    this.ownTags.stop();
     const runsSaved = this.runs.stop();
     this.formerCluster?.stop();
     this.log("INFO", "requesting serf shutdown");

@@ -15,6 +15,8 @@ export interface AgentStatsSource {
   /** Only while the node is in maintenance. */
   readonly maintenance?: Readonly<Record<string, string>> | undefined;
   readonly instanceMaintenance: Readonly<Record<string, string>>;
+  /** Only while a file lacks a change that has been made: the problem, for "tags" and for "instances". */
+  readonly unsaved?: Readonly<Record<string, string>> | undefined;
   /** One line for each plugin instance. Empty without plugins. */
   readonly plugins: Readonly<Record<string, string>>;
 }
@@ -29,6 +31,7 @@ export function collectAgentStats({
   scripts,
   maintenance,
   instanceMaintenance,
+  unsaved,
   plugins,
 }: AgentStatsSource): AgentStats {
   return {
@@ -44,6 +47,7 @@ export function collectAgentStats({
     event_handlers: Object.fromEntries(scripts.map(({ filter, script }) => [`${filter.event}:${filter.name}`, script])),
     ...(maintenance && { maintenance }),
     ...(Object.keys(instanceMaintenance).length > 0 && { instance_maintenance: instanceMaintenance }),
+    ...(unsaved && { unsaved }),
     ...(Object.keys(plugins).length > 0 && { plugins }),
   };
 }

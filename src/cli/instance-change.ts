@@ -5,6 +5,11 @@ import type { InstanceChange } from "../client/instances.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { Terminal } from "./command.ts";
 
+/** Returns the warning for a change that the agent has made, but could not save. */
+export function describeUnsaved(problem: string): string {
+  return `A restart of the agent undoes this. ${problem}. Repair that before you restart the agent.`;
+}
+
 /** Awaits a change of instances, and prints its limits. Resolves to whether the cluster hears of it. */
 export async function awaitChange(
   change: Promise<InstanceChange>,
@@ -16,9 +21,11 @@ export async function awaitChange(
     if (!messageOf(error).includes(rpcErrors.unsupportedCommand)) throw error;
     throw new Error("this agent is HashiCorp Serf or serf-ts before 0.5.0. Upgrade it, and restart it");
   });
-  if (isAddition && !saved)
-    terminal.printError("A restart of the agent undoes this. To keep it, start the agent with -data-dir.");
   const stats = await client.stats();
+  const problem = stats["unsaved"]?.["instances"];
+  if (problem !== undefined) terminal.printError(describeUnsaved(problem));
+  else if (isAddition && !saved)
+    terminal.printError("A restart of the agent undoes this. To keep it, start the agent with -data-dir.");
   const [members, failed, left] = ["members", "failed", "left"].map((key) => Number(stats["serf"]?.[key]));
   const isCutOff = failed! > 0 && members === failed! + left! + 1;
   const why = whyNotJoined(stats) ?? (isCutOff ? "has marked all others as failed" : undefined);

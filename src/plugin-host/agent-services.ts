@@ -32,7 +32,7 @@ export class AgentServices {
       case "ask-query":
         return this.ask(request.input);
       case "update-tags":
-        return agent.updateTags(request.input.set, request.input.remove);
+        return agent.updateTagsForPlugin(request.input.set, request.input.remove);
       case "leave":
         return agent.leave();
       case "connect":

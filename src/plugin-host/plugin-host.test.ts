@@ -89,7 +89,7 @@ function world() {
     },
     userEvent: async () => undefined,
     query: () => ({ timeoutMs: 1, stop: () => undefined }),
-    updateTags: async () => undefined,
+    updateTagsForPlugin: async () => undefined,
     leave: async () => undefined,
   };
   const log: string[] = [];

@@ -1,6 +1,6 @@
 /** Who may change the instances of an agent, what is logged, and what a disk that takes no more does. */
 
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { connectSerf } from "../../src/client/index.ts";
@@ -69,4 +69,58 @@ test.each([
   const { client, shown } = await start();
   await expect(client.register(service)).rejects.toMatchObject(refusal);
   expect(shown()).toEqual([]);
+});
+
+/** Puts a folder in the place of a file, so that each write fails. Returns a function that restores the file. */
+function block(path: string): () => void {
+  const existed = existsSync(path);
+  if (existed) renameSync(path, `${path}.kept`);
+  mkdirSync(`${path}/blocked`, { recursive: true });
+  return () => {
+    rmSync(path, { recursive: true });
+    if (existed) renameSync(`${path}.kept`, path);
+  };
+}
+
+const warning = /^0 .*A restart of the agent undoes this. Failed to write/s;
+
+test("instances leave their pools with a warning if that cannot be saved, and a later stop saves it", async () => {
+  const dataDir = await sandbox.folder();
+  const { agent, client, log, serf, shown } = await start({ dataDir });
+  await client.register("api:80", "blog:81", "shop:82", "wiki:83");
+  const restore = block(`${dataDir}/instances`);
+  for (const line of ["maint -enable -service api", "deregister blog", "register -weight 0 shop:82"])
+    expect(await serf(line)).toMatch(warning);
+  expect(await client.setMaintenance("api", true)).toEqual({ saved: false });
+  const expected = ["api maintenance", "shop weight 0", "wiki unchecked"];
+  expect(shown()).toEqual(expected);
+  expect(log.join("\n")).toMatch(/\[WARN\] agent: A restart undoes the last change. Failed to write/);
+  restore();
+  await agent.shutdown();
+  expect((await start({ dataDir })).shown()).toEqual(expected);
+});
+
+test.each(["maintenance", "tags"])("the node enters and ends maintenance although its file %s fails", async (file) => {
+  const dataDir = await sandbox.folder();
+  const options = { dataDir, services: ["api:80"], ...(file === "tags" && { tagsFile: `${dataDir}/tags` }) };
+  const { agent, serf, shown } = await start(options);
+  const restore = block(`${dataDir}/${file}`);
+  expect(await serf("maint -enable")).toMatch(warning);
+  expect([shown(), agent.stats()["maintenance"]]).toEqual([["api maintenance"], { reason: "", saved: "false" }]);
+  expect(await serf("maint -disable")).toMatch(/^0 /);
+  expect(shown()).toEqual(["api unchecked"]);
+  await serf("maint -enable");
+  restore();
+  expect(await serf("maint -enable")).toBe("0 a is in maintenance\n");
+  await agent.shutdown();
+  expect((await start(options)).shown()).toEqual(["api maintenance"]);
+});
+
+test("a tags file that fails refuses a client's tag, but not the tag of a plugin's failed check", async () => {
+  const tagsFile = `${await sandbox.folder()}/tags`;
+  const { agent, serf, shown } = await start({ tagsFile, services: ["api:80"] });
+  block(tagsFile);
+  expect(await serf("tags -set role=web")).toMatch(/^1 .*Failed to write tags file/);
+  await agent.updateTagsForPlugin({ check: "down" }, []);
+  expect([shown(), agent.serf.localMember.tags["role"]]).toEqual([["api down"], undefined]);
 });

@@ -71,6 +71,6 @@ export class OwnVersions {
     this.tags.changeInstances((sources) => {
       const overrides = versionsIn(declaredIn(sources).filter(isOwn));
       return withDeployed(sources, { ...last, overrides, port, isConfigured: sources.configured.some(isOwn) });
-    });
+    }, true);
   }
 }

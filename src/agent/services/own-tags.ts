@@ -10,6 +10,7 @@ import {
   restartTag,
   serviceNamesIn,
 } from "../../base/services.ts";
+import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags } from "../../serf/members/tags.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -42,6 +43,9 @@ export class OwnTags {
   private configured: Tags;
   private tags: Tags;
   private sources: Sources;
+  /** Why the files lack the latest tags, or the latest instances. */
+  private unsavedTags: string | undefined;
+  private unsavedSources: string | undefined;
   private isRestarting = false;
   /** By run: the service that it keeps out of its pools, or undefined for the whole node. Their records save that. */
   private readonly drains = new Map<string, string | undefined>();
@@ -83,8 +87,14 @@ export class OwnTags {
   /** The section of `serf info`, or undefined if the node is not in maintenance. */
   get maintenance(): Readonly<Record<string, string>> | undefined {
     const reason = maintenanceOf({ tags: this.tags });
-    const saved = String(this.config.tagsFile !== "" || this.config.dataDir !== "");
-    return reason === undefined ? undefined : { reason, saved };
+    const hasFile = this.config.tagsFile !== "" || this.config.dataDir !== "";
+    return reason === undefined ? undefined : { reason, saved: String(hasFile && this.unsavedTags === undefined) };
+  }
+
+  /** The section of `serf info`, or undefined if no change has failed to be saved. */
+  get unsaved(): Readonly<Record<string, string>> | undefined {
+    const problems = withoutUndefined({ tags: this.unsavedTags, instances: this.unsavedSources });
+    return Object.keys(problems).length > 0 ? (problems as Record<string, string>) : undefined;
   }
 
   /** @internal */
@@ -92,6 +102,13 @@ export class OwnTags {
     if (this.maintenance !== undefined)
       this.deps.log("WARN", 'This node is in maintenance. To end it, run "serf maint -disable"');
     this.instances.start(this.deps.serf(), catalog);
+  }
+
+  /** @internal The disk may have room again for changes that it has refused. */
+  stop(): void {
+    this.instances.stop();
+    if (this.unsavedTags !== undefined) this.saveTags(this.tags, false);
+    if (this.unsavedSources !== undefined) this.saveSources(this.sources, false);
   }
 
   /** The tag is not saved, so the next process begins without it. Rejects with TAGS_TOO_LARGE or TIMEOUT. */
@@ -127,8 +144,8 @@ export class OwnTags {
     await completed((done) => this.instances.publish(this.deps.serf(), done));
   }
 
-  /** Removes tags, then sets others. */
-  async update(set: Tags, remove: readonly string[]): Promise<void> {
+  /** Removes tags, then sets others. Maintenance and the tags of plugins apply even if they cannot be saved. */
+  async update(set: Tags, remove: readonly string[], by: "client" | "plugin" = "client"): Promise<void> {
     const touched = { ...set, ...Object.fromEntries(remove.map((key) => [key, ""])) };
     const [names, ownNames] = [serviceNamesIn(touched), serviceNamesIn(this.tags)];
     const owned = declaredIn(this.sources).find(
@@ -145,7 +162,8 @@ export class OwnTags {
     }
     if (Object.hasOwn(touched, listTag))
       throw new SerfError("INVALID_OPTION", `Only the agent sets the tag ${listTag}`);
-    this.change(this.edited(set, remove), this.sources);
+    const mustSave = by === "client" && Object.keys(touched).some((key) => key !== maintenanceTag);
+    this.change(this.edited(set, remove), this.sources, mustSave);
     await this.announce();
   }
 
@@ -158,16 +176,20 @@ export class OwnTags {
     const hasSameServices = isDeepStrictEqual(wanted, sources.configured);
     if (changed.length + removed.length === 0 && hasSameServices) return;
     const edited = this.edited(Object.fromEntries(changed), removed);
-    this.change(edited, hasSameServices ? sources : withConfigured(sources, wanted));
+    this.change(edited, hasSameServices ? sources : withConfigured(sources, wanted), false);
     this.configured = tags;
     await this.announce();
   }
 
-  /** @internal Returns whether the change survives a restart. If it throws, nothing has changed. */
-  changeInstances(edit: (sources: Sources) => Sources): boolean {
-    this.change(this.tags, edit(this.sources));
+  /**
+   * @internal Returns whether the change survives a restart. If it throws, nothing has changed. A full disk must not
+   * keep an instance in its pools, so it refuses only a new instance, or a change with `mustSave`.
+   */
+  changeInstances(edit: (sources: Sources) => Sources, mustSave = false): boolean {
+    const sources = edit(this.sources);
+    this.change(this.tags, sources, mustSave || sources.registered.size > this.sources.registered.size);
     if (this.deps.serf().state === "alive") this.instances.publish(this.deps.serf());
-    return this.config.dataDir !== "";
+    return this.config.dataDir !== "" && this.unsavedSources === undefined;
   }
 
   /** @internal See `withPlugin`. Throws TAGS_TOO_LARGE. */
@@ -205,13 +227,13 @@ export class OwnTags {
   }
 
   /** Changes nothing if it throws. */
-  private change(tags: Tags, sources: Sources): void {
+  private change(tags: Tags, sources: Sources, mustSave: boolean): void {
     this.checkRoom(this.drained.has(undefined) ? { [maintenanceTag]: "", ...tags } : tags, sources);
-    if (tags !== this.tags) this.save(tags);
+    if (tags !== this.tags) this.saveTags(tags, mustSave);
     const isSaved = (["registered", "maintenance", "deployed"] as const).every(
       (it) => sources[it] === this.sources[it],
     );
-    if (!isSaved && this.config.dataDir !== "") saveSources(this.config.dataDir, sources);
+    if (!isSaved && this.config.dataDir !== "") this.saveSources(sources, mustSave);
     const returns = this.maintenance !== undefined && maintenanceOf({ tags }) === undefined;
     this.tags = tags;
     this.sources = sources;
@@ -221,17 +243,31 @@ export class OwnTags {
   }
 
   /** Saves before sending, so that a restart does not revert what other members have seen. */
-  private save(tags: Tags): void {
+  private saveTags(tags: Tags, mustSave: boolean): void {
     const { tagsFile, dataDir } = this.config;
     const reason = maintenanceOf({ tags });
-    let isSaved = false;
+    const isReasonSaved = this.unsavedTags === undefined && reason === maintenanceOf({ tags: this.tags });
+    if (tagsFile !== "") {
+      this.unsavedTags = this.write(() => writeTagsFile(tagsFile, tags), mustSave);
+      if (!isReasonSaved && this.unsavedTags === undefined) copyMaintenance(this.config, reason);
+    } else if (dataDir !== "" && !isReasonSaved)
+      this.unsavedTags = this.write(() => saveMaintenance(this.config, reason), false);
+  }
+
+  private saveSources(sources: Sources, mustSave: boolean): void {
+    this.unsavedSources = this.write(() => saveSources(this.config.dataDir, sources), mustSave);
+  }
+
+  /** Returns the problem if the file cannot be written. With `mustSave`, it throws that. */
+  private write(save: () => void, mustSave: boolean): string | undefined {
     try {
-      if (tagsFile !== "") writeTagsFile(tagsFile, tags);
-      isSaved = tagsFile !== "";
-      if (dataDir !== "" && reason !== maintenanceOf({ tags: this.tags })) saveMaintenance(this.config, reason);
+      save();
+      return undefined;
     } catch (error) {
-      this.deps.log(isSaved ? "WARN" : "ERR", messageOf(error));
-      if (!isSaved) throw error;
+      const problem = messageOf(error);
+      this.deps.log(mustSave ? "ERR" : "WARN", mustSave ? problem : `A restart undoes the last change. ${problem}`);
+      if (mustSave) throw error;
+      return problem;
     }
   }
 }

@@ -5,7 +5,7 @@ import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
-import { awaitChange } from "../instance-change.ts";
+import { awaitChange, describeUnsaved } from "../instance-change.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -70,7 +70,9 @@ export const maintCommand = defineCommand({
       if (disable) await client.updateTags({}, [maintenanceTag]);
       const stats = await client.stats();
       printReport(maintenanceReport(stats), options.format, terminal);
-      if (stats["maintenance"]?.["saved"] === "false")
+      const problem = stats["unsaved"]?.["tags"];
+      if (problem !== undefined) terminal.printError(describeUnsaved(problem));
+      else if (stats["maintenance"]?.["saved"] === "false")
         terminal.printError("A restart of the agent ends the maintenance. To keep it, start the agent with -data-dir.");
       const why = whyNotJoined(stats);
       if (enable === disable || why === undefined) return 0;

@@ -64,7 +64,7 @@ test.each([
   ["Map", { http: "/", headers: new Map([["Authorization", "x"]]) }],
 ])("createAgent and register refuse a %s in a check, and do not drop it", async (type, check) => {
   const refusal = { code: "INVALID_OPTION", message: expect.stringContaining(`cannot use a ${type} in its check`) };
-  const service = { name: "api", port: 80, check };
+  const service = { name: "api", port: 80, check: check as never };
   await expect(createAgent({ ...onLoopback, services: [service] })).rejects.toMatchObject(refusal);
   const { client, shown } = await start();
   await expect(client.register(service)).rejects.toMatchObject(refusal);

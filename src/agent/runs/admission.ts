@@ -28,6 +28,11 @@ export function chooseHandler(scripts: readonly EventScript[], name: string, sel
     : `the handler run:${name} has no script. Write -event-handler=run:${name}=SCRIPT`;
 }
 
+/** Returns the file of signers of the handler `run:NAME`, if it has one. */
+export function signersOf(scripts: readonly EventScript[], name: string): string | undefined {
+  return scripts.find(({ filter, signers }) => filter.name === name && signers)?.signers;
+}
+
 export interface Claim {
   readonly id: string;
   readonly name: string;

@@ -11,6 +11,7 @@ import type { Serf } from "../../serf/serf.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-process.ts";
 import type { OwnTags } from "../services/own-tags.ts";
+import { signersOf } from "./admission.ts";
 import { ClientHolds } from "./client-holds.ts";
 import { KeptChannels } from "./kept-channels.ts";
 import { OwnVersions } from "./own-versions.ts";
@@ -57,7 +58,8 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
     return startAsRun(() => startScript(script, trigger, self, { ...options, variables }));
   };
   const given = { scripts: () => config().eventScripts, isInMaintenance: () => tags.maintenance !== undefined };
-  const versions = new OwnVersions(tags, serf);
+  const hasSigners = (name: string) => signersOf(config().eventScripts, name) !== undefined;
+  const versions = new OwnVersions(tags, serf, hasSigners);
   const target = new RunTarget({ health, host, records, serf, tags, versions, startScript: start, ...given }, isReady);
   const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
   serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));

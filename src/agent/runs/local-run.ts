@@ -262,8 +262,7 @@ export class LocalRun {
 
   private confirm(): Outcome {
     try {
-      this.deps.versions.confirm(this.record);
-      return ok;
+      return ["ok", this.deps.versions.confirm(this.record)];
     } catch (error) {
       return ["failed", `the new version runs, but cannot be noted: ${messageOf(error)}`];
     }

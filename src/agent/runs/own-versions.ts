@@ -8,15 +8,17 @@ import { declaredIn, withDeployed } from "../../services/sources.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import type { StoredRun } from "./run-records.ts";
 
-type Run = Pick<StoredRun, "deploy" | "name">;
+type Run = Pick<StoredRun, "deploy" | "name" | "signer">;
 
 export class OwnVersions {
   private readonly tags: OwnTags;
   private readonly serf: Serf;
+  private readonly hasSigners: (handler: string) => boolean;
 
-  constructor(tags: OwnTags, serf: Serf) {
+  constructor(tags: OwnTags, serf: Serf, hasSigners: (handler: string) => boolean) {
     this.tags = tags;
     this.serf = serf;
+    this.hasSigners = hasSigners;
   }
 
   /** Returns the reason to refuse a deploy. A node without an instance can get its first. */
@@ -45,7 +47,9 @@ export class OwnVersions {
   }
 
   /** Call it before a script starts, and if its success is taken back. Throws as `confirm` does, if a version stays. */
-  doubt({ deploy, name: handler }: Run): void {
+  doubt(run: Run): void {
+    if (this.isProtectedFrom(run)) return;
+    const { deploy, name: handler } = run;
     for (const { service } of deploy ? [deploy] : this.tags.deployed.filter((one) => one.handler === handler)) {
       try {
         this.note({ service, version: deploy?.former ?? "", handler, isInDoubt: true });
@@ -56,9 +60,18 @@ export class OwnVersions {
     }
   }
 
-  /** Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
-  confirm({ deploy, name: handler }: Run): void {
+  /** Returns a remark for the result, or "". Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
+  confirm(run: Run): string {
+    const { deploy, name: handler } = run;
+    if (this.isProtectedFrom(run)) return "its version stays, because only a signed deploy can change that";
     if (deploy) this.note({ service: deploy.service, version: deploy.version, handler, isInDoubt: false });
+    return "";
+  }
+
+  /** If a handler with signers has set a version, a deploy without a signature runs its script, but leaves the version. */
+  private isProtectedFrom({ deploy, name, signer }: Run): boolean {
+    const last = deploy && this.lastDeploy(deploy.service);
+    return last !== undefined && signer === "" && last.handler !== name && this.hasSigners(last.handler);
   }
 
   private lastDeploy(service: string): Deployed | undefined {

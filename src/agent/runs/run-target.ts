@@ -16,7 +16,7 @@ import {
   runReasons,
 } from "../../rpc/runs.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
-import { chooseHandler, whyTaken } from "./admission.ts";
+import { chooseHandler, signersOf, whyTaken } from "./admission.ts";
 import { HeldDrains } from "./held-drains.ts";
 import { type Hold, Holds } from "./holds.ts";
 import { LocalRun, type LocalRunDeps, type Send } from "./local-run.ts";
@@ -194,7 +194,7 @@ export class RunTarget {
     const { records, scripts } = this.deps;
     const known = records.get(order.ID) ?? this.holds.get(order.ID);
     if (known === undefined) return resultRecord("unknown", noRecord);
-    const { signers } = scripts().find(({ filter, signers }) => filter.name === known.name && signers) ?? {};
+    const signers = signersOf(scripts(), known.name);
     const verified =
       signers === undefined ? { signer: "" } : await verifyOrder(signers, orderText(order), order.Signature);
     const refusal =

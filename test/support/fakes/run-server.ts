@@ -18,7 +18,7 @@ const versions = {
   lastKnown: () => "",
   isHealthyWith: () => false,
   doubt: ignore,
-  confirm: ignore,
+  confirm: () => "",
 };
 
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {

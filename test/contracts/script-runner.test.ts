@@ -1,5 +1,6 @@
 /** These tests run real shells, as operators' scripts do. They wait for log lines instead of fixed times. */
 
+import { createHash, randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -8,6 +9,7 @@ import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
 import { startScript } from "../../src/agent/scripts/script-process.ts";
 import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
 import type { LogLevel } from "../../src/base/host.ts";
+import { describeSession } from "../../src/host/processes.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 import { RecordingMetrics } from "../../src/simulator/recorder.ts";
 import { serfMember } from "../support/fakes/members.ts";
@@ -245,6 +247,45 @@ describe.skipIf(process.platform === "win32")("handler scripts", () => {
     const harness = new Harness(["*=true"]);
     await harness.outputs(userEvent("a"));
     expect(harness.metrics.samples.get("agent.invoke.true")?.count).toBe(1);
+  });
+});
+
+describe.skipIf(process.platform !== "linux")("the standard input of a handler script", () => {
+  const runOf = (payload: Uint8Array) => ({ kind: "run", name: "a", id: "1", from: "b", payload }) as const;
+  const outputOf = async (...args: Parameters<typeof startScript>) =>
+    Buffer.from((await startScript(...args).ended).output).toString();
+  const linesOnce = "test -p /dev/stdin && read a && read b </dev/stdin && echo $a $b $(cat /dev/stdin /dev/stdin)";
+
+  test.each([
+    ["an event", userEvent("a", "1\n2\n3"), {}],
+    ["a query", query("a", "1\n2\n3"), {}],
+    ["a run", runOf(Buffer.from("1\n2\n3")), {}],
+    ["a system without in-memory files", userEvent("a", "1\n2\n3"), { memoryFolder: "/nowhere" }],
+  ])("is a pipe for %s, and /dev/stdin gives each line once", async (_, event, options) => {
+    expect(await outputOf(linesOnce, event, self, options)).toBe("1 2 3\n");
+  });
+
+  test.each([0, 4_096, 4_097, 16 << 20])("has all of %i bytes, and opens again after its end", async (bytes) => {
+    const payload = randomBytes(bytes);
+    expect(await outputOf("test -p /dev/stdin && cat /dev/stdin /dev/stdin | sha256sum", runOf(payload), self)).toBe(
+      `${createHash("sha256").update(payload).digest("hex")}  -\n`,
+    );
+  });
+
+  test("leaves the script a child of the agent, without further descriptors or jobs", async () => {
+    const script = "wait; echo $PPID; for n in 3 4 5; do test ! -e /proc/self/fd/$n || echo $n; done";
+    expect(await outputOf(script, runOf(Buffer.alloc(1 << 20)), self)).toBe(`${process.pid}\n`);
+  });
+
+  test("leaves no process behind if the script never reads it", async () => {
+    const session = Number(await outputOf("echo $$", runOf(Buffer.alloc(1 << 20)), self, { detached: true }));
+    await waitFor(() => describeSession(session) === "", { what: "the end of all its processes" });
+  });
+
+  test("is not cut short for a script that handles SIGTERM", async () => {
+    const script = "trap '' TERM; read first; kill 0; wc -c";
+    const payload = Buffer.alloc(1_000_001, "\n");
+    expect(await outputOf(script, runOf(payload), self, { detached: true })).toBe("1000000\n");
   });
 });
 

@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
+import { connectSerf } from "../../src/client/connect.ts";
 import { type Agent, type AgentOptions, waitForView } from "../support/agents/agent.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { startCommand } from "../support/agents/serf-command.ts";
@@ -72,6 +73,23 @@ describe("serf run", () => {
     await again.process.exited;
     await start("b", { join: [a], place: b.place, args });
     expect((await restarting).code).toBe(0);
+  });
+
+  test.skipIf(process.platform !== "linux").each([
+    ["with", true],
+    ["without", false],
+  ])("%s data_dir, a script reads all of a large input from a pipe after its agent is killed", async (_, saves) => {
+    const { folder, start, began, release } = await setUp();
+    const hold = `cd ${folder}; touch x; while [ -e x -a ! -e x.go ]; do sleep 0.1; done`;
+    const handler = `-event-handler=run:count=${hold}; test -p /dev/stdin && wc -c </dev/stdin >count`;
+    const agent = await start("a", { args: [handler, ...(saves ? [`-data-dir=${folder}/data`] : [])] });
+    const client = await connectSerf({ address: agent.rpcAddress });
+    void client.run("count", Buffer.alloc(1_000_000)).catch(() => undefined);
+    await began("x");
+    await agent.kill();
+    client.close();
+    release("x");
+    await waitFor(() => expect(readFileSync(`${folder}/count`, "utf8")).toBe("1000000\n"), { what: "the count" });
   });
 
   test.each(["SIGTERM", "SIGHUP"] as const)(

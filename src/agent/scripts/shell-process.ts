@@ -38,7 +38,7 @@ export function startShell(command: string, input: Uint8Array | string, options:
   const stdio = openStdio(input, memoryFolder);
   // The redirection is on the first line of the command, so that line numbers in error messages are correct.
   const line = stdio === undefined ? `exec 2>&1; ${command}` : command;
-  const args = lasting === undefined ? ["-c", line] : lastingArguments(command, lasting);
+  const args = withPipedInput(lasting === undefined ? ["-c", line] : lastingArguments(command, lasting), input);
   if (stdio === undefined) return feed(spawn("/bin/sh", args, { env, detached }), input);
   try {
     if (lasting !== undefined) startKeeper(stdio, lasting, options.env);
@@ -50,6 +50,30 @@ export function startShell(command: string, input: Uint8Array | string, options:
   } finally {
     stdio.release();
   }
+}
+
+/** Every pipe holds this much without a reader. */
+const pipeBytesMin = 4_096;
+
+/**
+ * On Linux, puts a step before the arguments of /bin/sh that copies standard input into a pipe. The process stays the
+ * same. Node cannot create such a pipe, and a named one would block `cat /dev/stdin` after its writer has finished.
+ * So it comes from a here-document. Bash before 5.1 uses a file for that, and the input then stays as it is.
+ */
+function withPipedInput(args: string[], input: Uint8Array | string): string[] {
+  if (process.platform !== "linux") return args;
+  // A large input is copied while the script runs. That needs no agent, and ends when the pipe has no reader.
+  const background = Buffer.byteLength(input) > pipeBytesMin ? "&" : "";
+  const script = `if { command exec 3<<END
+one line
+END
+    [ -p /proc/self/fd/3 ] && command -v cat && command exec 4>/proc/self/fd/3; } >/dev/null 2>&1
+  then
+    exec 5<&0 <&3 3<&-; read -r _
+    (trap '' HUP TERM; exec cat <&5 >&4 2>/dev/null) ${background}
+  fi
+  exec /bin/sh "$@" 3<&- 4>&- 5<&-`;
+  return ["-c", script, "serf-input", ...args];
 }
 
 function feed(child: ReturnType<typeof spawn>, input: Uint8Array | string): ShellProcess {

@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { closeSync, constants, openSync, unlinkSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
+import { keepOnly } from "./processes.ts";
 
 export interface OpenableStdio {
   /** The descriptors for the child: its standard input, and one for both standard output and standard error. */
@@ -17,8 +18,6 @@ export interface OpenableStdio {
   release(): void;
 }
 
-/** Linux's O_PATH: a descriptor that refers to a file without opening it. Node has no constant for it. */
-const keepOnly = 0x200000;
 /** Unused pipes, ready for the next child. They have no name in any directory, and neither end is open. */
 const pipes: number[] = [];
 const pipesMax = 8;

@@ -1,6 +1,6 @@
 /** Knows other processes by what Linux shows of them, and ends all processes of a script. */
 
-import { readdirSync, readFileSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export interface ProcessFacts {
@@ -11,6 +11,8 @@ export interface ProcessFacts {
   readonly started: string;
 }
 
+/** Linux's O_PATH: a descriptor that refers to a file without opening it. Node has no constant for it. */
+export const keepOnly = 0x200000;
 const pollMs = 25;
 /** A process that waits for a disk dies only when that has answered. */
 const killedMs = 2_000;
@@ -31,6 +33,20 @@ export function readOfProcess(pid: number | string, file: string): string {
     return readFileSync(`/proc/${pid}/${file}`, "latin1");
   } catch {
     return "";
+  }
+}
+
+/** Keeps the pipes that a process prints to open until this process exits, so that it gets no SIGPIPE. Reads nothing. */
+export function holdOutputs(pid: number): void {
+  for (const output of [1, 2]) {
+    try {
+      // Opening anything but a pipe, such as a device, could have an effect.
+      const file = openSync(`/proc/${pid}/fd/${output}`, keepOnly);
+      if (fstatSync(file).isFIFO()) openSync(`/proc/self/fd/${file}`, constants.O_RDONLY | constants.O_NONBLOCK);
+      closeSync(file);
+    } catch {
+      // The process has ended, or has closed or hidden that output.
+    }
   }
 }
 

@@ -83,6 +83,52 @@ describe.skipIf(obstacle !== undefined)("the systemd unit", () => {
     await expectDaemons("finished-root");
   });
 
+  /** Starts a handler that holds a lock until `program` ends. It needs a moment and a further process to remove it. */
+  async function startLocking(program: string): Promise<void> {
+    run(`cat >/srv/lock <<'END'
+      trap 'echo stopping; sleep 0.2 && rm "/run/lock/$USER"; exit' TERM
+      touch "/run/lock/$USER"; "$@"\nEND
+      echo 'serf ALL=(root) NOPASSWD: /bin/sh /srv/lock *' >/etc/sudoers.d/lock
+      echo '$0 = "daemon job"; sleep' >/srv/job.pl`);
+    startAnew(`Environment="SERF_EVENT_HANDLERS=member-join=/bin/sh /srv/lock ${program}"`);
+    await expectDaemons("job");
+  }
+  const locks = () => run("ls /run/lock").match(/^(root|serf)$/gm) ?? [];
+  const graceMs = 5_000;
+  function durationMsOf(script: string): number {
+    const startMs = performance.now();
+    run(script);
+    return performance.now() - startMs;
+  }
+
+  test.each([
+    ["a handler", "perl /srv/job.pl", ["serf"]],
+    ["a handler and its sudo", "sudo /bin/sh /srv/lock perl /srv/job.pl", ["root", "serf"]],
+  ])("a stop lets %s clean up after SIGTERM, and waits no longer than that", async (_, program, held) => {
+    await startLocking(program);
+    expect(locks()).toEqual(held);
+    expect(durationMsOf("systemctl stop serf")).toBeLessThan(graceMs);
+    expect(locks()).toEqual([]);
+  });
+
+  test("a restart neither signals the program of a handler's sudo nor waits for it", async () => {
+    run(`echo 'sudo /bin/sh /srv/lock perl /srv/job.pl & wait' >/srv/sudo`);
+    await startLocking("/bin/sh /srv/sudo");
+    run("echo >/srv/sudo");
+    expect(durationMsOf("systemctl restart serf")).toBeLessThan(graceMs);
+    expect(locks()).toContain("root");
+    await expectDaemons("job");
+  });
+
+  test("a process that ignores SIGTERM is killed after 5 seconds, also if only its parent showed its origin", async () => {
+    run(`echo '$SIG{TERM} = "IGNORE"; $0 = "daemon deaf"; sleep' >/srv/deaf.pl`);
+    startAnew(`ExecStartPost=/usr/bin/setsid -f /bin/sh -c "env -i setsid perl /srv/deaf.pl & wait"`);
+    await expectDaemons("deaf");
+    expect(durationMsOf("systemctl stop serf")).toBeGreaterThan(graceMs);
+    expect(run("systemctl show -P Result serf")).toBe("success\n");
+    await expectDaemons();
+  });
+
   test("a unit that cleans up as the user serf ends that user's daemons, except those of runs", async () => {
     startAnew("ExecStopPost=", "ExecStopPost=-/usr/bin/serf cleanup");
     run("serf run start; serf event start");

@@ -1,16 +1,22 @@
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { ResolvedOptions } from "../base/options.ts";
 import type { SerfClient } from "../client/client.ts";
-import { connectSerf } from "../client/connect.ts";
+import { connectBy } from "../client/connect.ts";
+import { connectionClosed } from "../client/connection.ts";
+import { dial } from "../client/dial.ts";
+import type { Dial } from "../client/handshake.ts";
 import type { ConnectOptions, ReconnectOptions } from "../client/options.ts";
-import { rpcAddressDefault } from "../rpc/address.ts";
+import { readOfProcess } from "../host/processes.ts";
+import { isOwnListener } from "../host/socket-user.ts";
+import { formatUnixAddress, rpcAddressDefault } from "../rpc/address.ts";
 import { addressIn, keyIn } from "../rpc/run-variables.ts";
 import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 import type { rpcOptions } from "./rpc-options.ts";
 
 /** The socket of the packaged agent, as docs/guides/PRODUCTION.md sets it. sudo and ssh drop SERF_RPC_ADDR. */
-const packagedAddress = "unix:///var/lib/serf/rpc.sock";
+const packagedPath = "/var/lib/serf/rpc.sock";
+const packagedAddress = formatUnixAddress(packagedPath);
 
 /** A failed request whose message is complete. */
 class CallFailed extends Error {}
@@ -29,15 +35,40 @@ export function agentAddress({ rpcAddress }: ResolvedOptions<typeof rpcOptions>,
 
 /** Without an address, it tries the default and then the packaged agent. A client reconnects only to the one it found. */
 export async function findAgent(options: ConnectOptions): Promise<{ client: SerfClient; address: string }> {
-  const reach = async (address: string) => ({ client: await connectSerf({ ...options, address }), address });
-  return reach(options.address || rpcAddressDefault).catch((first) => {
-    if (options.address || first.code !== "CONNECTION_FAILED") throw first;
+  const reach = async (address: string, by: Dial = dial) => ({
+    client: await connectBy(by, { ...options, address }),
+    address,
+  });
+  if (options.address) return reach(options.address);
+  return reach(rpcAddressDefault, dialDefault).catch((first) => {
+    if (first.code !== "CONNECTION_FAILED") throw first;
     return reach(packagedAddress).catch((second) => {
       if (second.cause?.code !== "EACCES") throw second.code === "CONNECTION_FAILED" ? first : second;
       const hint = `You have no permission to open ${packagedAddress}. If the agent listens there, use sudo.`;
       throw new SerfError("CONNECTION_FAILED", first.message, { hint });
     });
   });
+}
+
+/** Any user can listen at the default address. While the packaged agent runs, another user's listener is sent nothing. */
+async function dialDefault(address: string, timeoutMs: number): ReturnType<Dial> {
+  const socket = (await dial(address, timeoutMs)).on("error", () => undefined);
+  const server = { address: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
+  if ((await isPackagedAgentRunning(timeoutMs)) && !(await isOwnListener(server).catch(() => false))) {
+    socket.destroy();
+    throw new SerfError("CONNECTION_FAILED", `${address} belongs to another user. To use it, add -rpc-addr=${address}`);
+  }
+  // The listener can have closed the connection during these checks.
+  if (socket.destroyed) throw connectionClosed();
+  return socket;
+}
+
+/** A user who may not open the socket still finds it in the list of Linux. */
+function isPackagedAgentRunning(timeoutMs: number): Promise<boolean> {
+  return dial(packagedAddress, timeoutMs).then(
+    (socket) => Boolean(socket.destroy()),
+    ({ cause }) => cause?.code === "EACCES" && readOfProcess("self", "net/unix").includes(` ${packagedPath}\n`),
+  );
 }
 
 /** Returns the agent's key from the flag, the environment or the run that has started this command. */

@@ -10,6 +10,7 @@ export type SocketUser = number | "not-listed" | "unsupported";
 const tablePaths = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
 /** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2. A client can close its side and still read. */
 const connectedStates = ["01", "04", "05"];
+const listeningState = "0A";
 
 /** Rejects if the tables exist, but cannot be read now. */
 export async function findSocketUser(client: Endpoint, server: Endpoint): Promise<SocketUser> {
@@ -18,6 +19,18 @@ export async function findSocketUser(client: Endpoint, server: Endpoint): Promis
   if (row === "not-listed") row = findRow(await readTablesInTurn(), client, server);
   if (typeof row === "string") return row;
   return (await standsForOthers(row.user)) && !(await isHeldHere(row.inode)) ? "not-listed" : row.user;
+}
+
+/** Whether the socket that accepts connections to `server` belongs to the user of this process. */
+export async function isOwnListener({ address, port }: Endpoint): Promise<boolean> {
+  const tables = await readTablesInTurn();
+  // As in the kernel, the exact address comes before the wildcards.
+  const columns = [address, "0.0.0.0", "::"].flatMap((ip) =>
+    [4, 16].flatMap((width) => column({ address: ip, port }, width) ?? []),
+  );
+  const [row] = columns.flatMap((local) => tables.match(new RegExp(`: ${local} \\S+ ${listeningState} .*`)) ?? []);
+  const [, , , , , , , user] = row?.split(/ +/) ?? [];
+  return Number(user) === process.geteuid?.();
 }
 
 /** `tables` is the text of /proc/net/tcp and tcp6. */

@@ -56,7 +56,7 @@ export const cleanupCommand = defineCommand({
   },
 });
 
-/** Other users than root leave out `sudo` too. It would pass SIGTERM on to a program that a restart must spare. */
+/** Root may end every process, and another user only their own. So a restart spares the programs of `sudo`. */
 function mayTerminate({ pid }: ProcessFacts): boolean {
   const [, effectiveUser] = /^Uid:\s+\d+\s+(\d+)/m.exec(readOfProcess(pid, "status")) ?? [];
   return [0, Number(effectiveUser)].includes(process.geteuid?.() ?? 0);

@@ -3,7 +3,14 @@ import { suggestWord } from "../../base/nearest-word.ts";
 import { boolean } from "../../base/options.ts";
 import type { ListedInstance, ServiceInstance } from "../../base/service-instance.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
-import { isAvailable, listServices, type ServiceProvider, showAddress } from "../../services/instances.ts";
+import {
+  announcedBy,
+  hasPort,
+  isAvailable,
+  listServices,
+  type ServiceProvider,
+  showAddress,
+} from "../../services/instances.ts";
 import { countVersions, describeVersions } from "../../services/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
@@ -16,7 +23,7 @@ export const servicesCommand = defineCommand({
   usage: "[options] [name]",
   synopsis: "List the services of the cluster",
   description: [
-    "List the instances of all services, with node, address, port and health. ID, weight and tags, such as the version, follow if they are set.",
+    "List the instances of all services, with node, address, port and health. ID, weight and tags, such as the version, follow if the instance has settings of its own.",
     "With a name, the exit code is 1 if no instance of that service is available. It is also 1 while the agent has not met its cluster.",
   ],
   example: "services -format=json api",
@@ -41,9 +48,11 @@ export const servicesCommand = defineCommand({
       const shown = all.filter(
         (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
       );
-      const report = servicesReport(shown, terminal.screen !== undefined);
+      const isPlain = plainTest(members);
+      const report = servicesReport(shown, isPlain, terminal.screen !== undefined);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
+      if (terminal.screen !== undefined && options.format === "text") noteStandings(shown.filter(isPlain), terminal);
       for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
         terminal.printError(
           escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
@@ -56,6 +65,26 @@ export const servicesCommand = defineCommand({
     });
   },
 });
+
+type InstanceTest = (instance: ListedInstance) => boolean;
+
+/**
+ * A plain instance has a name and a port, and no settings of its own. Scripts rely on its line, which ends with the
+ * health or the reason of maintenance.
+ */
+function plainTest(members: readonly ServiceProvider[]): InstanceTest {
+  const announced = new Map(members.map((member) => [member.name, announcedBy(member)]));
+  return ({ node, service, id }) => {
+    const own = id === service && announced.get(node)?.find((one) => one.service === service && one.id === id);
+    return !!own && hasPort(own) && (own.address ?? own.weight ?? own.tags) === undefined;
+  };
+}
+
+/** Shows people the notes that the lines of plain instances lack. */
+function noteStandings(instances: readonly ListedInstance[], terminal: Terminal): void {
+  for (const one of instances.filter(({ why }) => why in standingNotes))
+    terminal.printError(escapeUnprintable(`${one.service} on ${one.node}: ${detailsOf(one)}`));
+}
 
 function noteVersions(members: readonly ServiceProvider[], name: string | undefined, terminal: Terminal): void {
   for (const [service, versions] of countVersions(members))
@@ -89,13 +118,14 @@ function detailsOf({ service, id, weight, tags, health, reason, why }: ListedIns
   return [reason, words.join(" "), standingNotes[why]].filter(Boolean).join("  ");
 }
 
-function servicesReport(services: readonly ListedInstance[], hasHeader: boolean): Report {
+function servicesReport(services: readonly ListedInstance[], isPlain: InstanceTest, hasHeader: boolean): Report {
   return {
     json: () => ({ services }),
     text: () => {
-      const rows = services.map((one) =>
-        [one.service, one.node, showAddress(one), one.health, detailsOf(one)].map(escapeUnprintable),
-      );
+      const rows = services.map((one) => {
+        const details = isPlain(one) ? one.reason : detailsOf(one);
+        return [one.service, one.node, showAddress(one), one.health, details].map(escapeUnprintable);
+      });
       const header = hasHeader ? [["SERVICE", "NODE", "ADDRESS", "HEALTH", ""]] : [];
       return padColumns([...header, ...rows])
         .map((row) => row.join("  ").trimEnd())

@@ -55,9 +55,16 @@ export const helpers: Readonly<Record<string, Helper>> = {
     return derive(list, reverse === true ? sorted.reverse() : sorted, keptOf(list));
   },
   groupBy: ([list, key]) => {
-    const [live, kept] = [groupsOf(listOf("groupBy", list), textOf(key)), groupsOf(keptOf(list), textOf(key))];
-    const values = [...new Set([...live.keys(), ...kept.keys()])].sort(compare);
-    return values.map((value) => ({ key: value, members: derive(list, live.get(value) ?? [], kept.get(value) ?? []) }));
+    const entries = listOf("groupBy", list);
+    const [live, kept] = [groupsOf(entries, textOf(key)), groupsOf(keptOf(list), textOf(key))];
+    const groups = [...live].map(([key, members]) => ({ key, members: derive(list, members, kept.get(key) ?? []) }));
+    // A group of only silent members lists them, because programs refuse an empty pool.
+    const listed = new Set(kept.size === 0 ? [] : entries.map(nameOf));
+    for (const [key, silent] of kept) {
+      const members = silent.filter((entry) => !listed.has(nameOf(entry)));
+      if (!live.has(key) && members.length > 0) groups.push({ key, members: derive(list, members, []) });
+    }
+    return groups.sort((a, b) => compare(a.key, b.key));
   },
   first: ([list, countMax]) => {
     const entries = listOf("first", list);
@@ -100,6 +107,10 @@ function instancesIn(entries: readonly ServiceProvider[], service: string): Serv
     done.add(member.name);
     return found.filter(isAvailable).map((one) => seenInstance(member, one));
   });
+}
+
+function nameOf(entry: unknown): unknown {
+  return valueAt(entry, "name");
 }
 
 function keptOf(list: unknown): readonly unknown[] {

@@ -1,7 +1,9 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parse as parseYaml } from "yaml";
 import type { PluginMember, PluginMembers } from "../plugin.ts";
+import { createPluginBench } from "../runtime/bench.ts";
 import { compileTemplate } from "./engine.ts";
+import { plugin } from "./index.ts";
 import { templateVariables } from "./variables.ts";
 
 const hostile = "web\nserver evil 6.6.6.6:80 \u001b[31m\u2028";
@@ -134,4 +136,18 @@ describe("untrusted tags and names in templates", () => {
       "{{self.name}} p c",
     );
   });
+});
+
+test("a group of only silent members lists them, and a failed member is not in two groups", async () => {
+  const bench = createPluginBench(plugin, {
+    members: ["a", "b"].map((name) => ({ name, status: "failed", tags: { role: "web", "svc.web": "80" } })),
+    connect: (_, port) => (port === 80 ? "accepted" : "silent"),
+  });
+  onTestFinished(() => bench.stop());
+  await bench.start();
+  const both = '{{key}}={{join members "" "name"}}/{{join (where members service="web") "" "name"}};';
+  const render = (groups: string) => bench.call("render", { text: `{{#each (groupBy ${groups})}}${both}{{/each}}` });
+  expect(await render('alive "tags.role"')).toBe("web=ab/ab;");
+  expect(await render('members "tags.role"')).toBe("web=ab/ab;");
+  expect(await render('(where members tag="role=web") "status"')).toBe("failed=ab/;");
 });

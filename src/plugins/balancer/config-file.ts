@@ -1,7 +1,7 @@
 /** The configuration file of a load balancer. It never gets a text that the program's check refuses. */
 
 import { readFile } from "node:fs/promises";
-import { writeFileChecked } from "../shared/checked-file.ts";
+import { type CheckedFile, writeFileChecked } from "../shared/checked-file.ts";
 import type { BalancerKind, Verdict } from "./program.ts";
 
 type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "mode">;
@@ -12,7 +12,7 @@ export function readConfigFile({ config }: ConfigFile): Promise<string | undefin
 
 /** See `Surroundings.write`. With `hasWorked`, a complaint that the live file gets too is about the other files. */
 export async function writeConfigFile(
-  { program, config, mode }: ConfigFile,
+  { program, config, mode, warn }: ConfigFile & Required<Pick<CheckedFile, "warn">>,
   content: string,
   hasWorked: boolean,
   prepare: (verdict: Verdict) => Promise<void>,
@@ -23,7 +23,7 @@ export async function writeConfigFile(
     await prepare(verdict);
     return undefined;
   };
-  const outcome = await writeFileChecked({ path: config, content, check, ...(mode && { mode }) }).catch(
+  const outcome = await writeFileChecked({ path: config, content, check, warn, ...(mode && { mode }) }).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.syscall !== undefined)
         error.message = `cannot write ${config}: ${error.message}. The agent needs room and rights in its folder`;

@@ -69,7 +69,8 @@ export class Updater<O extends CommonOptions> {
         render: (inputs) => this.render(inputs),
         read: () => readConfigFile(kind),
         write: async (content, hasWorked, prepare) => {
-          await writeConfigFile(kind, content, hasWorked, prepare);
+          const warn = (message: string) => context.logger.warn(message);
+          await writeConfigFile({ ...kind, warn }, content, hasWorked, prepare);
           context.logger.info(`wrote ${config}`);
           if (renderer.written === undefined) known.wrote(config, content);
         },

@@ -15,6 +15,10 @@ interface FileOwner {
   readonly gid: number;
 }
 
+interface FileRights extends FileOwner {
+  readonly mode: number;
+}
+
 /** A file to write. */
 export interface CheckedFile {
   /** The path of the file. If it is a symbolic link, its target is replaced. */
@@ -22,7 +26,7 @@ export interface CheckedFile {
   readonly content: string | Uint8Array;
   /** Permissions. Default: those of the replaced file, or 0644 for a new one. */
   readonly mode?: number;
-  /** User and group ids. Default: those of the replaced file, if the system permits it. */
+  /** User and group ids. Default: those of the replaced file, each as far as the system permits it. */
   readonly owner?: FileOwner;
   /** Checks the new content in a temporary file beside the target. Returns the problem, or undefined. */
   readonly check?: (temporaryPath: string) => Promise<string | undefined>;
@@ -30,6 +34,8 @@ export interface CheckedFile {
   readonly confirm?: () => Promise<string | undefined>;
   /** Writes into the existing file. A mount point, such as /etc/hosts in a container, cannot be replaced. */
   readonly inPlace?: boolean;
+  /** Gets one warning if the file loses its owner, group or mode. Default: `console.warn`, which a plugin's log shows. */
+  readonly warn?: (message: string) => void;
 }
 
 /** "unchanged": the file already had this content. "refused": the check found a problem, and the old content stays. */
@@ -39,6 +45,8 @@ export type FileOutcome =
   | { readonly kind: "refused"; readonly problem: string };
 
 const modeDefault = 0o644;
+/** The warnings so far. They would repeat if another program restores the owner after each write. */
+const warned = new Set<string>();
 
 /**
  * Writes the content to a temporary file beside the target, checks it, and renames it. Rejects with errors of the
@@ -46,20 +54,40 @@ const modeDefault = 0o644;
  */
 export async function writeFileChecked(file: CheckedFile): Promise<FileOutcome> {
   const { path } = file;
-  const before = await statOf(path);
+  const before = await rightsOf(path);
   const content = Buffer.from(file.content);
-  const mode = file.mode ?? (before === undefined ? modeDefault : before.mode & 0o7777);
-  if (
-    before !== undefined &&
-    (await isSame(path, content)) &&
-    (before.mode & 0o7777) === mode &&
-    ownerFits(file, before)
-  )
+  const mode = file.mode ?? before?.mode ?? modeDefault;
+  if (before !== undefined && (await isSame(path, content)) && before.mode === mode && ownerFits(file, before))
     return { kind: "unchanged" };
-  const owner = file.owner ?? before;
-  const giveAway = (handle: FileHandle): Promise<void> =>
-    owner === undefined ? Promise.resolve() : give(handle, owner, file.owner !== undefined);
-  return (file.inPlace ? overwrite : replace)(file, { path, content, mode, giveAway });
+  const setRights = async (handle: FileHandle): Promise<void> => {
+    const owner = file.owner ?? before;
+    if (owner !== undefined) await give(handle, owner, file.owner !== undefined);
+    // A change of the owner can remove permissions, and so does the umask. Therefore set them last.
+    if (((await handle.stat()).mode & 0o7777) === mode) return;
+    await handle.chmod(mode).catch((error) => (file.mode === undefined ? undefined : Promise.reject(error)));
+  };
+  const outcome = await (file.inPlace ? overwrite : replace)(file, { path, content, mode, setRights });
+  if (outcome.kind === "written" && before !== undefined) await warnOfLoss(file, before);
+  return outcome;
+}
+
+// biome-ignore lint/suspicious/noConsole: the output of a plugin's thread goes to its log.
+async function warnOfLoss({ path, owner, mode, warn = console.warn }: CheckedFile, before: FileRights): Promise<void> {
+  const now = await rightsOf(path).catch(() => undefined);
+  if (now === undefined) return;
+  const losses = [
+    owner === undefined && now.uid !== before.uid && `owner ${now.uid} instead of ${before.uid}`,
+    owner === undefined && now.gid !== before.gid && `group ${now.gid} instead of ${before.gid}`,
+    mode === undefined &&
+      now.mode !== before.mode &&
+      `mode ${now.mode.toString(8)} instead of ${before.mode.toString(8)}`,
+  ].filter(Boolean);
+  const message =
+    `${path} now has ${losses.join(", ")}: the agent lacks the rights to keep that. ` +
+    "If a program cannot read the file, give it a group that has both the program's and the agent's user";
+  if (losses.length === 0 || warned.has(message)) return;
+  warned.add(message);
+  warn(message);
 }
 
 /** The file to write, with the defaults filled in. */
@@ -67,10 +95,10 @@ interface Target {
   readonly path: string;
   readonly content: Buffer;
   readonly mode: number;
-  readonly giveAway: (handle: FileHandle) => Promise<void>;
+  readonly setRights: (handle: FileHandle) => Promise<void>;
 }
 
-async function replace(file: CheckedFile, { path, content, mode, giveAway }: Target): Promise<FileOutcome> {
+async function replace(file: CheckedFile, { path, content, mode, setRights }: Target): Promise<FileOutcome> {
   // Some programs read every `*.json` or `*.cfg` file of a folder at any time, and must not find this one. A check
   // keeps the original ending, because it may depend on it.
   const ending = file.check === undefined ? ".tmp" : "";
@@ -79,25 +107,20 @@ async function replace(file: CheckedFile, { path, content, mode, giveAway }: Tar
     mode,
     temporaryFor: (target) =>
       join(dirname(target), `.serf-${randomBytes(4).toString("hex")}-${basename(target)}${ending}`),
-    prepare: async (handle) => {
-      await giveAway(handle);
-      // A change of the owner can remove permissions, and so does the umask. Therefore set them last.
-      await handle.chmod(mode);
-    },
+    prepare: setRights,
     check: async (temporary) => (await file.check?.(temporary)) ?? (await file.confirm?.()),
   });
   return problem === undefined ? { kind: "written" } : { kind: "refused", problem };
 }
 
 /** Writes into the existing file. Its folder may be read-only, so the check gets a file in another folder. */
-async function overwrite(file: CheckedFile, { path, content, mode, giveAway }: Target): Promise<FileOutcome> {
+async function overwrite(file: CheckedFile, { path, content, mode, setRights }: Target): Promise<FileOutcome> {
   const problem = (await checkElsewhere(file, basename(path), content)) ?? (await file.confirm?.());
   if (problem !== undefined) return { kind: "refused", problem };
   const handle = await open(path, "w", mode);
   try {
     await handle.writeFile(content);
-    await giveAway(handle);
-    if (((await handle.stat()).mode & 0o7777) !== mode) await handle.chmod(mode);
+    await setRights(handle);
     await handle.sync();
   } finally {
     await handle.close();
@@ -117,9 +140,10 @@ async function checkElsewhere({ check }: CheckedFile, name: string, content: Buf
   }
 }
 
-async function statOf(path: string) {
+async function rightsOf(path: string): Promise<FileRights | undefined> {
   try {
-    return await stat(path);
+    const { uid, gid, mode } = await stat(path);
+    return { uid, gid, mode: mode & 0o7777 };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
@@ -143,5 +167,7 @@ async function give(handle: FileHandle, { uid, gid }: FileOwner, isRequired: boo
   } catch (error) {
     if (isRequired)
       throw new Error(`cannot give the file to user ${uid} and group ${gid}: ${messageOf(error)}`, { cause: error });
+    // Every user can give a file to one of their own groups.
+    await handle.chown(ownUid, gid).catch(() => undefined);
   }
 }

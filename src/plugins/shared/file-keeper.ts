@@ -207,10 +207,11 @@ export class FileKeeper {
     if (Buffer.byteLength(content) > contentBytesMax)
       throw new Error(`the content is larger than ${contentBytesMax / 2 ** 20} MiB`);
     const { destination, check = "", owner = "", mode = "" } = file;
-    const { processes } = this.context;
+    const { processes, logger } = this.context;
     const wanted = {
       path: destination,
       content,
+      warn: (message: string) => logger.warn(message),
       ...(mode !== "" && { mode: Number.parseInt(mode, 8) }),
       ...(owner !== "" && { owner: await findOwner(owner, await ownerOf(destination), processes) }),
       ...(check !== "" && {

@@ -2,7 +2,7 @@
 
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { decode, encode } from "dns-packet";
 import { afterAll, describe, expect, test } from "vitest";
 import { plugin } from "../../src/plugins/dns/index.ts";
@@ -162,7 +162,7 @@ describe("DNS forwarding", () => {
       if (read(bytes).rcode === "SERVFAIL") failed += 1;
     });
     for (let id = 0; id < 300; id++) {
-      socket.send(questionOf("a.example", id), port, loopback);
+      socket.send(questionOf(`${id}.example`, id), port, loopback);
       // A few at a time, so that no buffer overflows.
       if (id % 20 === 19) await bench.settle();
     }
@@ -177,4 +177,122 @@ describe("DNS forwarding", () => {
     closes.push(() => bench.stop());
     expect(await askUdp(port, questionOf("a.example"))).toMatchObject({ rcode: "SERVFAIL" });
   });
+});
+
+/** One question over TCP. */
+async function askTcp(port: number, question: Buffer) {
+  const { socket, messages } = open(port);
+  socket.end(framed(question));
+  await waitFor(() => messages.length === 1, { what: "the answer" });
+  return messages[0];
+}
+
+const startSpeaking = () => startUpstream((question, reply) => reply(answerWith(question, "192.0.2.9")));
+const spoken = { rcode: "NOERROR", data: ["192.0.2.9"] };
+
+// The time of a bench stands still, so an answer in these tests has waited for no time limit.
+describe.each([
+  ["UDP", askUdp],
+  ["TCP", askTcp],
+])("DNS forwarding over %s", (protocol, ask) => {
+  test.each([
+    // As without a route, the system refuses to connect a socket to a broadcast address.
+    ["that cannot be reached", async () => "127.255.255.255"],
+    ["at port 0", async () => `${loopback}:0`],
+    ["whose port is closed", async () => `${loopback}:${await sandbox.port()}`],
+    ["whose IPv6 port is closed", async () => `[::1]:${await sandbox.port()}`],
+  ])("skips a resolver %s", async (_, address) => {
+    const { port } = await startDns({ forward: true, resolvers: [await address(), await startSpeaking()] });
+    expect(await ask(port, questionOf("a.example"))).toMatchObject(spoken);
+  });
+
+  /** A resolver that passes each question to `target` with another ID, port and letter case, and relays the answer. */
+  async function startRelay(target: () => number, over: string, retriesMax = 0) {
+    const relay = { address: "", asked: 0 };
+    const pass = (question: Buffer, reply: (bytes: Buffer) => void, retries: number): void => {
+      const { id = 0, questions = [] } = decode(question);
+      const passed = questionOf(questions[0]!.name.toUpperCase(), id ^ 1, questions[0]!.type);
+      const receive = (answer: Buffer): void => {
+        if (read(answer).rcode === "SERVFAIL" && retries > 0) pass(question, reply, retries - 1);
+        else reply(Buffer.concat([question.subarray(0, 2), answer.subarray(2)]));
+      };
+      if (over === "UDP") {
+        void udpSocket().then((socket) => socket.once("message", receive).send(passed, target(), loopback));
+      } else {
+        const socket = connect(target(), loopback).on("error", () => undefined);
+        socket.once("data", (bytes) => receive(bytes.subarray(2))).end(framed(passed));
+      }
+    };
+    relay.address = await startUpstream((question, reply) => {
+      relay.asked += 1;
+      pass(question, reply, retriesMax);
+    });
+    return relay;
+  }
+
+  /** A loop that goes on behind the client's answer would send packets during these round trips. */
+  async function expectZone(port: number): Promise<void> {
+    for (let count = 0; count < 20; count++)
+      expect(await askUdp(port, questionOf("web1.node.serf"))).toMatchObject({ data: ["10.0.0.1"] });
+  }
+
+  test.each(["UDP", "TCP"])("skips a resolver that passes questions back over %s, and warns once", async (over) => {
+    const relay = await startRelay(() => port, over);
+    const { port, bench } = await startDns({ forward: true, resolvers: [relay.address, await startSpeaking()] });
+    for (const name of ["a.example", "a.example", "b.example"])
+      expect(await ask(port, questionOf(name))).toMatchObject(spoken);
+    await expectZone(port);
+    expect(relay.asked).toBe(3 * (over === protocol ? 2 : 3));
+    expect(bench.log.filter((line) => line.includes("WARN"))).toEqual([expect.stringContaining(relay.address)]);
+  });
+
+  test.each([1, 3])("answers SERVFAIL if all of %i resolvers pass questions back and retry them", async (count) => {
+    const relays = [];
+    while (relays.length < count) relays.push(await startRelay(() => port, protocol, 2));
+    const { port } = await startDns({ forward: true, resolvers: relays.map(({ address }) => address) });
+    expect(await ask(port, questionOf("a.example"))).toMatchObject({ rcode: "SERVFAIL" });
+    await expectZone(port);
+    expect(relays.map(({ asked }) => asked)).toEqual(relays.map(() => 2));
+  });
+
+  test.each(["first", "second"])("of two plugins that ask each other finds the resolver of the %s", async (which) => {
+    const [relay, speaking] = [await startRelay(() => first.port, protocol), await startSpeaking()];
+    const further = (name: string) => (name === which ? [speaking] : []);
+    const second = await startDns({ forward: true, resolvers: [relay.address, ...further("second")] });
+    const first = await startDns({ forward: true, resolvers: [`${loopback}:${second.port}`, ...further("first")] });
+    expect(await ask(first.port, questionOf("a.example"))).toMatchObject(spoken);
+    await expectZone(first.port);
+    expect(relay.asked).toBe(2);
+  });
+
+  test("does not mistake clients with the same question for a loop", async () => {
+    const held: (() => void)[] = [];
+    let isSlow = true;
+    const slow = await startUpstream((question, reply) => {
+      held.push(() => reply(answerWith(question, "192.0.2.1")));
+      if (!isSlow) held.at(-1)!();
+    });
+    const { port, bench } = await startDns({ forward: true, resolvers: [slow, await startSpeaking()] });
+    const ids = Array.from({ length: 20 }, (_, id) => id);
+    const answers = Promise.all(ids.map((id) => ask(port, questionOf("a.example", id))));
+    await waitFor(() => held.length >= 2, { what: "two questions at the resolver" });
+    isSlow = false;
+    for (const answer of held.reverse()) answer();
+    expect(await answers).toMatchObject(ids.map((id) => ({ id, data: ["192.0.2.1"] })));
+    expect(bench.log.join()).not.toContain("WARN");
+  });
+});
+
+test("DNS forwarding skips a resolver that sends garbage: at once over TCP, and after the time limit over UDP", async () => {
+  let asked = 0;
+  const garbling = await startUpstream((question, reply) => {
+    for (const bytes of [Buffer.alloc(0), Buffer.alloc(600, 255), question.subarray(0, 11)]) reply(bytes);
+    asked += 1;
+  });
+  const { port, bench } = await startDns({ forward: true, resolvers: [garbling, await startSpeaking()] });
+  expect(await askTcp(port, questionOf("a.example"))).toMatchObject(spoken);
+  const answered = askUdp(port, questionOf("a.example"));
+  await waitFor(() => asked === 2, { what: "the question over UDP" });
+  await bench.advance(1_500);
+  expect(await answered).toMatchObject(spoken);
 });

@@ -1,16 +1,23 @@
-/** Forwards questions about other names to resolvers, byte for byte, and returns their answers. */
+/**
+ * Forwards questions about other names to resolvers, byte for byte, and returns their answers.
+ *
+ * A resolver may pass a question back to this server, where it looks like that of another client. Therefore a repeated
+ * question waits for the first, which ends every loop. Meanwhile the resolver gets a probe: a question for the same name
+ * with a random type. No client asks that, so if the probe arrives here, the resolver is part of a loop.
+ */
 
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
-import type { PluginScheduler } from "../plugin.ts";
+import type { PluginLogger, PluginScheduler } from "../plugin.ts";
 import { frame } from "./listeners.ts";
 import { wireKeyOf } from "./names.ts";
-import { headerBytes, type Request, rcodes } from "./request.ts";
+import { headerBytes, type Question, type Request, rcodes } from "./request.ts";
 
 export interface ForwarderOptions {
   readonly scheduler: PluginScheduler;
+  readonly logger: PluginLogger;
   readonly servers: () => Promise<readonly Endpoint[]>;
   /** The limit for each attempt. */
   readonly timeoutMs: number;
@@ -34,12 +41,47 @@ const silentMs = 60_000;
  * Errors after which another server may succeed. The C library, c-ares and dnsmasq also try the next server after them.
  */
 const failures: readonly number[] = [rcodes.SERVFAIL, rcodes.NOTIMP, rcodes.REFUSED];
+/** Types that no record has. Resolvers forward them like any other (RFC 3597). */
+const probeTypes = { min: 0xf000, max: 0xffff };
+/** How long a repeated question that has failed is not forwarded again. The retry of a resolver would renew its loop. */
+const failedMs = 1_000;
+
+/** A question as it has arrived. */
+interface Asked {
+  readonly message: Uint8Array;
+  readonly request: Request;
+  readonly isUdp: boolean;
+}
+
+/** The repeats of a question that is being forwarded. */
+class Repeats {
+  count = 0;
+  /** Called for the next repeat only. */
+  onNext: (() => void) | undefined;
+  /** Ends the wait of all repeats, with the server that has answered, or without one. */
+  release: (server?: Endpoint) => void = () => undefined;
+  private readonly released = new Promise<Endpoint | undefined>((resolve) => {
+    this.release = resolve;
+  });
+
+  wait(): Promise<Endpoint | undefined> {
+    this.count += 1;
+    this.onNext?.();
+    this.onNext = undefined;
+    return this.released;
+  }
+}
 
 export class Forwarder {
   private readonly options: ForwarderOptions;
   private readonly ends = new Set<() => void>();
   /** The names that each server has not answered since its last answer, by protocol and address. */
   private readonly unanswered = new Map<string, Set<string>>();
+  private readonly repeats = new Map<string, Repeats>();
+  /** For each recent probe, the function to call if it comes back. */
+  private readonly probes = new Map<string, () => void>();
+  /** The servers whose loop is in the log. */
+  private readonly warned = new Set<string>();
   private underway = 0;
   private isStopped = false;
 
@@ -52,29 +94,18 @@ export class Forwarder {
    * there is no server, or too many questions are waiting.
    */
   async ask(message: Uint8Array, request: Request, isUdp: boolean): Promise<Uint8Array | undefined> {
-    if (this.underway >= forwardedMax) return undefined;
+    const onLoop = this.probes.get(subjectOf(request.question));
+    onLoop?.();
+    if (onLoop !== undefined || this.underway >= forwardedMax) return undefined;
+    const asked = { message, request, isUdp };
+    const key = `${isUdp} ${request.header.checkingDisabled} ${subjectOf(request.question)}`;
+    const repeats = this.repeats.get(key);
     this.underway += 1;
     try {
-      let servers = this.silentLast(await this.options.servers(), isUdp);
-      let failure: Uint8Array | undefined;
-      for (let round = 0; round < roundsMax; round++) {
-        const silent: Endpoint[] = [];
-        for (const server of servers) {
-          const answer = await this.askOne(server, message, request, isUdp);
-          if (this.isStopped) return undefined;
-          const key = keyOf(server, isUdp);
-          if (answer === undefined) {
-            this.noteSilence(key, request.question.key);
-            silent.push(server);
-            continue;
-          }
-          this.unanswered.delete(key);
-          if (isFailure(answer)) failure = answer;
-          else return answer;
-        }
-        servers = silent;
-      }
-      return failure;
+      if (repeats === undefined) return await this.askFirst(asked, key);
+      // A repeat needs an answer of its own, because that of the first can depend on options such as a cookie.
+      const server = await repeats.wait();
+      return server && (await this.askInTurn([server], asked, new Repeats()));
     } finally {
       this.underway -= 1;
     }
@@ -84,6 +115,74 @@ export class Forwarder {
   stop(): void {
     this.isStopped = true;
     for (const end of [...this.ends]) end();
+  }
+
+  private async askFirst(asked: Asked, key: string): Promise<Uint8Array | undefined> {
+    const repeats = new Repeats();
+    this.repeats.set(key, repeats);
+    const answer = await this.askInTurn(this.silentLast(await this.options.servers(), asked.isUdp), asked, repeats);
+    repeats.release();
+    const forget = (): void => void this.repeats.delete(key);
+    if (repeats.count > 0 && (answer === undefined || isFailure(answer)))
+      this.options.scheduler.after(failedMs, forget);
+    else forget();
+    return answer;
+  }
+
+  private async askInTurn(given: readonly Endpoint[], asked: Asked, repeats: Repeats): Promise<Uint8Array | undefined> {
+    let servers = given;
+    let failure: Uint8Array | undefined;
+    for (let round = 0; round < roundsMax; round++) {
+      const silent: Endpoint[] = [];
+      for (const server of servers) {
+        const answer = await this.askWatching(server, asked, repeats, server === servers.at(-1));
+        if (this.isStopped) return undefined;
+        if (answer === "loop") continue;
+        const key = keyOf(server, asked.isUdp);
+        if (answer === undefined) {
+          this.noteSilence(key, asked.request.question.key);
+          silent.push(server);
+          continue;
+        }
+        this.unanswered.delete(key);
+        if (isFailure(answer)) {
+          failure = answer;
+          continue;
+        }
+        repeats.release(server);
+        return answer;
+      }
+      servers = silent;
+    }
+    return failure;
+  }
+
+  /** Asks one server, and probes it if the question is repeated meanwhile. */
+  private async askWatching(server: Endpoint, asked: Asked, repeats: Repeats, isLast: boolean) {
+    const attempt = new AbortController();
+    // The last server keeps its chance: if its repeat fails, it may ask another resolver.
+    const onLoop = isLast ? () => repeats.release() : () => attempt.abort();
+    repeats.onNext = isProbe(asked) ? onLoop : () => this.probe(server, asked, attempt.signal, onLoop);
+    const answer = await this.askOne(server, asked, attempt.signal);
+    if (attempt.signal.aborted) return "loop";
+    // Close the socket of the probe.
+    attempt.abort();
+    return answer;
+  }
+
+  private probe(server: Endpoint, asked: Asked, signal: AbortSignal, onLoop: () => void): void {
+    const { scheduler, logger, timeoutMs } = this.options;
+    const probe = probeFor(asked);
+    const subject = subjectOf(probe.request.question);
+    this.probes.set(subject, () => {
+      const address = formatEndpoint(server);
+      if (!this.warned.has(address))
+        logger.warn(`the resolver ${address} passes questions back to this plugin. Set resolvers to other servers`);
+      this.warned.add(address);
+      onLoop();
+    });
+    scheduler.after(timeoutMs, () => void this.probes.delete(subject));
+    void this.askOne(server, probe, signal);
   }
 
   private silentLast(servers: readonly Endpoint[], isUdp: boolean): readonly Endpoint[] {
@@ -107,11 +206,11 @@ export class Forwarder {
 
   private async askOne(
     server: Endpoint,
-    message: Uint8Array,
-    request: Request,
-    isUdp: boolean,
+    { message, request, isUdp }: Asked,
+    signal: AbortSignal,
   ): Promise<Uint8Array | undefined> {
-    if (this.isStopped) return undefined;
+    // Node throws an error for a UDP connection to port 0.
+    if (this.isStopped || signal.aborted || server.port === 0) return undefined;
     const question = Buffer.from(message);
     question.writeUInt16BE(randomInt(0x10000), 0);
     const answer = await new Promise<Buffer | undefined>((resolve) => {
@@ -130,6 +229,7 @@ export class Forwarder {
         resolve(bytes);
       };
       this.ends.add(stop);
+      signal.addEventListener("abort", stop);
     });
     if (answer === undefined) return undefined;
     // Restore the client's message id.
@@ -151,9 +251,9 @@ const askOverUdp: Ask = ({ address, port }, question, accept, fail) => {
   socket.on("error", fail);
   // Ignore other messages, which may be forged. The real answer may still follow.
   socket.on("message", (bytes) => isOpen && accept(bytes));
-  socket.connect(port, address, () => {
-    if (isOpen) socket.send(question, (error) => error !== null && fail());
-  });
+  socket.on("connect", () => isOpen && socket.send(question, (error) => error !== null && fail()));
+  // With a callback, a failure such as a missing route would not be an "error" event.
+  socket.connect(port, address);
   return () => {
     if (isOpen) socket.close();
     isOpen = false;
@@ -173,6 +273,24 @@ const askOverTcp: Ask = ({ address, port }, question, accept, fail) => {
   socket.on("close", fail);
   return () => socket.destroy();
 };
+
+function subjectOf({ type, key }: Question): string {
+  return `${type} ${key}`;
+}
+
+/** A repeated probe of another server needs no probe of its own. */
+function isProbe({ request }: Asked): boolean {
+  return request.question.type >= probeTypes.min;
+}
+
+function probeFor({ message: original, request, isUdp }: Asked): Asked {
+  const message = Buffer.from(original);
+  const bytes = message.subarray(headerBytes, headerBytes + request.question.bytes.length);
+  const type = randomInt(probeTypes.min, probeTypes.max);
+  // A question ends with its type and class.
+  bytes.writeUInt16BE(type, bytes.length - 4);
+  return { message, request: { ...request, question: { ...request.question, type, bytes } }, isUdp };
+}
 
 /** Counts UDP and TCP separately, because some resolvers only answer over UDP. */
 function keyOf(server: Endpoint, isUdp: boolean): string {

@@ -218,10 +218,10 @@ function withOthersDown(kept: PluginMember): PluginMember {
   return { ...kept, tags: { ...kept.tags, ...Object.fromEntries(down) } };
 }
 
-function createForwarder({ options, scheduler }: PluginContext<Options>, own: readonly Endpoint[]) {
+function createForwarder({ options, scheduler, logger }: PluginContext<Options>, own: readonly Endpoint[]) {
   if (!options.forward) return undefined;
   const resolvers = new Resolvers(parseAll(options.resolvers, dnsPort), own);
-  return new Forwarder({ scheduler, servers: () => resolvers.list(), timeoutMs: options.forwardTimeoutMs });
+  return new Forwarder({ scheduler, logger, servers: () => resolvers.list(), timeoutMs: options.forwardTimeoutMs });
 }
 
 function checkOptions(given: Options): string | undefined {

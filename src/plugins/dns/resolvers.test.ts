@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseResolverFile, parseServer, Resolvers } from "./resolvers.ts";
 
 test("the DNS plugin reads at most eight name servers from the resolver file, in order", () => {
@@ -32,4 +32,22 @@ test("the DNS plugin excludes all of its own addresses from its resolvers", asyn
   expect(await list("0.0.0.0")).toEqual([{ address: "192.0.2.1", port: 53 }]);
   expect(await list("192.0.2.1")).not.toContainEqual({ address: "192.0.2.1", port: 53 });
   expect(await list("0.0.0.0:8600")).toContainEqual({ address: "127.0.0.53", port: 53 });
+});
+
+test("the DNS plugin keeps its resolvers while the agent cannot open files", async () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  onTestFinished(() => now.mockRestore());
+  let code: string | undefined;
+  const resolvers = new Resolvers([], [], async () => {
+    if (code !== undefined) throw Object.assign(new Error(code), { code });
+    return "nameserver 192.0.2.1";
+  });
+  const listAfter = async (failure: string | undefined) => {
+    code = failure;
+    now.mockReturnValue(performance.now() + 6_000);
+    return (await resolvers.list()).map(({ address }) => address);
+  };
+  expect(await listAfter(undefined)).toEqual(["192.0.2.1"]);
+  expect(await listAfter("EMFILE")).toEqual(["192.0.2.1"]);
+  expect(await listAfter("ENOENT")).toEqual(["127.0.0.1"]);
 });

@@ -54,15 +54,23 @@ export class Resolvers {
     const nowMs = performance.now();
     if (nowMs - this.readAtMs > rereadMs) {
       this.readAtMs = nowMs;
-      this.servers = this.read();
+      const before = this.servers;
+      // While the agent cannot open files, it can read neither the file nor its own addresses.
+      this.servers = this.read().catch(() => before);
     }
     return this.servers;
   }
 
   private async read(): Promise<readonly Endpoint[]> {
-    const servers = this.named.length > 0 ? this.named : parseResolverFile(await this.readText().catch(() => ""));
+    const servers = this.named.length > 0 ? this.named : parseResolverFile(await this.readText().catch(asEmpty));
     return servers.filter((server) => !this.own.some((own) => isSame(own, server)));
   }
+}
+
+/** A file that is missing or forbidden counts as empty, as in the C library. */
+function asEmpty(error: NodeJS.ErrnoException): string {
+  if (error.code === "EMFILE" || error.code === "ENFILE") throw error;
+  return "";
 }
 
 /** Windows has no such file. Node knows its name servers. */

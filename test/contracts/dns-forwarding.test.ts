@@ -255,6 +255,18 @@ describe.each([
     expect(relays.map(({ asked }) => asked)).toEqual(relays.map(() => 2));
   });
 
+  test("does not forward a question for a second after its loop has failed, so that retries end", async () => {
+    const relay = await startRelay(() => port, protocol, 2);
+    const closed = `${loopback}:${await sandbox.port()}`;
+    const { port, bench } = await startDns({ forward: true, resolvers: [relay.address, closed] });
+    for (const asked of [2, 4]) {
+      expect(await ask(port, questionOf("a.example"))).toMatchObject({ rcode: "SERVFAIL" });
+      await expectZone(port);
+      expect(relay.asked).toBe(asked);
+      await bench.advance(1_000);
+    }
+  });
+
   test.each(["first", "second"])("of two plugins that ask each other finds the resolver of the %s", async (which) => {
     const [relay, speaking] = [await startRelay(() => first.port, protocol), await startSpeaking()];
     const further = (name: string) => (name === which ? [speaking] : []);

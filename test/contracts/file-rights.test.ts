@@ -64,9 +64,9 @@ describe.skipIf(process.geteuid?.() !== 0)("a replaced file", () => {
     expect(warn.mock.calls).toEqual(loss === undefined ? [] : [[expect.stringContaining(loss)]]);
   });
 
-  test("causes one warning on the console by default, even if its owner is restored between writes", async () => {
+  test("causes one warning on standard error by default, even if its owner is restored between writes", async () => {
     const path = await fileOf(0, shared, 0o660);
-    const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+    const warn = vi.spyOn(process.stderr, "write").mockReturnValue(true);
     onTestFinished(() => warn.mockRestore());
     await asAgent(() => writeFileChecked({ path, content: "a", check: async () => "refused" }));
     expect(warn).not.toHaveBeenCalled();

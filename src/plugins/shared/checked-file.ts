@@ -34,7 +34,7 @@ export interface CheckedFile {
   readonly confirm?: () => Promise<string | undefined>;
   /** Writes into the existing file. A mount point, such as /etc/hosts in a container, cannot be replaced. */
   readonly inPlace?: boolean;
-  /** Gets one warning if the file loses its owner, group or mode. Default: `console.warn`, which a plugin's log shows. */
+  /** Gets one warning if the file loses its owner, group or mode. Default: standard error, which a plugin's log shows. */
   readonly warn?: (message: string) => void;
 }
 
@@ -71,8 +71,7 @@ export async function writeFileChecked(file: CheckedFile): Promise<FileOutcome> 
   return outcome;
 }
 
-// biome-ignore lint/suspicious/noConsole: the output of a plugin's thread goes to its log.
-async function warnOfLoss({ path, owner, mode, warn = console.warn }: CheckedFile, before: FileRights): Promise<void> {
+async function warnOfLoss({ path, owner, mode, warn }: CheckedFile, before: FileRights): Promise<void> {
   const now = await rightsOf(path).catch(() => undefined);
   if (now === undefined) return;
   const losses = [
@@ -87,7 +86,8 @@ async function warnOfLoss({ path, owner, mode, warn = console.warn }: CheckedFil
     "If a program cannot read the file, give it a group that has both the program's and the agent's user";
   if (losses.length === 0 || warned.has(message)) return;
   warned.add(message);
-  warn(message);
+  if (warn !== undefined) warn(message);
+  else process.stderr.write(`${message}\n`);
 }
 
 /** The file to write, with the defaults filled in. */

@@ -3,7 +3,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { whyNotOwner } from "../../src/agent/rpc/client-identity.ts";
 import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import type { AgentPlugins, PluginCaller } from "../../src/agent/rpc/served-agent.ts";
@@ -34,6 +34,16 @@ describe.skipIf(process.platform !== "linux")("RPC client identity", () => {
     expect(await whyNotOwner(accepted)).toBeUndefined();
     await once(client.end(), "finish");
     expect(await whyNotOwner(accepted)).toBeUndefined();
+  });
+
+  test.each([33, 1_000])("only root and user %i count as the owner of an agent that runs as that user", async (own) => {
+    const { accepted } = await connection();
+    const geteuid = vi.spyOn(process as Required<typeof process>, "geteuid").mockReturnValue(own);
+    onTestFinished(() => geteuid.mockRestore());
+    for (const user of [0, 1, 33, 999, 1_000, 1_001, 65_534])
+      expect(await whyNotOwner(accepted, async () => user)).toBe(
+        [0, own].includes(user) ? undefined : `it runs as user ${user}`,
+      );
   });
 
   test("a disconnected RPC client is not mistaken for root, although the kernel then lists user 0", async () => {

@@ -29,6 +29,7 @@ describe("dashboard without a token", () => {
     expect(await status({ Origin: url })).toBe(200);
     expect(await status({ Origin: "https://attacker.example" })).toBe(403);
     expect(await status({ Origin: "null" })).toBe(403);
+    expect(await status({ Origin: url.replace("http:", "https:") })).toBe(403);
     expect(await status({ Origin: "http://127.0.0.1:1" })).toBe(403);
     expect(await status({ "Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "no-cors" })).toBe(403);
     expect(await status({ "Sec-Fetch-Site": "same-site", "Sec-Fetch-Mode": "no-cors" })).toBe(403);
@@ -77,6 +78,7 @@ describe("dashboard with a token", () => {
     expect(cookie).toMatch(/^serf-dashboard-[\w-]{8}=[\w-]{43}; HttpOnly; SameSite=Strict$/);
     await askJson(members, { headers: { Cookie: `other=1; ${cookie.split(";")[0]}` } });
     await askJson(members, { headers: { Cookie: "serf-dashboard=s3cret" } }, 401);
+    await askJson(members, { headers: { Cookie: `${cookie.split("=")[0]}=s3cret` } }, 401);
   });
 
   test("a browser stays logged in to two dashboards of one host", async () => {
@@ -90,6 +92,7 @@ describe("dashboard with a token", () => {
       urls.push(url);
     }
     for (const url of urls) await askJson(`${url}/v1/members`, { headers: { Cookie: [...jar.values()].join("; ") } });
+    await askJson(`${urls[0]}/v1/members`, { headers: { Cookie: [...jar.values()][1]! } }, 401);
   });
 
   test("the cookie of version 0.3.0 still logs a browser in", async () => {

@@ -250,10 +250,14 @@ describe("handlers with signers", () => {
     expect(bench.start(signed, "ann")).toBe("started");
   });
 
-  test("a signed order cannot use a nonce that its caller has chosen", async () => {
+  test.each([
+    ["renew", "renew", notSigned],
+    ["dry-run", "dryRun", "refused: run 2 has already started here"],
+  ] as const)("a signed order cannot use a nonce that its caller has chosen in a %s", async (action, step, refusal) => {
     const { bench, signed } = await announce();
-    bench.target.renew(order("renew", { ...signed, ID: "2" }));
-    expect(bench.start({ ...signed, ID: "2" }, "ann")).toBe(notSigned);
+    const answer = await bench.target[step](order(action, { ...signed, ID: "2", Hold: true, Signs: true }));
+    expect(answer.Status).toBe("skipped");
+    expect(bench.start({ ...signed, ID: "2" }, "ann")).toBe(refusal);
   });
 
   test("a signed order cannot be used again after its record is forgotten", async () => {

@@ -65,10 +65,20 @@ test("if no instance takes a request, the error names the service and the reason
   await expect((await usersAt(undefined)).fetch("/")).rejects.toThrow(/"users".*no port/);
 });
 
-test("a request that has reached an instance is not repeated", async () => {
-  const cut = vi.fn<RequestListener>((request) => request.socket.destroy());
-  await expect((await usersAt(await listen(cut), await listen(cut))).fetch("/")).rejects.toThrow("fetch failed");
+test.each([
+  ["closes", "destroy"],
+  ["resets", "resetAndDestroy"],
+] as const)("a request is not repeated if it has reached an instance that %s the connection", async (_, end) => {
+  const cut = vi.fn<RequestListener>((request) => request.socket[end]());
+  const users = await usersAt(await listen(cut), await listen(cut));
+  await expect(users.fetch("/", { method: "POST", body: "Ada" })).rejects.toThrow("fetch failed");
   expect(cut).toHaveBeenCalledOnce();
+});
+
+test("a request that an instance answers with an error is not repeated", async () => {
+  const fail = vi.fn<RequestListener>((_, response) => response.writeHead(503).end());
+  expect((await (await usersAt(await listen(fail), await listen(fail))).fetch("/")).status).toBe(503);
+  expect(fail).toHaveBeenCalledOnce();
 });
 
 test("a body that can be read only once is never sent in part to a second instance", async () => {

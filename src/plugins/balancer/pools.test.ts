@@ -74,3 +74,19 @@ test("a service's pool has its available instances at the service's port, and ig
   ];
   expect(endpoints(members, { service: "API" })).toEqual(["a 10.0.0.1:9000 1", "b 10.0.0.1:9001 1"]);
 });
+
+test("a service's pool selects each instance by its own tags, and by its member's where it has none", () => {
+  const instance = (id: string, port: number, tags = {}) => ({
+    service: "api",
+    id,
+    port,
+    tags,
+    verdict: "up" as const,
+  });
+  const instances = [instance("canary", 1, { track: "canary" }), instance("plain", 2, { version: "1" })];
+  const members = [member("a", { track: "stable", zone: "eu" }, { instances })];
+  const chosenBy = (tag: string) => endpoints(members, { service: "api", tag });
+  expect(chosenBy("track=stable")).toEqual(["a:plain 10.0.0.1:2 1"]);
+  expect(chosenBy("track=canary,zone=eu")).toEqual(["a:canary 10.0.0.1:1 1"]);
+  expect(chosenBy("track=canary,zone=us")).toEqual([]);
+});

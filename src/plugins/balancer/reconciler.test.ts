@@ -32,10 +32,10 @@ class Machine {
   }
 
   /** Ends early at a crash. The next call is then that of a new process. */
-  update(template: string) {
+  update(template: string, isOrdered = false) {
     this.reconciler ??= new Reconciler(this.surroundings(), this.note, this.file);
     const crash = new Promise<void>((resolve) => (this.crashed = resolve));
-    return Promise.race([crash, this.reconciler.update({ inputs: inputsOf(template) })]);
+    return Promise.race([crash, this.reconciler.update({ inputs: inputsOf(template), isOrdered })]);
   }
 
   load(): void {
@@ -179,6 +179,26 @@ describe("a service", () => {
     const machine = machineWith({ note: {} });
     expect(await machine.update("busy")).toEqual({ isInFile: false, follows: false });
     expect([machine.file, machine.note.pending]).toEqual(["old old:1", undefined]);
+  });
+
+  test("gets its former file back after several changes in a row that it has not loaded", async () => {
+    const machine = machineWith({ note: {}, hearsReloads: false });
+    await machine.update("new");
+    expect(machine.file).toBe("new new:2");
+    await machine.update("newer");
+    machine.hearsReloads = true;
+    await machine.update("busy");
+    expect([machine.file, machine.loaded]).toEqual(["old old:1", "old old:1"]);
+  });
+
+  test("that is stopped keeps an unchecked change in its file only if an operator has ordered it", async () => {
+    const machine = machineWith({ hearsReloads: false, isChecked: false });
+    await machine.update("new", true);
+    machine.members = 3;
+    await machine.update("new");
+    expect(machine.file).toBe("new new:3");
+    await machine.update("newer");
+    expect(machine.file).toBe("old old:3");
   });
 
   test("is spared a refused reload for ten times as long as that took", async () => {

@@ -51,8 +51,9 @@ test("the maintenance of a service covers its later instances, and spares other 
   await serf("register -id new shop:82");
   expect((await client.services()).map(({ why }) => why)).toEqual(["unchecked", "maintenance", "maintenance"]);
   expect(await serf("maint -disable -service shop -id new")).toMatch(/^1 .*leave out the id/);
+  await serf("maint -enable -service blog");
   await serf("maint -disable -service shop");
-  expect((await client.services()).map(({ serving }) => serving)).toEqual([true, true, true]);
+  expect((await client.services()).map(({ serving }) => serving)).toEqual([false, true, true]);
 });
 
 test("a refused change names its cause and changes nothing", async () => {

@@ -197,6 +197,19 @@ test("instances stay in pools during an announced restart, and listings say why"
   expect([pools, reader.listed()[0]!.why]).toEqual([["a:80"], "up"]);
 });
 
+test("only the instances that were available stay in pools during a restart, and only for a minute", async () => {
+  const { network, closed, reader, owner, pools, run } = await startPair({ id: "a" }, { id: "b", port: 81, check: {} });
+  closed.add(81);
+  await run(20_000);
+  owner.announceRestart();
+  await run(500);
+  network.crash(owner.host);
+  await run(58_000);
+  expect(reader.listed().map(({ why }) => why)).toEqual(["restarting", "failed"]);
+  await run(3_000);
+  expect(pools).toEqual(["a:80 b:81", "a:80", ""]);
+});
+
 test("a new instance is available within a second of its first good answer", async () => {
   const { owner, closed, reader, run } = await startPair();
   closed.add(80);

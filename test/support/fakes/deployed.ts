@@ -1,0 +1,15 @@
+import type { Deployed } from "../../../src/services/deployed.ts";
+
+/** What a successful deploy by the handler "job" leaves of a service that is not in the configuration. */
+export function deployed(service: string, changes: Partial<Deployed> = {}): Deployed {
+  return {
+    service,
+    version: "1",
+    isInDoubt: false,
+    overrides: [],
+    handler: "job",
+    port: 80,
+    isConfigured: false,
+    ...changes,
+  };
+}

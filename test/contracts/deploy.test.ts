@@ -1,6 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, test, vi } from "vitest";
 import type { RunNotice } from "../../src/client/index.ts";
+import { runReasons } from "../../src/rpc/runs.ts";
 import { quick, startSites } from "./deploy-cluster.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
@@ -11,12 +12,17 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     const { client, openGate, order, path, restart, serf, shown, untilFile } = await startSites(gate);
     writeFileSync(path("down-blog-web-2"), "");
     await expect.poll(() => shown("blog")).toBe("up -, down -");
+    // The wiki would fail any check after its first.
+    const once = { command: `mkdir ${path("checked")}`, interval: "1h", rise: 1 };
+    await client.register({ name: "wiki", port: 81, check: once });
+    await expect.poll(() => shown("wiki")).toBe("up -");
     const running = client.deploy("shop", "1.2", quick);
     await untilFile("order");
     expect([await shown(), await shown("blog")]).toEqual(["maintenance ?, up -", "up -, down -"]);
     openGate();
     expect(await running).toMatchObject({ ok: true, deploy: { service: "shop", version: "1.2" } });
     expect(order()).toEqual(["web-1 shop 1.2", "web-2 shop 1.2"]);
+    expect([await shown("blog"), await shown("wiki")]).toEqual(["up -, down -", "up -"]);
     await restart(0);
     await expect.poll(shown).toBe("up 1.2, up 1.2");
     expect((await serf("-list")).stdout).toMatch(/ ok +shop 1\.2: 2 ok/);
@@ -42,6 +48,35 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     await client.register({ name: "shop", id: "spare", port: 81, check: { command: "false" } });
     await client.setMaintenance("shop", true, { id: "spare" });
     expect([(await deploy("shop", "2")).code, (await deploy("shop", "2")).code, order().length]).toEqual([0, 0, 1]);
+  });
+
+  test("a deploy skips a member only if all its instances have the version and are healthy", async () => {
+    const { client } = await start("true", [{}]);
+    const outcomeWith = async (version: string, more = {}) => {
+      const blue = { name: "api", id: "blue", port: 81, tags: { version: "2" } };
+      await client.register(blue, { ...blue, id: "green", port: 82, tags: { version }, ...more });
+      return (await client.deploy("api", "2", { handler: "job", waitHealthy: false, dryRun: true })).results[0]?.reason;
+    };
+    expect(await outcomeWith("2")).toContain("it has this version");
+    expect(await outcomeWith("1")).toBe(runReasons.wouldRun);
+    await client.deregister("api", { id: "green" });
+    expect(await outcomeWith("2", { check: { command: "false" } })).toBe(runReasons.wouldRun);
+  });
+
+  test("a member whose instances have different versions has no former version to go back to", async () => {
+    const { client } = await start("true", [{}]);
+    await client.register(...["1", "2"].map((version) => ({ name: "api", id: version, port: 81, tags: { version } })));
+    const { deploy } = await client.deploy("api", "3", { handler: "job", waitHealthy: false });
+    expect(deploy?.former).toEqual({});
+    expect((await client.services("api")).map(({ tags }) => tags["version"])).toEqual(["3", "3"]);
+  });
+
+  test("a deploy is refused if any instance has no check, or if its service is only a tag", async () => {
+    const { client } = await start("true", [{ tags: { "svc.web": "80" } }]);
+    const blue = { name: "api", id: "blue", port: 81 };
+    await client.register({ ...blue, check: { command: "true" } }, { ...blue, id: "green", port: 82 });
+    expect((await client.deploy("api", "2", quick)).results[0]?.reason).toContain("api has no check");
+    expect((await client.deploy("web", "2", quick)).results[0]?.reason).toContain("web is only a tag");
   });
 
   test("the printed command goes back on a healthy member whose script has failed, also after a second try", async () => {
@@ -95,12 +130,13 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect(await shown("api")).toBe("up -");
   });
 
-  test("a deployed service that is removed from the configuration is retired", async () => {
+  test("only a deployed service that is removed from the configuration is retired", async () => {
     const { agents, deploy, launch } = await startSites("true", 1);
     await deploy("shop", "2");
+    await deploy("blog", "7");
     await agents[0]!.shutdown();
-    await launch(0, { services: [] });
-    expect(agents[0]!.services()).toEqual([]);
+    await launch(0, { services: ["blog:80"] });
+    expect(agents[0]!.services()).toMatchObject([{ service: "blog", tags: { version: "7" } }]);
   });
 
   test("a plain run of the handler makes the version unknown, so that the next deploy skips no member", async () => {
@@ -110,6 +146,21 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     expect([await shown(), await shown("blog")]).toEqual(["up ?", "up -"]);
     await deploy("shop", "1");
     expect(order()).toHaveLength(3);
+  });
+
+  test("each service has the version and the handler of its own last deploy", async () => {
+    const eventHandlers = ["run:shop=true", "run:blog=true"];
+    const { client } = await start("", [{ eventHandlers, services: ["shop:80", "blog:81"] }]);
+    const deploy = (service: string, version: string) =>
+      client.deploy(service, version, { handler: service, waitHealthy: false });
+    await deploy("shop", "1");
+    await deploy("blog", "7");
+    expect((await deploy("shop", "1")).results[0]?.reason).toContain("it has this version");
+    await client.run("blog", "");
+    expect((await client.services()).map(({ service, tags }) => `${service} ${tags["version"]}`)).toEqual([
+      "blog ?",
+      "shop 1",
+    ]);
   });
 
   test("a version that another handler has set skips no member", async () => {
@@ -176,6 +227,7 @@ describe.skipIf(process.platform === "win32")("deploys", () => {
     const { client, shown } = await startSites("true", 1);
     const register = (version: string) => client.register({ name: "api", port: 81, tags: { version } });
     await register("1");
+    await client.register({ name: "other", port: 82, tags: { version: "3" } });
     expect((await client.deploy("api", "2", quick)).results[0]?.reason).toContain("api has no check");
     const notices: RunNotice[] = [];
     const report = await client.deploy("api", "2", {

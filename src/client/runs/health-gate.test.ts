@@ -234,9 +234,20 @@ test("a deployed member is asked for its checks once, and only if it is alive an
   expect(checks.mock.calls).toEqual([["a"]]);
 });
 
+test.each([
+  ["web", ["a"]],
+  ["blog", []],
+  ["", []],
+])("in a deploy of web, a failing check of the service '%s' fails the members %j", async (service, expected) => {
+  const checks = async (node: string) => (node === "a" ? [{ ...failed, service }] : []);
+  const { fallen, gate } = setUp({ a: up, b: up }, ["a", "b"], { checks, isDeploy: true, service: "web" });
+  await gate.conclude(never);
+  expect(fallen).toEqual(expected);
+});
+
 test("a deployed member counts as failed if it is forgotten", async () => {
-  const tags: Record<string, Tags> = { a: up };
-  const { fallen, gate } = setUp(tags, ["a"]);
+  const tags: Record<string, Tags> = { a: up, b: up };
+  const { fallen, gate } = setUp(tags, ["a", "b"]);
   await gate.pause(1, never);
   delete tags["a"];
   await gate.conclude(never);

@@ -43,6 +43,13 @@ test("labels give services, checks, a weight and tags, and the container's name 
   expect([bench.status, bench.problem]).toEqual(["2 instances", undefined]);
 });
 
+test("the largest weight is accepted, and labels of others are not mistaken for the plugin's", async () => {
+  const { engine, bench } = await setUp();
+  engine.add("blue", { "serf.weight": "256", serfdom: "x", "com.example.serf.service": "blog:8000" });
+  await bench.start();
+  expect([bench.services, bench.problem]).toMatchObject([[{ name: "shop", weight: 256 }], undefined]);
+});
+
 test("500 containers are registered oldest first, and an event inspects only its own", async () => {
   const { engine, bench, ids, soon } = await setUp();
   for (let index = 0; index < 500; index++) engine.add(`c${index}`);
@@ -54,12 +61,15 @@ test("500 containers are registered oldest first, and an event inspects only its
   expect(engine.paths).toHaveLength(2);
 });
 
-test("one-off containers of Compose and containers with an empty label are skipped", async () => {
-  const { engine, bench } = await setUp();
+test("only one-off containers of Compose and containers with an empty label are skipped", async () => {
+  const { engine, bench, ids } = await setUp();
   engine.add("migrate", { "com.docker.compose.oneoff": "True" });
   engine.add("cancelled", { "serf.service": "" });
   await bench.start();
   expect(await bench.action("list")).toEqual({ json: [], text: "No running container has the label serf.service" });
+  engine.add("web", { "com.docker.compose.oneoff": "False" });
+  await bench.action("list");
+  expect(ids()).toBe("web");
 });
 
 test.each([
@@ -77,6 +87,29 @@ test.each([
   engine.add("blue").NetworkSettings.Ports["8000/tcp"] = hosts.map((HostIp, at) => ({ HostIp, HostPort: `${at + 1}` }));
   await bench.start();
   expect(bench.problem ?? bench.services.map(({ address = "node", port }) => `${address} ${port}`)).toContain(expected);
+});
+
+test("a binding without a port of the host does not count as published", async () => {
+  const { engine, bench } = await setUp();
+  engine.add("blue").NetworkSettings.Ports["8000/tcp"] = [{ HostIp: "", HostPort: "" }];
+  await bench.start();
+  expect(bench.problem).toContain("port 8000 is not published");
+});
+
+test("an instance follows its container out of its network and back", async () => {
+  const { engine, bench, ids, soon } = await setUp();
+  engine.add("steady");
+  const { back } = engine.add("moves", { "serf.network": "back" }).NetworkSettings.Networks;
+  await bench.start();
+  for (const [action, address, expected] of [
+    ["disconnect", "", "steady"],
+    ["connect", "172.19.0.3", "steady moves"],
+  ] as const) {
+    back.IPAddress = address;
+    engine.emit(action, "id-of-the-network", { container: "moves" });
+    await soon(ids).toBe(expected);
+  }
+  expect(bench.services[1]?.address).toBe("172.19.0.3");
 });
 
 test("a container in the host's network or with serf.network is registered at its own port", async () => {
@@ -114,6 +147,16 @@ test.each([
   expect(bench.problem).toBeUndefined();
 });
 
+test("unchanged containers are offered again only while the agent refuses one", async () => {
+  const { engine, bench, calls } = await setUp();
+  engine.add("good");
+  await bench.start();
+  await bench.action("list");
+  engine.add("refused", { "serf.tag.long": "x".repeat(600) });
+  for (const _ of [1, 2]) await bench.action("list");
+  expect(calls).toEqual(["good", "good refused", "good refused"]);
+});
+
 test("the action list registers at once, and reports a failing check unless the container is new", async () => {
   const { engine, bench, ids } = await setUp();
   await bench.start();
@@ -138,7 +181,7 @@ test("the action list registers at once, and reports a failing check unless the 
   expect(ids()).toBe("old new");
 });
 
-test("an instance follows the container's health check, and leaves during a pause", async () => {
+test("an instance follows the container's health check, and leaves only during a pause", async () => {
   const { engine, bench, ids, soon } = await setUp();
   await bench.start();
   const { State } = engine.add("blue");
@@ -147,15 +190,53 @@ test("an instance follows the container's health check, and leaves during a paus
     engine.emit(`health_status: ${status}`, "blue");
     await soon(() => bench.services[0]?.health).toBe(health);
   }
+  await soon(() => bench.problem).toContain("container blue: its own health check fails");
   State.Status = "paused";
   engine.emit("pause", "blue");
   await soon(ids).toBe("");
+  State.Status = "running";
+  engine.emit("unpause", "blue");
+  await soon(ids).toBe("blue");
+});
+
+test.each(["die", "died", "stop", "destroy"])("the event %s removes only its container, at once", async (action) => {
+  const { engine, bench, ids, soon } = await setUp();
+  for (const name of ["steady", "ends"]) engine.add(name);
+  await bench.start();
+  engine.containers.delete("ends");
+  engine.emit(action, "ends");
+  await soon(ids).toBe("steady");
+});
+
+test("a container that is starting again keeps its health only if it has not restarted", async () => {
+  const { engine, bench } = await setUp();
+  const states = ["steady", "restarts"].map((name) => engine.add(name).State);
+  for (const { Health } of states) Health.Status = "healthy";
+  await bench.start();
+  for (const { Health } of states) Health.Status = "starting";
+  states[1]!.StartedAt = new Date().toISOString();
+  await bench.action("list");
+  expect(bench.services.map(({ health }) => health)).toEqual(["up", "starting"]);
+});
+
+test("a state that Podman saves only after its event is read a second later", async () => {
+  const { engine, bench, ids, soon } = await setUp();
+  engine.headers["Libpod-Api-Version"] = "4.3.1";
+  const { State } = engine.add("blue");
+  await bench.start();
+  engine.paths.length = 0;
+  engine.emit("pause", "blue");
+  await soon(() => engine.paths).toContain("/v1.52/containers/blue/json");
+  State.Status = "paused";
+  await bench.advance(2000);
+  expect(ids()).toBe("");
 });
 
 test.each([
   ["", "15"],
   ["", "9"],
   ["SIGQUIT", "3"],
+  ["SIGQUIT", "15"],
   ["quit", "3"],
   ["3", "3"],
   ["SIGRTMIN+3", "37"],
@@ -183,6 +264,20 @@ test("a stop signal from before the plugin's start counts until a restart or the
   slow.State.StartedAt = new Date().toISOString();
   await bench.action("list");
   expect(ids()).toBe("survivor slow");
+});
+
+test.each([
+  ["has no stop timeout", -1, 100_000],
+  ["has just passed its stop timeout", 100, 100_001],
+])("a container that got its stop signal stays out while it %s", async (_, timeout, agoMs) => {
+  const { engine, bench, ids } = await setUp();
+  engine.add("steady");
+  const { Config, State } = engine.add("stops");
+  Config.StopTimeout = timeout;
+  State.StartedAt = new Date(Date.now() - 2 * agoMs).toISOString();
+  engine.emit("kill", "stops", { signal: "15" }, agoMs);
+  await bench.start();
+  expect(ids()).toBe("steady");
 });
 
 test("a container that restarts between two readings is registered anew", async () => {

@@ -7,6 +7,7 @@ import { Machine } from "./machine.ts";
 
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
 const hasRollouts = isAtLeast(version, "0.4.0");
+const hasDeploys = isAtLeast(version, "0.5.0");
 
 describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`, async () => {
   const sandbox = useSandbox();
@@ -47,13 +48,29 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
     }
   });
 
-  test("a deploy runs nothing if a target or the local agent is a release that would take it for a plain run", async () => {
-    const before = [runsOf(former), runsOf(current)];
-    const deploy = ["deploy", "-handler=job", "web", "4"] as const;
-    expect(await current.attempt(today, ...deploy)).toContain("1 refused: former (a deploy needs serf-ts 0.5.0");
-    expect(await former.attempt(today, ...deploy)).toMatch(/^exit 1\n.*and cannot deploy/);
-    expect([runsOf(former), runsOf(current)]).toEqual(before);
+  test.runIf(hasDeploys)("a deploy works with every pairing of released and current command and agent", async () => {
+    let deployed = 0;
+    for (const command of [release, today]) {
+      for (const local of [former, current]) {
+        const deploy = ["deploy", "-handler=job", "-drain=100ms", "web", String(++deployed)] as const;
+        expect(await local.attempt(command, ...deploy)).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+        expect(await local.attempt(command, ...deploy)).toContain(
+          "2 ok: current, former (skipped: it has this version",
+        );
+      }
+    }
   });
+
+  test.skipIf(hasDeploys)(
+    "a deploy runs nothing if a target or the local agent is a release that would take it for a plain run",
+    async () => {
+      const before = [runsOf(former), runsOf(current)];
+      const deploy = ["deploy", "-handler=job", "web", "4"] as const;
+      expect(await current.attempt(today, ...deploy)).toContain("1 refused: former (a deploy needs serf-ts 0.5.0");
+      expect(await former.attempt(today, ...deploy)).toMatch(/^exit 1\n.*and cannot deploy/);
+      expect([runsOf(former), runsOf(current)]).toEqual(before);
+    },
+  );
 
   test.skipIf(hasRollouts).each(["-drain=1s", "-wait-restart", "-sign=key"])(
     "serf run refuses %s if the target or the local agent is a release that would ignore it",

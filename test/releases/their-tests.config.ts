@@ -42,6 +42,9 @@ const publicContracts = [
         "seed-commands",
       ]
     : []),
+  ...(isAtLeast(version, "0.5.0")
+    ? ["{dashboard,dns,doctor}-instances", "deploy", "docker-plugin", "instances", "library-services", "wrong-options"]
+    : []),
 ];
 
 /** These test the release's own clone, packages and tools. */
@@ -94,7 +97,7 @@ export default defineConfig({
     include: [
       "test/{e2e,interop}/**/*.test.ts",
       `test/contracts/{${publicContracts}}.test.ts`,
-      "test/simulation/{calls,call-load,member-streams}.test.ts",
+      "test/simulation/{calls,call-concurrency,call-load,handler-errors,library-services,member-streams}.test.ts",
       "src/testing/*.test.ts",
       "src/plugins/{bench,runtime/bench,check/check,monitoring/monitoring,nginx/nginx,*/options}.test.ts",
       "examples/recipes/*.test.ts",

@@ -96,7 +96,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     const options = createSerfOptions(config, { ...restored, tags }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
-    this.health = new AgentHealth(this, this.ownTags);
+    this.health = new AgentHealth(this, this.ownTags, host.timers);
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({

@@ -8,8 +8,6 @@ import type { AnnouncedInstance } from "../base/service-instance.ts";
 import { isServiceName, isVersion, unknownVersion, versionTag } from "../base/services.ts";
 import { instanceKey, weightMax } from "./instances.ts";
 
-/** The name of the channels that carry lists. */
-export const listService = "instances";
 export const instancesMax = 1_000;
 /** A list also has the services whose tags an operator has set. */
 const entriesMax = instancesMax + 64;

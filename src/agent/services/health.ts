@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
+import type { Timers } from "../../base/host.ts";
 import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts";
@@ -31,6 +32,11 @@ interface Check extends CheckView {
   readonly passes?: { readonly inRow: number; readonly needed: number };
 }
 
+interface CheckedAgent {
+  readonly serf: Serf;
+  readonly plugins: AgentPlugins | undefined;
+}
+
 const pollMs = 100;
 /** The plugin `check` is asked again after this time if a check has not passed yet, so that a long interval delays no run. */
 const askAgainMs = 5_000;
@@ -39,10 +45,13 @@ const resultLengthMax = 1_000;
 
 /** The checks of an agent: those of its services, and those of all instances of the plugin `check`. */
 export class AgentHealth {
-  private readonly agent: { readonly serf: Serf; readonly plugins: AgentPlugins | undefined };
+  private readonly agent: CheckedAgent;
   private readonly tags: OwnTags;
+  private readonly timers: Timers;
 
-  constructor(agent: { readonly serf: Serf; readonly plugins: AgentPlugins | undefined }, tags: OwnTags) {
+  /** @internal */
+  constructor(agent: CheckedAgent, tags: OwnTags, timers: Timers) {
+    this.timers = timers;
     this.agent = agent;
     this.tags = tags;
     serveChecks(agent.serf, () => this.checks());
@@ -51,7 +60,7 @@ export class AgentHealth {
   /** Returns the checks of this node, or asks another member. Rejects with UNKNOWN_MEMBER, NOT_SUPPORTED or SEND_FAILED. */
   async checks(node = ""): Promise<readonly CheckView[]> {
     const { serf } = this.agent;
-    if (node !== "" && node !== serf.localMember.name) return askForChecks(serf, node);
+    if (node !== "" && node !== serf.localMember.name) return askForChecks(serf, this.timers, node);
     return (await this.collect()).map(({ passedMs: _, instance: __, passes: ___, ...view }) => view);
   }
 

@@ -91,12 +91,12 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.telemetry = telemetry;
     this.shared = shared;
     this.logs = logs.buffer;
-    const runRecords = restoreRuns(config, this.ownTags, logs);
+    const runRecords = restoreRuns(config, this.ownTags.instances.drains, logs);
     const tags = this.ownTags.instances.firstTags(advertised.address);
     const options = createSerfOptions(config, { ...restored, tags }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
-    this.health = new AgentHealth(this, this.ownTags, host.timers);
+    this.health = new AgentHealth(this, this.ownTags.instances, host.timers);
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({

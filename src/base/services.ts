@@ -24,10 +24,6 @@ interface Tagged {
 export const healthTag = "check";
 /** The tag of a node in maintenance. Its value is the reason, which can be empty. */
 export const maintenanceTag = "serf.maint";
-/** The reason while a run keeps the node out of its pools. It is empty if the tags have no room for this. */
-export const drainReason = "serf run -drain";
-/** The reason while a deploy keeps an instance out of its pools. */
-export const deployReason = "serf deploy";
 /** The tag of an instance that a deploy sets, and its value from the start of the script until its success. */
 export const versionTag = "version";
 export const unknownVersion = "?";

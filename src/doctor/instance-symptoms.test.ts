@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { drainReason } from "../base/services.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { judge } from "./judge.ts";
 
@@ -84,14 +83,14 @@ describe("versions of a service", () => {
     ["has failed", { ...having("1.1"), status: "failed" }],
     ["has another service", having("1.1", { service: "blog" })],
     ["has a list that has not arrived", { outdated: "" }],
-    ["has a drained instance", having("1.1", { maintenance: drainReason })],
-    ["is drained", { ...having("1.1"), tags: { ...tags, "serf.maint": drainReason } }],
+    ["has a drained instance", having("1.1", { maintenance: "serf run -drain" })],
+    ["is drained", { ...having("1.1"), tags: { ...tags, "serf.maint": "serf run -drain" } }],
   ])("the doctor reports nothing if the second member %s", (_, second) => {
     expect(findingOf(having("1.2"), second)).toBeUndefined();
   });
 
   test("other maintenance, and the deploy of another service, do not hide mixed versions", () => {
-    const blog = having("1", { service: "blog", maintenance: drainReason });
+    const blog = having("1", { service: "blog", maintenance: "serf run -drain" });
     expect(findingOf(having("1.2"), having("1.1", { maintenance: "disk" }), blog)?.members).toEqual(["a", "b"]);
   });
 

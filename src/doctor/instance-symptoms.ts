@@ -2,10 +2,11 @@
 
 import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/service-instance.ts";
-import { deployReason, drainReason, lacksList } from "../base/services.ts";
+import { lacksList } from "../base/services.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { missingId } from "../services/deployed.ts";
+import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { countVersions } from "../services/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
@@ -34,7 +35,7 @@ function unfetched({ instances, name, outdated }: AgentMember, agent: string): S
 
 function resting(alive: readonly AgentMember[]): Symptom[] {
   const pairs = alive.flatMap(({ instances = [], name }) => {
-    const keys = instances.filter(({ maintenance }) => (maintenance ?? deployReason) !== deployReason).map(instanceKey);
+    const keys = instances.filter(isInOwnMaintenance).map(instanceKey);
     return keys.length === 0 ? [] : [[listNames(keys), name] as const];
   });
   return grouped("instance-maintenance", pairs);
@@ -51,7 +52,7 @@ function vanished(alive: readonly AgentMember[]): Symptom[] {
 function mixedVersions(alive: readonly AgentMember[]): Symptom[] {
   const pairs = [...countVersions(alive)].flatMap(([service, versions]) => {
     const isDeploying = versions.some(([, all]) =>
-      all.some(({ reason }) => reason === deployReason || reason === drainReason),
+      all.some(({ reason }) => isServiceDrain(reason) || isNodeDrain(reason)),
     );
     if (versions.length === 1 || isDeploying) return [];
     return versions.flatMap(([version, all]) =>

@@ -13,9 +13,9 @@ export const runVersion = 3;
 /** The first versions with holds, and with deploys, `stop` and channels that serve several renewals. */
 export const runVersions = { holds: 2, deploys: 3 } as const;
 export const deployDrainMsDefault = 10_000;
-/** A target keeps a handler for a rolling run this long after the caller's last word. */
+/** A target keeps a handler for a rolling run this long after the caller's last request. */
 export const runHoldMs = 25_000;
-/** A drain that nobody watches can empty a pool, so it lapses sooner. A caller with many targets renews less eagerly. */
+/** A drain lapses sooner than a hold, because it can empty a pool. A caller with many targets needs longer to renew all. */
 export const runDrainLeaseMs = (targets: number): number => Math.min(runHoldMs, 4_000 + 50 * targets);
 export const runHealthTimeoutMsDefault = 60_000;
 export const runPayloadBytesMax = 16 * 1024 * 1024;
@@ -49,7 +49,10 @@ export type RunPhase = "waiting" | "draining" | "running" | "restarting" | "chec
 
 export const runPhases: readonly RunPhase[] = ["waiting", "draining", "running", "restarting", "checking"];
 
-/** The reasons that callers act on, or their beginnings. Released versions send and expect these texts. */
+/**
+ * The reasons that callers act on, or their beginnings. Released versions send and expect these texts. Only
+ * `run-replies` reads them.
+ */
 export const runReasons = {
   cancelledBy: "cancelled by ",
   draining: "draining",
@@ -57,6 +60,7 @@ export const runReasons = {
   held: "held",
   noRecord: "no record",
   noTicket: "the signed order is for another member, was used before, or the agent has restarted since",
+  released: "released",
   running: "still running",
   wouldRun: "dry run: has the handler",
 } as const;

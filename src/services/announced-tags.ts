@@ -27,7 +27,7 @@ export interface Announcement {
   readonly tags: Tags;
   /** Undefined if the tags say everything. */
   readonly list: readonly AnnouncedInstance[] | undefined;
-  /** The answer to a reader, which may have seen an earlier hash. */
+  /** The encoded list, also if the tags say everything: a reader that has seen an earlier hash may still ask. */
   readonly bytes: Uint8Array;
 }
 
@@ -79,7 +79,8 @@ function chooseForTags(instances: readonly AnnouncedInstance[], ownAddress: stri
   const chosen = new Map<string, AnnouncedInstance>();
   const rankOf = ({ verdict }: AnnouncedInstance) => (isAvailable({ health: verdict }) ? 2 : +(verdict === "starting"));
   for (const given of instances.filter(hasPort).filter(({ address = ownAddress }) => address === ownAddress)) {
-    const one = given.maintenance === undefined && given.weight !== 0 ? given : { ...given, verdict: "down" as const };
+    const isOutOfPools = given.maintenance !== undefined || given.weight === 0;
+    const one = isOutOfPools ? { ...given, verdict: "down" as const } : given;
     const first = chosen.get(one.service);
     if (first === undefined || rankOf(one) > rankOf(first)) chosen.set(one.service, one);
   }
@@ -91,7 +92,7 @@ function withServices(tags: Tags, instances: readonly AnnouncedInstance[]): Tags
   return { ...tags, ...Object.fromEntries(entries), ...(maintenanceOf({ tags }) !== undefined && outOfPools) };
 }
 
-/** "starting" is the longest verdict. */
+/** Returns the size of the tags at their longest: in maintenance, and with the longest verdict, "starting". */
 function bytesNeeded(tags: Tags, instances: readonly AnnouncedInstance[]): number {
   const longest = instances.map((one) =>
     one.verdict === "unchecked" ? one : { ...one, verdict: "starting" as const },

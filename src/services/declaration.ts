@@ -24,7 +24,7 @@ const firstVerdictMsMax = 30_000;
 
 /** An instance of this node. */
 export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept"> {
-  /** Its target can be incomplete: see `checkAt`. */
+  /** The target of the check can be incomplete: see `checkAt`. */
   readonly check?: InstanceCheck | undefined;
   /** The verdict of the plugin that has declared it. The check must pass too. */
   readonly health?: "starting" | "up" | "down" | undefined;
@@ -81,7 +81,9 @@ export function readFields(given: object, { needsPort }: { readonly needsPort: b
   const { name, id, address, port, weight, tags, check } = read.value as ResolvedOptions<typeof fields>;
   const service = name.toLowerCase();
   const instance = {
-    ...{ service, id: id || service, port },
+    service,
+    id: id || service,
+    port,
     ...(address !== "" && { address: canonicalIp(address) ?? address }),
     ...(weight >= 0 && { weight }),
     ...(Object.keys(tags).length > 0 && { tags }),
@@ -95,7 +97,7 @@ export function readFields(given: object, { needsPort }: { readonly needsPort: b
     : { value: { ...instance, check: options.value } };
 }
 
-/** Without a verdict, it has that of its start. */
+/** Returns the instance as others see it. Without `verdict`, it is as before its first check. */
 export function toAnnounced({ check, health, ...rest }: Declaration, verdict?: ServiceVerdict): AnnouncedInstance {
   return { ...rest, verdict: verdict ?? (check || health ? "starting" : "unchecked") };
 }

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { deployed } from "../../test/support/fakes/deployed.ts";
 import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { deployReason } from "../base/services.ts";
 import { judgedOf, withDeploys } from "./deployed.ts";
 
 const shop: AnnouncedInstance = { service: "shop", id: "blue", port: 80, verdict: "up" };
@@ -22,7 +21,7 @@ test.each([
 test("a drain covers all instances of its service and no other, and keeps an operator's reason", () => {
   const instances = [shop, { ...shop, id: "green" }, { ...shop, id: "spare", maintenance: "disk" }, blog];
   const reasons = withDeploys(instances, [], new Set(["shop"])).map(({ maintenance }) => maintenance);
-  expect(reasons).toEqual([deployReason, deployReason, "disk", undefined]);
+  expect(reasons).toEqual(["serf deploy", "serf deploy", "disk", undefined]);
 });
 
 test("only a deployed service without instances gets one that is down, at its former port", () => {
@@ -34,7 +33,7 @@ test("only a deployed service without instances gets one that is down, at its fo
 });
 
 test("a deploy judges the instances that are not in an operator's maintenance, or else all", () => {
-  const drained = { ...shop, maintenance: deployReason };
+  const drained = { ...shop, maintenance: "serf deploy" };
   const spare = ["disk", ""].map((maintenance) => ({ ...shop, maintenance }));
   expect(judgedOf([shop, drained, ...spare])).toEqual([shop, drained]);
   expect(judgedOf(spare)).toEqual(spare);

@@ -1,7 +1,8 @@
 /** What deploys have done to a node's services, and how its instances show that. Pure. */
 
 import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { deployReason, unknownVersion, versionTag } from "../base/services.ts";
+import { unknownVersion, versionTag } from "../base/services.ts";
+import { isInOwnMaintenance, markInstance } from "./drain-marks.ts";
 
 export interface Deployed {
   readonly service: string;
@@ -9,43 +10,55 @@ export interface Deployed {
   readonly version: string;
   /** A script has begun since, and has not succeeded. */
   readonly isInDoubt: boolean;
-  /** The versions that instances declared themselves at that time. One that declares another has been changed since. */
+  /** The versions that the instances declared during the deploy. An instance that declares another has changed since. */
   readonly overrides: readonly string[];
-  /** A plain run of this handler can change the version too. */
+  /** The handler of the deploy. A plain run of it can change the version too. */
   readonly handler: string;
-  /** Of a former instance, or 0. */
+  /** The port of an instance during the deploy, or 0. The instance "missing" shows it. */
   readonly port: number;
-  /** If the configuration then lacks the service, the operator has retired it. A missing container proves nothing. */
+  /** The configuration declared the service. If it no longer does, the operator has retired the service. */
   readonly isConfigured: boolean;
 }
 
 export const missingId = "missing";
 
-/** A service without instances keeps one that is down, so that pools count its member, and the next deploy finds it. */
+/**
+ * Gives the instances their deployed versions, and marks those of `drained` services. A deployed service without
+ * instances keeps one that is down, so that pools count its member, and the next deploy finds it.
+ */
 export function withDeploys(
   instances: readonly AnnouncedInstance[],
   deployed: readonly Deployed[],
-  drained: ReadonlySet<string | undefined>,
+  drained: ReadonlySet<string>,
 ): readonly AnnouncedInstance[] {
   const byService = new Map(deployed.map((one) => [one.service, one]));
   const missing = deployed
     .filter(({ service }) => !instances.some((one) => one.service === service))
     .map(({ service, port }): AnnouncedInstance => ({ service, id: missingId, port, verdict: "down" }));
   return [...instances, ...missing].map((given) => {
-    const one = drained.has(given.service) ? { ...given, maintenance: given.maintenance ?? deployReason } : given;
-    const [last, own] = [byService.get(one.service), one.tags?.[versionTag]];
-    if (last === undefined || (!last.isInDoubt && own !== undefined && !last.overrides.includes(own))) return one;
-    return { ...one, tags: { ...one.tags, [versionTag]: last.isInDoubt ? unknownVersion : last.version } };
+    const one = drained.has(given.service) ? markInstance(given) : given;
+    const last = byService.get(one.service);
+    return last === undefined ? one : withVersion(one, last);
   });
 }
 
-/** An instance in an operator's maintenance is expected to fail. But a deploy is no success if it has tested none. */
+function withVersion(one: AnnouncedInstance, last: Deployed): AnnouncedInstance {
+  const declared = one.tags?.[versionTag];
+  const hasChangedSince = declared !== undefined && !last.overrides.includes(declared);
+  if (hasChangedSince && !last.isInDoubt) return one;
+  return { ...one, tags: { ...one.tags, [versionTag]: last.isInDoubt ? unknownVersion : last.version } };
+}
+
+/**
+ * Returns the instances that must pass after a deploy. Those in an operator's maintenance may fail, unless there are no
+ * others: a deploy that has tested nothing is not a success.
+ */
 export function judgedOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
-  const active = instances.filter(({ maintenance = deployReason }) => maintenance === deployReason);
+  const active = instances.filter((one) => !isInOwnMaintenance(one));
   return active.length > 0 ? active : instances;
 }
 
-/** Without repeats. It has "" for instances without a version. */
+/** Returns the different versions of the instances, with "" for those that have none. */
 export function versionsIn(instances: readonly Pick<AnnouncedInstance, "tags">[]): string[] {
   return [...new Set(instances.map(({ tags }) => tags?.[versionTag] ?? ""))];
 }

@@ -14,7 +14,7 @@ const handOverMsMax = 60_000;
 export interface WatchDeps extends Scheduler {
   /** Runs the check of the instance once. */
   probe(declaration: Declaration, signal: AbortSignal): Promise<Finding>;
-  /** `check` is given if its state has changed. */
+  /** The instance must be announced again. `check` is given if the state of its check has changed. */
   changed(declaration: Declaration, check?: HealthCheck): void;
 }
 
@@ -26,9 +26,9 @@ interface Checking {
 
 /** Runs the check of one instance at one address, from its creation until `stop`. */
 export class InstanceWatch {
+  declaration: Declaration;
   /** Undefined for an instance without a check. */
   private readonly checking: Checking | undefined;
-  private declaration: Declaration;
   private readonly deps: WatchDeps;
   private readonly stopping = new AbortController();
   /** The verdict until the first result. */
@@ -36,6 +36,7 @@ export class InstanceWatch {
   /** The same instance at its former address, which serves until this one does. */
   private former: { readonly watch: InstanceWatch; readonly cancel: () => void } | undefined;
 
+  /** `firstRise`: the passes in a row that the instance needs for its first verdict. */
   constructor(declaration: Declaration, deps: WatchDeps, firstRise = declaration.check?.firstRise) {
     this.declaration = declaration;
     this.deps = deps;
@@ -60,18 +61,14 @@ export class InstanceWatch {
   }
 
   get announced(): AnnouncedInstance {
-    const { declaration, verdict } = this.former?.watch.serves && !this.serves ? this.former.watch : this;
+    const standIn = !this.serves && this.former?.watch.serves ? this.former.watch : undefined;
+    const { declaration, verdict } = standIn ?? this;
     return toAnnounced(declaration, verdict);
   }
 
   /** Returns the watch for a changed declaration. An instance that serves has no gap. */
   changeTo(next: Declaration): InstanceWatch {
-    const { address, port, check, maintenance } = this.declaration;
-    // Maintenance is the time to replace a program, so the verdicts from before its end do not count.
-    if (maintenance !== undefined && next.maintenance === undefined) {
-      this.stop();
-      return new InstanceWatch(next, this.deps);
-    }
+    const { address, port, check } = this.declaration;
     const hasMoved = next.address !== address || next.port !== port;
     if (!hasMoved && isDeepStrictEqual(next.check, check)) {
       this.declaration = next;
@@ -79,16 +76,10 @@ export class InstanceWatch {
     }
     const watch = new InstanceWatch(next, this.deps);
     if (!hasMoved) watch.firstVerdict = this.verdict;
-    const serving = watch.serves ? undefined : this.serves ? this : this.releaseFormer();
-    if (serving !== this) this.stop();
-    if (serving !== undefined) watch.takeOverFrom(serving);
+    const standIn = watch.serves ? undefined : this.findStandIn();
+    if (standIn !== this) this.stop();
+    if (standIn !== undefined) watch.takeOverFrom(standIn);
     return watch;
-  }
-
-  /** Returns a watch without a verdict, for an instance whose program a script may have replaced. */
-  renew(): InstanceWatch {
-    this.stop();
-    return new InstanceWatch(this.declaration, this.deps, this.declaration.check?.rise);
   }
 
   /** Looks at the instance after a script whose run does not wait for it. The verdict stays until a check changes it. */
@@ -121,6 +112,11 @@ export class InstanceWatch {
 
   private get serves(): boolean {
     return isAvailable({ health: this.verdict });
+  }
+
+  /** Returns the watch that serves in place of a successor: this one, or else the one that stands in for this. */
+  private findStandIn(): InstanceWatch | undefined {
+    return this.serves ? this : this.releaseFormer();
   }
 
   private takeOverFrom(watch: InstanceWatch): void {

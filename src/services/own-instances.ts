@@ -1,54 +1,86 @@
-/** A node's own instances: it runs their checks, and announces them in its tags and its list. */
+/** The one writer of a node's instances. It has their sources, checks and drains, and announces them in tags and a list. */
 
 import type { Host, Timer } from "../base/host.ts";
 import type { AnnouncedInstance } from "../base/service-instance.ts";
+import { restartTag } from "../base/services.ts";
 import { escapeUnprintable } from "../base/unprintable.ts";
 import { explainResult, type HealthCheck } from "../checks/health-check.ts";
 import type { Tags } from "../serf/members/member.ts";
-import { sameTags } from "../serf/members/tags.ts";
+import { checkTags, sameTags } from "../serf/members/tags.ts";
 import type { Serf } from "../serf/serf.ts";
-import { type Announcement, announce } from "./announced-tags.ts";
+import { type Announcement, announce, checkRoom, needsList } from "./announced-tags.ts";
 import type { Catalog } from "./catalog.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
-import { InstanceWatch, type WatchDeps } from "./instance-watch.ts";
-import { instanceKey } from "./instances.ts";
+import { judgedOf, withDeploys } from "./deployed.ts";
+import { markNode } from "./drain-marks.ts";
+import { type DrainScope, Drains } from "./drains.ts";
+import { InstanceChecks } from "./instance-checks.ts";
+import type { WatchDeps } from "./instance-watch.ts";
+import { instanceKey, isAvailable } from "./instances.ts";
 import { serveList } from "./list-channel.ts";
+import { declaredIn, type Sources } from "./sources.ts";
 
 /** Each announcement of a list costs every reader a fetch. Verdicts that follow one within this time go together. */
 const gatherMs = 50;
 
-export interface OwnInstancesDeps extends Pick<Host, "timers" | "logger">, Pick<WatchDeps, "probe"> {
-  /** The node's other tags. */
-  tags(): Tags;
-  /** Adds what deploys have done. */
-  amend?(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[];
+/** What operators, plugins and programs have set. Verdicts and drains come on top. */
+export interface OwnState {
+  readonly tags: Tags;
+  readonly sources: Sources;
+}
+
+export interface OwnInstancesDeps extends Pick<Host, "clock" | "timers" | "logger">, Pick<WatchDeps, "probe"> {
+  readonly protocolVersion: number;
+  /** Keeps a change over a restart. With `mustSave`, it throws if it cannot. A program has no such files. */
+  save?(before: OwnState, next: OwnState, mustSave: boolean): void;
 }
 
 export class OwnInstances {
+  readonly checks: InstanceChecks;
+  readonly drains: Drains;
   private readonly deps: OwnInstancesDeps;
+  private current: OwnState;
   private declared: readonly Declaration[];
-  private watches = new Map<string, InstanceWatch>();
-  /** Set between `start` and `stop`. */
+  private isRestarting = false;
+  /** Set by `start`. */
   private serf: Serf | undefined;
+  /** Checks run only between `start` and `stop`. */
+  private isRunning = false;
   /** What the node's tags stand for. */
-  private current: Announcement | undefined;
+  private announcement: Announcement | undefined;
   private gathering: Timer | undefined;
 
-  constructor(declared: readonly Declaration[], deps: OwnInstancesDeps) {
-    this.declared = declared;
+  /** Throws TAGS_TOO_LARGE or INVALID_OPTION. */
+  constructor(state: OwnState, deps: OwnInstancesDeps) {
+    const { clock, timers, probe } = deps;
     this.deps = deps;
+    this.current = state;
+    this.declared = declaredIn(state.sources);
+    this.checks = new InstanceChecks({
+      probe,
+      after: (delayMs, fire) => {
+        const timer = timers.after(delayMs, fire);
+        return () => timer.cancel();
+      },
+      changed: (one, check) => this.receiveVerdict(one, check),
+    });
+    this.drains = new Drains({
+      clock,
+      timers,
+      expectRoom: (scope) => this.expectRoom(this.current, [...this.drains.scopes, scope]),
+      announce: (done) => this.announceThen(done),
+      announceChanges: () => this.announceChanges(),
+    });
+    this.expectRoom(state, []);
+  }
+
+  get state(): OwnState {
+    return this.current;
   }
 
   /** Undefined if the tags say everything. */
   get list(): readonly AnnouncedInstance[] | undefined {
-    return this.current?.list;
-  }
-
-  get checks(): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
-    return this.declared.flatMap((one) => {
-      const check = this.watches.get(instanceKey(one))?.check;
-      return check === undefined ? [] : [[one, check] as const];
-    });
+    return this.announcement?.list;
   }
 
   /** Returns the instances of a service as they are announced next. */
@@ -56,85 +88,121 @@ export class OwnInstances {
     return this.instances.filter((one) => one.service === service);
   }
 
+  /** Returns the checks that must pass after a deploy of `service`, or without one after a run. */
+  judgedChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
+    const keys = service === undefined ? undefined : new Set(judgedOf(this.of(service)).map(instanceKey));
+    const judged = this.declared.filter((one) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
+    return judged.flatMap((one) => {
+      const check = this.checks.checkOf(one);
+      return check === undefined ? [] : [[one, check] as const];
+    });
+  }
+
+  /** Returns why a deployed service would not serve after its drain, or an empty string. */
+  whyNotServing(service: string): string {
+    if (!this.declared.some((one) => one.service === service))
+      return `${service} has no instance. Has its program or container exited?`;
+    const missing = judgedOf(this.of(service)).filter(({ verdict }) => !isAvailable({ health: verdict }));
+    return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
+  }
+
   /** Returns the tags that the node must start with. */
   firstTags(address: string): Tags {
-    this.current = announce(this.deps.tags(), this.instances, address);
-    return this.current.tags;
+    this.announcement = announce(this.tags, this.instances, address);
+    return this.announcement.tags;
   }
 
   /** Call it before the node starts. */
   start(serf: Serf, catalog: Catalog): void {
     this.serf = serf;
+    this.isRunning = true;
     catalog.ownList = () => this.list;
-    serveList(serf, () => this.current!.bytes);
-    this.set(this.declared);
+    serveList(serf, () => this.announcement!.bytes);
+    this.checks.set(this.declared);
   }
 
   stop(): void {
-    this.serf = undefined;
+    this.isRunning = false;
     this.gathering?.cancel();
-    this.set(this.declared);
+    this.checks.set([]);
+    this.drains.stop();
   }
 
-  /** Replaces the instances. The caller has checked the room for them, and calls `publish`. */
-  set(declared: readonly Declaration[]): void {
-    const former = this.watches;
-    const deps: WatchDeps = {
-      probe: this.deps.probe,
-      after: (delayMs, fire) => {
-        const timer = this.deps.timers.after(delayMs, fire);
-        return () => timer.cancel();
-      },
-      changed: (one, check) => this.receiveVerdict(one, check),
-    };
-    this.declared = declared;
-    this.watches = new Map();
-    for (const one of this.serf === undefined ? [] : declared) {
-      const key = instanceKey(one);
-      this.watches.set(key, former.get(key)?.changeTo(one) ?? new InstanceWatch(one, deps));
-    }
-    for (const [key, watch] of former) if (!this.watches.has(key)) watch.stop();
+  /**
+   * Checks a change, saves it, and then applies it. The caller announces it. If it throws TAGS_TOO_LARGE,
+   * INVALID_OPTION or STATE_FILE_FAILED, nothing has changed.
+   */
+  change(parts: Partial<OwnState>, { mustSave = false } = {}): void {
+    const next = { ...this.current, ...parts };
+    this.expectRoom(next, this.drains.scopes);
+    this.deps.save?.(this.current, next, mustSave);
+    this.current = next;
+    this.declared = declaredIn(next.sources);
+    if (this.isRunning) this.checks.set(this.declared);
   }
 
-  /** Drops the verdicts of drained instances after a script. Without `service`, this and the next concern all. */
-  forgetVerdicts(service?: string): void {
-    for (const [key, watch] of this.watchesOf(service)) this.watches.set(key, watch.renew());
+  /** Resolves when the tags have spread. Rejects with NOT_RUNNING, or with TIMEOUT while the node still sends them. */
+  announce(): Promise<void> {
+    return new Promise((resolve, reject) => this.announceThen((error) => (error ? reject(error) : resolve())));
   }
 
-  /** See `InstanceWatch.recheck`. */
-  recheck(service?: string): void {
-    for (const [, watch] of this.watchesOf(service)) watch.recheck();
+  /** Sends the tags if they have changed, and does not wait. */
+  announceChanges(): void {
+    if (this.serf?.state === "alive") this.publish(this.serf);
   }
 
-  /** See `InstanceWatch.hurry`. */
-  hurry(key: string): void {
-    this.watches.get(key)?.hurry();
-  }
-
-  /** Sends the tags. Without `done`, only if they have changed. Throws as `setTags` does. */
-  publish(serf: Serf, done?: Parameters<Serf["setTags"]>[1]): void {
-    const before = this.current!;
-    this.current = announce(this.deps.tags(), this.instances, serf.localMember.address);
-    if (done === undefined && sameTags(before.tags, this.current.tags)) return;
-    // After a timeout, the node has the tags and continues to send them.
-    serf.setTags(this.current.tags, done ?? (() => undefined));
-    if (this.current.list === undefined) return;
-    this.gathering ??= this.deps.timers.after(gatherMs, () => {
-      this.gathering = undefined;
-      this.publishChanges();
-    });
+  /** The tag is not saved, so the next process begins without it. Rejects with TAGS_TOO_LARGE or TIMEOUT. */
+  async announceRestart(): Promise<void> {
+    checkTags({ ...this.serf!.localMember.tags, [restartTag]: "" }, this.deps.protocolVersion);
+    this.isRestarting = true;
+    await this.announce();
   }
 
   private get instances(): readonly AnnouncedInstance[] {
-    const own = this.declared.map((one) => ({
-      ...(this.watches.get(instanceKey(one))?.announced ?? toAnnounced(one)),
-      maintenance: one.maintenance,
-    }));
-    return this.deps.amend?.(own) ?? own;
+    const own = this.declared.map((one) => this.checks.announcedOf(one));
+    return withDeploys(own, this.current.sources.deployed, servicesIn(this.drains.scopes));
   }
 
-  private watchesOf(service: string | undefined): [key: string, watch: InstanceWatch][] {
-    return [...this.watches].filter(([, watch]) => service === undefined || watch.announced.service === service);
+  /** The tags that were set, with the marks of a restart and of a drain. */
+  private get tags(): Tags {
+    const tags = this.isRestarting ? { ...this.current.tags, [restartTag]: "" } : this.current.tags;
+    if (!this.drains.scopes.some(({ kind }) => kind === "node")) return tags;
+    try {
+      this.expectRoom({ ...this.current, tags: markNode(tags, "full") }, this.drains.scopes);
+      return markNode(tags, "full");
+    } catch {
+      return markNode(tags, "short");
+    }
+  }
+
+  private expectRoom({ tags: set, sources }: OwnState, drains: readonly DrainScope[]): void {
+    const tags = drains.some(({ kind }) => kind === "node") ? markNode(set, "short") : set;
+    const declared = declaredIn(sources).map((one) => toAnnounced(one));
+    const instances = withDeploys(declared, sources.deployed, servicesIn(drains));
+    // A longer tag must not begin a list, because that would hide services from readers that know no lists.
+    const mayHaveList = sources !== this.current.sources || needsList(this.current.tags, instances);
+    checkRoom(tags, instances, this.deps.protocolVersion, mayHaveList && needsList(tags, instances));
+  }
+
+  private announceThen(done: (error?: Error) => void): void {
+    try {
+      this.publish(this.serf!, done);
+    } catch (error) {
+      done(error as Error);
+    }
+  }
+
+  /** Without `done`, it sends the tags only if they have changed. Throws as `setTags` does. */
+  private publish(serf: Serf, done?: (error?: Error) => void): void {
+    const before = this.announcement!;
+    this.announcement = announce(this.tags, this.instances, serf.localMember.address);
+    if (done === undefined && sameTags(before.tags, this.announcement.tags)) return;
+    serf.setTags(this.announcement.tags, done ?? (() => undefined));
+    if (this.announcement.list === undefined) return;
+    this.gathering ??= this.deps.timers.after(gatherMs, () => {
+      this.gathering = undefined;
+      this.announceVerdicts();
+    });
   }
 
   private receiveVerdict(one: Declaration, check: HealthCheck | undefined): void {
@@ -143,10 +211,14 @@ export class OwnInstances {
       const line = escapeUnprintable(`agent: Service ${instanceKey(one)} ${what}: ${explainResult(check)}`);
       this.deps.logger.log(check.state === "up" ? "INFO" : "WARN", line);
     }
-    this.publishChanges();
+    this.announceVerdicts();
   }
 
-  private publishChanges(): void {
-    if (this.serf?.state === "alive" && this.gathering === undefined) this.publish(this.serf);
+  private announceVerdicts(): void {
+    if (this.isRunning && this.gathering === undefined) this.announceChanges();
   }
+}
+
+function servicesIn(drains: readonly DrainScope[]): ReadonlySet<string> {
+  return new Set(drains.flatMap((scope) => (scope.kind === "service" ? scope.service : [])));
 }

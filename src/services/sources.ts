@@ -1,4 +1,4 @@
-/** Where an agent's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
+/** Where a node's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
 
 import { SerfError } from "../base/errors.ts";
 import { suggestWord } from "../base/nearest-word.ts";
@@ -9,7 +9,7 @@ import { instancesMax, reasonLengthMax } from "./instance-list.ts";
 import { instanceKey } from "./instances.ts";
 import { serviceToText } from "./service-text.ts";
 
-/** With an empty ID, it stands for all instances of the service on this node, also future ones. */
+/** One instance. With an empty ID, all instances of the service on this node, also future ones. */
 export interface InstanceChoice {
   readonly service: string;
   readonly id: string;
@@ -20,7 +20,9 @@ export interface Sources {
   /** `given` is the declaration as the operator wrote it. */
   readonly registered: ReadonlyMap<string, { readonly given: object; readonly declaration: Declaration }>;
   readonly plugins: ReadonlyMap<string, readonly Declaration[]>;
-  /** It outlasts its instance, because a container that restarts is gone for a moment. */
+  /** The instances of a program that embeds the node. */
+  readonly provided: readonly Declaration[];
+  /** Maintenance outlasts its instance, because a container that restarts is gone for a moment. */
   readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
   readonly deployed: readonly Deployed[];
 }
@@ -29,15 +31,18 @@ export const noSources: Sources = {
   configured: [],
   registered: new Map(),
   plugins: new Map(),
+  provided: [],
   maintenance: [],
   deployed: [],
 };
 
 /** If sources have the same instance, the configuration wins. Throws INVALID_OPTION if there are too many. */
-export function declaredIn({ configured, registered, plugins, maintenance }: Sources): readonly Declaration[] {
+export function declaredIn(sources: Sources): readonly Declaration[] {
+  const { configured, plugins, provided, maintenance } = sources;
+  const registered = [...sources.registered.values()].map(({ declaration }) => declaration);
   const reasons = new Map(maintenance.map(({ service, id, reason }) => [`${service}/${id}`, reason]));
   const declared = new Map<string, Declaration>();
-  for (const one of [configured, [...registered.values()].map((it) => it.declaration), ...plugins.values()].flat()) {
+  for (const one of [configured, registered, ...plugins.values(), provided].flat()) {
     const reason = reasons.get(`${one.service}/${one.id}`) ?? reasons.get(`${one.service}/`);
     if (!declared.has(instanceKey(one))) declared.set(instanceKey(one), { ...one, maintenance: reason });
   }
@@ -66,9 +71,9 @@ export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sou
   const isKnown = registered.delete(key);
   const isLast = !declaredIn({ ...sources, registered }).some(({ service }) => service === choice.service);
   // A deploy's script may deregister the last instance too, so only a second call forgets a service in doubt.
-  const deployed = sources.deployed.filter(
-    ({ service, isInDoubt }) => service !== choice.service || !isLast || (isInDoubt && isKnown),
-  );
+  const isRetired = ({ service, isInDoubt }: Deployed) =>
+    service === choice.service && isLast && !(isInDoubt && isKnown);
+  const deployed = sources.deployed.filter((one) => !isRetired(one));
   if (!isKnown && deployed.length === sources.deployed.length)
     throw owner
       ? invalid(`${key} comes from ${owner}. Remove it there, or use "serf maint"`)
@@ -88,7 +93,7 @@ export function withDeployed(sources: Sources, last: Deployed): Sources {
   return { ...sources, deployed: [...others, last].slice(-instancesMax) };
 }
 
-/** Without a reason, it ends the maintenance. */
+/** Begins the maintenance of the chosen instances. Without a reason, it ends their maintenance. */
 export function withMaintenance(sources: Sources, choice: InstanceChoice, reason: string | undefined): Sources {
   const { service, id } = choice;
   const known = [...declaredIn(sources), ...sources.maintenance];

@@ -46,7 +46,7 @@ test.concurrent.for<[string, string, string | undefined, Partial<StoredRun>]>([
   ["unknown", "it did not wait for the reboot", began, { ...rebooted, plan }],
 ])("a run that an agent takes over is %s if %s", async ([status, _, notes, facts], { expect }) => {
   const { run } = findRun(notes, facts);
-  await run.carryOn(Promise.resolve());
+  await run.perform({ kind: "takeover", isReady: Promise.resolve() });
   expect(run.record).toMatchObject({ phase: "done", status });
 });
 
@@ -56,7 +56,7 @@ test.concurrent("a run that an agent takes over is judged only when the agent ha
   const { bench, run } = findRun(`${began}exit 0\n`, { plan: { ...plan, healthMs: 1_000 }, phase: "restarting" });
   const ready = new EventEmitter();
   bench.checks.checks = 0;
-  const ended = run.carryOn(once(ready, "ready").then(() => undefined));
+  const ended = run.perform({ kind: "takeover", isReady: once(ready, "ready").then(() => undefined) });
   await expect.poll(() => run.record.lateBytes, { timeout: 20_000 }).toBeGreaterThan(0);
   expect(run.record.phase).toBe("running");
   bench.checks.checks = 1;
@@ -74,7 +74,7 @@ test.skipIf(process.platform !== "linux").concurrent.for([
   onTestFinished(() => void script.kill("SIGKILL"));
   const exited = once(script, "exit");
   const { run } = findRun(readFileSync(`/proc/${script.pid}/stat`, "latin1"), { ...facts, cancelledBy: "ann" });
-  await run.carryOn(Promise.resolve());
+  await run.perform({ kind: "takeover", isReady: Promise.resolve() });
   script.kill("SIGKILL");
   expect(await exited).toEqual([null, signal]);
 });
@@ -82,6 +82,6 @@ test.skipIf(process.platform !== "linux").concurrent.for([
 test.concurrent("a run that an agent takes over keeps its earlier output", async ({ expect }) => {
   const { bench, run } = findRun(began, rebooted);
   bench.deps.records.saveOutput("1", Uint8Array.of(7));
-  await run.carryOn(Promise.resolve());
+  await run.perform({ kind: "takeover", isReady: Promise.resolve() });
   expect([...run.outputSoFar]).toEqual([7]);
 });

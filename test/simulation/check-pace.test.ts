@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { readServices } from "../../src/services/declaration.ts";
-import { InstanceWatch } from "../../src/services/instance-watch.ts";
+import { InstanceChecks } from "../../src/services/instance-checks.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 
 /** Each check takes the next sign of `results`, and the last one repeats: "+" passes, "-" fails. */
@@ -15,7 +15,8 @@ function watchOf(check: object, results: string) {
     nowMs: 0,
     checkedAt: [] as number[],
     changes: [] as string[],
-    watch: undefined as unknown as InstanceWatch,
+    checks: undefined as unknown as InstanceChecks,
+    verdict: () => bench.checks.announcedOf(declaration!).verdict,
     /** `each` is called ten times a second. */
     async run(ms: number, each = () => {}) {
       for (const endMs = bench.nowMs + ms; bench.nowMs < endMs; ) {
@@ -26,7 +27,7 @@ function watchOf(check: object, results: string) {
       }
     },
   };
-  bench.watch = new InstanceWatch(declaration!, {
+  bench.checks = new InstanceChecks({
     after: (ms, fire) => {
       const timer = timers.after(ms, fire);
       return () => timer.cancel();
@@ -37,8 +38,9 @@ function watchOf(check: object, results: string) {
       bench.checkedAt.push(bench.nowMs);
       return { level: passes ? "passed" : "failed", text: "" };
     },
-    changed: () => bench.changes.push(`${bench.watch.announced.verdict} at ${bench.nowMs}`),
+    changed: () => bench.changes.push(`${bench.verdict()} at ${bench.nowMs}`),
   });
+  bench.checks.set([declaration!]);
   return bench;
 }
 
@@ -70,31 +72,31 @@ test("a new instance that passes every third check stays down, and its quick che
 test("after a script, a healthy instance stays up, and one that restarts is back after two quick passes", async () => {
   const bench = watchOf({}, "+++--+");
   await bench.run(1_000);
-  bench.watch.recheck();
+  bench.checks.checkAnew("after a script");
   await bench.run(1_000);
   expect([bench.changes, bench.checkedAt]).toEqual([["up at 0"], [0, 1_000, 1_250]]);
-  bench.watch.recheck();
+  bench.checks.checkAnew("after a script");
   await bench.run(2_000);
   expect(bench.changes).toEqual(["up at 0", "down at 2000", "up at 3250"]);
 });
 
 test("scripts that nobody waits for neither run a command with an interval, nor keep it from rising", async () => {
   const bench = watchOf({ command: "x", interval: "2s" }, "-+");
-  await bench.run(4_100, () => bench.watch.recheck());
+  await bench.run(4_100, () => bench.checks.checkAnew("after a script"));
   expect([bench.changes.at(-1), bench.checkedAt]).toEqual(["up at 4000", [0, 2_000, 4_000]]);
 });
 
 test("a run that waits repeats a command with an interval every five seconds, and its passes at once", async () => {
   const bench = watchOf({ command: "x", interval: "1h", rise: 3 }, "---+");
   await bench.run(1_000);
-  await bench.run(20_000, () => bench.watch.hurry());
+  await bench.run(20_000, () => bench.checks.hurry("shop"));
   expect([bench.changes.at(-1), bench.checkedAt]).toEqual(["up at 11500", [0, 1_000, 6_000, 11_000, 11_250, 11_500]]);
 });
 
 test("a command that still fails returns to its interval when the run has stopped waiting", async () => {
   const bench = watchOf({ command: "x", interval: "1h" }, "-");
   await bench.run(1_000);
-  await bench.run(1_000, () => bench.watch.hurry());
+  await bench.run(1_000, () => bench.checks.hurry("shop"));
   await bench.run(60_000);
   expect(bench.checkedAt).toEqual([0, 1_000, 6_000, 11_000]);
 });
@@ -102,9 +104,9 @@ test("a command that still fails returns to its interval when the run has stoppe
 test("a drained instance has no verdict after its script until it has passed twice", async () => {
   const bench = watchOf({}, "+");
   await bench.run(1_000);
-  bench.watch = bench.watch.renew();
+  bench.checks.checkAnew("after a drained script");
   await bench.run(200);
-  expect(bench.watch.announced.verdict).toBe("starting");
+  expect(bench.verdict()).toBe("starting");
   await bench.run(200);
   expect(bench.changes).toEqual(["up at 0", "up at 1250"]);
 });

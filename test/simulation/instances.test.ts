@@ -6,6 +6,7 @@ import { Catalog } from "../../src/services/catalog.ts";
 import { type Declaration, readServices } from "../../src/services/declaration.ts";
 import { listServices } from "../../src/services/instances.ts";
 import { OwnInstances } from "../../src/services/own-instances.ts";
+import { noSources } from "../../src/services/sources.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
 import { SerfCluster, statusOf } from "../support/fakes/serf-cluster.ts";
@@ -20,11 +21,22 @@ function createCluster(seed = 1) {
   const start = (index: number, declared: readonly Declaration[] = []) => {
     const [name, address] = [`n${index}`, `10.0.0.${index + 1}`];
     const host = network.createHost({ address, name });
-    const tags: Record<string, string> = {};
-    const own = new OwnInstances(declared, {
-      ...{ timers: host.timers, logger: host.logger, tags: () => tags },
-      probe: async ({ port }) => ({ level: closed.has(port) ? "failed" : "passed", text: "" }),
-    });
+    const sourcesOf = (configured: readonly Declaration[]) => {
+      const maintenance = configured.flatMap(({ service, id, maintenance: reason }) =>
+        reason === undefined ? [] : { service, id, reason },
+      );
+      return { ...noSources, configured, maintenance };
+    };
+    const own = new OwnInstances(
+      { tags: {}, sources: sourcesOf(declared) },
+      {
+        clock: host.clock,
+        timers: host.timers,
+        logger: host.logger,
+        protocolVersion: 5,
+        probe: async ({ port }) => ({ level: closed.has(port) ? "failed" : "passed", text: "" }),
+      },
+    );
     const serf = new Serf({ nodeName: name, tags: own.firstTags(address) }, host, () => undefined);
     const catalog = new Catalog(serf, host);
     own.start(serf, catalog);
@@ -41,12 +53,11 @@ function createCluster(seed = 1) {
       ...{ name, host, serf, catalog, declared, fetches: 0, isRefused: false },
       set(next: readonly Declaration[]) {
         node.declared = next;
-        own.set(next);
-        own.publish(serf);
+        own.change({ sources: sourcesOf(next) });
+        own.announceChanges();
       },
       announceRestart() {
-        tags["serf.restarting"] = "";
-        own.publish(serf);
+        own.announceRestart().catch(() => undefined);
       },
       listed: () => listServices(serf.members().map((one) => catalog.describe(one))),
       pool: () =>

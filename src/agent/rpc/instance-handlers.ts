@@ -97,7 +97,7 @@ async function apply(client: ChangingClient, change: Change) {
   try {
     const Saved = ownTags.changeInstances(change.edit);
     logChange(client, change.done);
-    const late = change.awaitsGossip ? await ownTags.announce().catch(messageOf) : undefined;
+    const late = change.awaitsGossip ? await ownTags.instances.announce().catch(messageOf) : undefined;
     return { error: late ? `the change is made, but some members may not know it yet: ${late}` : "", body: { Saved } };
   } catch (error) {
     return { error: messageOf(error), body: { Saved: false } };

@@ -8,13 +8,14 @@ import { runVariables } from "../../rpc/run-variables.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import { pingQueryName } from "../../serf/queries/internal-queries.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { type Drains, scopeOfRun } from "../../services/drains.ts";
+import { OwnVersions } from "../../services/own-versions.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { startScript } from "../scripts/script-process.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { signersOf } from "./admission.ts";
 import { ClientHolds } from "./client-holds.ts";
 import { KeptChannels } from "./kept-channels.ts";
-import { OwnVersions } from "./own-versions.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
@@ -28,15 +29,16 @@ interface Served {
   readonly rpcAddress: string;
 }
 
+/** The requests after which the list of runs may differ. */
 const changing: readonly RunRequest["Action"][] = ["run", "drain", "release", "cancel", "stop"];
 const pingMs = 2_000;
 
 /** Call it before the tags are first announced: a node that a run has drained stays out of its pools. */
-export function restoreRuns({ dataDir }: AgentConfig, tags: OwnTags, logger: Logger): RunRecords {
+export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Logger): RunRecords {
   const records = new RunRecords(dataDir, (message) => logger.log("WARN", `agent: ${escapeUnprintable(message)}`));
   for (const { id, deploy, phase, plan } of records.all()) {
     try {
-      if (phase !== "done" && plan.drainMs > 0) tags.beginDrain(id, deploy?.service);
+      if (phase !== "done" && plan.drainMs > 0) drains.restore(id, scopeOfRun(deploy?.service));
     } catch {
       // The configuration has more tags now, and no room for maintenance.
     }
@@ -46,21 +48,12 @@ export function restoreRuns({ dataDir }: AgentConfig, tags: OwnTags, logger: Log
 
 /** Offers the handlers `run:NAME` of the current configuration to the members. */
 export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, config: () => AgentConfig): AgentRuns {
-  const { health, ownTags: tags, serf } = agent;
-  // A reload does not change the key that the RPC server demands.
-  const { rpcAuthKey } = config();
+  const { serf } = agent;
   let noteReady = (): void => undefined;
   const isReady = new Promise<void>((resolve) => {
     noteReady = resolve;
   });
-  const start: typeof startScript = (script, trigger, self, options) => {
-    const variables = runVariables(agent.rpcAddress, rpcAuthKey, process.env);
-    return startAsRun(() => startScript(script, trigger, self, { ...options, variables }));
-  };
-  const given = { scripts: () => config().eventScripts, isInMaintenance: () => tags.maintenance !== undefined };
-  const hasSigners = (name: string) => signersOf(config().eventScripts, name) !== undefined;
-  const versions = new OwnVersions(tags, serf, hasSigners);
-  const target = new RunTarget({ health, host, records, serf, tags, versions, startScript: start, ...given }, isReady);
+  const target = new RunTarget(targetDeps(agent, records, host, config), isReady);
   const acceptsRuns = () => serf.encrypted || isLoopback(host.transport.bound.address) || config().allowUnencryptedRuns;
   serf.memberlist.channels.serve(runService, new RunServer(target, acceptsRuns));
   const channels = new KeptChannels(serf);
@@ -81,7 +74,34 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
   };
 }
 
-/** Dashboards list the runs anew after a ping. Agents of every version pass it on, and start no handler for it. */
+function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: () => AgentConfig): RunTargetDeps {
+  const { health, ownTags, serf } = agent;
+  const { instances } = ownTags;
+  // A reload does not change the key that the RPC server demands.
+  const { rpcAuthKey } = config();
+  const scripts = () => config().eventScripts;
+  return {
+    health,
+    host,
+    records,
+    serf,
+    scripts,
+    checks: instances.checks,
+    drains: instances.drains,
+    versions: new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined),
+    announce: () => instances.announce(),
+    isInMaintenance: () => ownTags.maintenance !== undefined,
+    startScript: (script, trigger, self, options) => {
+      const variables = runVariables(agent.rpcAddress, rpcAuthKey, process.env);
+      return startAsRun(() => startScript(script, trigger, self, { ...options, variables }));
+    },
+  };
+}
+
+/**
+ * Returns a function that pings the cluster soon, so that dashboards list the runs anew. Agents of every version pass a
+ * ping on, and start no handler for it.
+ */
 function pingAfterChanges(serf: Serf): () => void {
   let isDue = false;
   const ping = (): void => {

@@ -6,7 +6,7 @@
 import { runHoldMs } from "../../rpc/runs.ts";
 import type { StoredRun } from "./run-records.ts";
 
-/** Lapsed ones stay for a caller that comes back, until there are this many. */
+/** Lapsed holds stay for a caller that comes back, until there are this many holds. */
 const holdsMax = 256;
 
 export interface Hold {
@@ -16,12 +16,12 @@ export interface Hold {
   readonly from: string;
   readonly targets: number;
   readonly deploy?: StoredRun["deploy"];
-  /** Only its caller knows it. */
+  /** The secret that proves the caller of the run. */
   readonly nonce: string;
   /** In milliseconds since 1970. */
   readonly sinceMs: number;
   signer: string;
-  /** False while a handler with signers has seen no signature, so that not every member can block it. */
+  /** Whether it keeps other runs out. For a handler with signers that needs a signature, or any member could block it. */
   blocks: boolean;
   /** This process has made the nonce, and no signed order has used it. */
   takesOrder: boolean;
@@ -37,12 +37,12 @@ export class Holds {
     this.nowMs = nowMs;
   }
 
-  /** Also one that has lapsed. */
+  /** Also returns a hold that has lapsed. */
   get(id: string): Hold | undefined {
     return this.holds.get(id)?.hold;
   }
 
-  /** Those that keep other runs out now. */
+  /** Returns the holds that keep other runs out now. */
   live(): Hold[] {
     return [...this.holds.values()].flatMap(({ hold, untilMs }) => (hold.blocks && this.nowMs() < untilMs ? hold : []));
   }
@@ -51,7 +51,7 @@ export class Holds {
     return this.live().some((hold) => hold.id === id);
   }
 
-  /** Adds or renews it. */
+  /** Adds or renews a hold. */
   keep(hold: Hold): void {
     this.holds.delete(hold.id);
     this.holds.set(hold.id, { hold, untilMs: this.nowMs() + runHoldMs });

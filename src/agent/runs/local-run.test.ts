@@ -10,9 +10,9 @@ import {
 import { emptyBytes, utf8Decode } from "../../base/bytes.ts";
 import { survivorsText } from "../scripts/script-process.ts";
 import type { ScriptEnding } from "./adopted-script.ts";
+import type { Order } from "./answers.ts";
 import type { LocalRun } from "./local-run.ts";
 import { RunRecords } from "./run-records.ts";
-import type { Order } from "./run-target.ts";
 
 type Plan = Partial<Order>;
 
@@ -115,6 +115,7 @@ test("a run saves a timeout or a cancellation before its script is dead", async 
   await bench.advance(1_000);
   expect(records.saved.get("1")).toMatchObject({ phase: "running", isLate: true });
   void bench.target.cancel(order("cancel"));
+  await bench.advance();
   expect(records.saved.get("1")).toMatchObject({ phase: "running", cancelledBy: "claimed:ann@ops" });
 });
 
@@ -204,7 +205,7 @@ test("a run passes resume and unref on to its script, but does not stop one that
   const bench = new TargetBench();
   const script = { ended: Promise.resolve(exit(0)), resume: vi.fn(), stop: vi.fn(), unref: vi.fn() };
   Object.assign(bench.deps, { startScript: () => script });
-  const { run } = bench.target.start(order("run", restarted), "", emptyBytes, () => true) as { run: LocalRun };
+  const { run } = bench.served.start(order("run", restarted), "", emptyBytes, () => true) as { run: LocalRun };
   await bench.advance();
   run.resume();
   run.cancel();

@@ -1,279 +1,229 @@
 /**
- * One run on this node, from the start of its script to its result. Its record has all that the next process of the agent needs to
- * carry on.
+ * One run on this node, from the end of its drain's wait to its result. Its record has all that the next process of the
+ * agent needs to take it over.
  *
  *     running ──► restarting ──► checking ──► done
  */
 
-import { utf8Encode } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Host, Timer } from "../../base/host.ts";
-import { OutputTail } from "../../base/output-tail.ts";
-import { bootIdentity, describeSession } from "../../host/processes.ts";
-import { type RunRecord, type RunStatus, runHealthTimeoutMsDefault, runReasons, runRecord } from "../../rpc/runs.ts";
-import type { Serf } from "../../serf/serf.ts";
-import { readNotes } from "../scripts/lasting-script.ts";
-import { type startScript, survivorsText } from "../scripts/script-process.ts";
-import type { OwnTags } from "../services/own-tags.ts";
-import { adoptScript, type FollowedScript, type ScriptEnding } from "./adopted-script.ts";
-import type { OwnVersions } from "./own-versions.ts";
-import { factsOf } from "./run-answers.ts";
-import { recordOutputBytesMax } from "./run-messages.ts";
-import type { RunRecords, StoredRun } from "./run-records.ts";
+import { bootIdentity } from "../../host/processes.ts";
+import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
+import type { Drains } from "../../services/drains.ts";
+import type { InstanceChecks } from "../../services/instance-checks.ts";
+import type { OwnVersions } from "../../services/own-versions.ts";
+import type { HealthVerdict } from "../services/health.ts";
+import type { ScriptEnding } from "./adopted-script.ts";
+import type { Report } from "./answers.ts";
+import type { StoredRun } from "./run-records.ts";
+import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps } from "./run-script.ts";
 
-export interface LocalRunDeps {
-  readonly host: Pick<Host, "clock" | "timers" | "logger">;
-  readonly records: RunRecords;
-  readonly tags: Pick<OwnTags, "announce" | "beginDrain" | "endDrain" | "forgetVerdicts" | "recheck">;
+export interface LocalRunDeps extends RunScriptDeps {
+  readonly drains: Drains;
+  readonly checks: Pick<InstanceChecks, "checkAnew">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
-  readonly serf: Pick<Serf, "localMember" | "state">;
-  readonly startScript: typeof startScript;
   readonly health: {
     checks(): Promise<readonly unknown[]>;
     /** Counts only checks that begin after the call. */
-    untilPassed(
-      signal: AbortSignal,
-      allowsMaintenance: boolean,
-      service?: string,
-    ): Promise<{ passed: boolean; checks: number; problem: string }>;
+    untilPassed(signal: AbortSignal, allowsMaintenance: boolean, service?: string): Promise<HealthVerdict>;
   };
+  /** Resolves when the node's tags and instances have spread. */
+  announce(): Promise<void>;
 }
 
-/** Sends a record to the caller. Returns false to hold further output until `resume`. */
-export type Send = (record: RunRecord) => boolean;
-type Outcome = readonly [status: RunStatus, reason: string];
+type Start =
+  | { readonly kind: "new"; readonly command: string; readonly payload: Uint8Array }
+  /** The former process has started the script. `isReady` resolves when the agent has all its checks. */
+  | { readonly kind: "takeover"; readonly isReady: Promise<void> };
 
-const ok: Outcome = ["ok", ""];
-const saveOutputMs = 2_000;
 /** After a failed script, a drained node waits this long for fresh verdicts. */
 const verdictMs = 5_000;
-const gapMark = utf8Encode("[the agent was killed: output may be missing here]\n");
 
 export class LocalRun {
   readonly record: StoredRun;
   private readonly deps: LocalRunDeps;
-  private readonly output = new OutputTail(recordOutputBytesMax);
+  private readonly report: Report;
+  private readonly script: RunScript;
   /** Fires when the run is cancelled, or the agent stops. */
   private readonly interruption = new AbortController();
-  private send: Send = () => true;
-  private script: FollowedScript | undefined;
-  private outputTimer: Timer | undefined;
-  private limitTimer: Timer | undefined;
-  /** The next process of the agent finds this run. */
+  /** The next process of the agent would find this run. */
   private isSaved = false;
   private isAbandoned = false;
 
-  constructor(record: StoredRun, deps: LocalRunDeps) {
+  constructor(record: StoredRun, deps: LocalRunDeps, report: Report = () => true) {
     this.record = record;
     this.deps = deps;
+    this.report = report;
+    this.script = new RunScript(record, deps);
   }
 
   get outputSoFar(): Uint8Array {
-    return this.output.bytes();
+    return this.script.outputSoFar;
   }
 
-  /** Resolves when the record has the result, or never if the agent stops first. */
-  async begin(script: string, payload: Uint8Array, send: Send): Promise<void> {
-    this.send = send;
-    await this.finish(await this.perform(script, payload).catch((error): Outcome => ["refused", messageOf(error)]));
-  }
-
-  /** As `begin`, for a run of a former process. `isReady` resolves when the agent has all its checks. */
-  async carryOn(isReady: Promise<void>): Promise<void> {
+  /** The steps of a run or deploy on this node. Resolves when the record has the result, or never if the agent stops. */
+  async perform(start: Start): Promise<void> {
     const { record } = this;
-    const { records } = this.deps;
-    this.isSaved = true;
-    const files = records.lastingFiles(record);
-    const leader = files && (readNotes(files).leader ?? records.leaderOf(record.id));
-    const hasBooted = record.boot !== bootIdentity();
-    this.output.append(records.output(record.id));
-    record.phase = "running";
-    const noted = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
-    // Where scripts leave no notes, the former process may have seen the exit.
-    const ending = noted ?? (record.exitCode === 0 ? { exitCode: 0, problem: undefined } : undefined);
-    if (record.lateBytes === 0) this.addLateOutput(records.rest(record.id));
-    // The end of the system or the container has ended the script, as its reboot does.
-    const isRebooted =
-      record.plan.restartMs > 0 && leader !== undefined && hasBooted && record.wasHandedOver && isCutOff(ending);
-    await isReady;
-    await this.finish(
-      await this.afterScript(this.judge(isRebooted ? { exitCode: undefined, problem: undefined } : ending)),
-    );
+    const { checks, drains, serf, versions } = this.deps;
+    const isDrained = record.plan.drainMs > 0;
+
+    // From here on, the instances stay out of their pools even if the caller is lost.
+    if (isDrained) drains.keep(record.id);
+
+    // Before the script: save the record, and make the version unknown.
+    let outcome = start.kind === "new" ? await this.saveFirstRecord() : ok;
+    if (start.kind === "new" && outcome === ok) outcome = attempt(() => versions.doubt(record));
+
+    // The script, and the restart of the agent if the run waits for one.
+    if (outcome === ok) outcome = await (start.kind === "new" ? this.runScript(start) : this.adoptScript(start));
+
+    // After the script, also if it has failed: the instances must prove their health.
+    if (hasStarted(outcome)) {
+      const waits = isDrained || (outcome === ok && record.plan.healthMs > 0);
+      if (waits) record.phase = "checking";
+      if (waits && outcome === ok) this.tell("checking");
+      checks.checkAnew(isDrained ? "after a drained script" : "after a script", record.deploy?.service);
+      if (waits) outcome = await this.awaitHealth(outcome);
+    }
+
+    // Back into the pools, with the new version. An instance that has not passed stays out by its check.
+    drains.end(record.id);
+    if (outcome === ok) outcome = this.confirmVersion();
+    // After a timeout, the node has the tags and continues to send them.
+    if ((isDrained || record.deploy) && serf.state === "alive") await this.deps.announce().catch(() => undefined);
+
+    this.saveResult(outcome);
   }
 
   resume(): void {
-    this.script?.resume();
+    this.script.resume();
   }
 
-  /** The record already says who has cancelled it. */
+  /** The record already says who has cancelled the run. */
   cancel(): void {
     this.interruption.abort();
-    if (this.record.phase === "running") this.script?.stop();
+    if (this.record.phase === "running") this.script.stop();
   }
 
   /** Allows the agent to exit. The script continues. Returns whether the next process gets its result. */
   abandon(): boolean {
-    const { record } = this;
     this.isAbandoned = true;
     this.interruption.abort();
-    this.limitTimer?.cancel();
-    this.script?.unref();
-    this.saveOutput();
-    record.wasHandedOver = true;
-    void this.deps.records.save(record);
+    this.script.abandon();
+    this.record.wasHandedOver = true;
+    void this.deps.records.save(this.record);
     return this.isSaved;
   }
 
-  private async perform(script: string, payload: Uint8Array): Promise<Outcome> {
+  /** Resolves to `ok` if the script may start. */
+  private async saveFirstRecord(): Promise<Outcome> {
     const { record } = this;
     const { host, records } = this.deps;
-    const { restartMs } = record.plan;
     record.boot = records.hasFolder ? bootIdentity() : "";
     record.scriptMs = host.clock.wallMs();
     // A full disk must not keep out the script that frees it.
     const isOnDisk = await records.saveFirst(record);
-    if (!isOnDisk && restartMs > 0)
-      return ["refused", "-wait-restart needs a record in data_dir, which cannot be written"];
+    if (!isOnDisk && record.plan.restartMs > 0)
+      return { status: "refused", reason: "-wait-restart needs a record in data_dir, which cannot be written" };
     this.isSaved = isOnDisk || records.lastingFiles(record) !== undefined;
     await this.unlessStopping();
-    if (record.cancelledBy !== "") return ["skipped", runReasons.cancelledBy + record.cancelledBy];
-    this.deps.versions.doubt(record);
+    return this.cancellation("skipped") ?? ok;
+  }
+
+  private async runScript({ command, payload }: Extract<Start, { kind: "new" }>): Promise<Outcome> {
+    const { record, script } = this;
     this.tell("started");
-    const ending = await this.follow(this.start(script, payload));
-    const outcome = this.judge(ending);
-    const awaitsRestart = restartMs > 0 && (outcome === ok || (!record.isLate && isCutOff(ending)));
-    return this.afterScript(awaitsRestart ? await this.awaitRestart(outcome) : outcome);
-  }
-
-  private start(script: string, payload: Uint8Array): FollowedScript {
-    const { id, name, from, signer, user, deploy } = this.record;
-    const { host, records, serf } = this.deps;
-    const input = deploy ? { service: deploy.service, payload: utf8Encode(`${deploy.version}\n`) } : { payload };
-    return this.deps.startScript(script, { kind: "run", name, id, from, signer, user, ...input }, serf.localMember, {
-      detached: true,
-      lasting: records.lastingFiles(this.record),
-      outputBytesMax: 0,
-      onOutput: (chunk) => {
-        this.addOutput(chunk);
-        if (this.isSaved) this.outputTimer ??= host.timers.after(saveOutputMs, () => this.saveOutput());
-        let hasRoom = true;
-        for (let at = 0; at < chunk.length; at += recordOutputBytesMax)
-          hasRoom = this.send(runRecord("output", { Output: chunk.subarray(at, at + recordOutputBytesMax) }));
-        return hasRoom;
-      },
-    });
-  }
-
-  private async follow(script: FollowedScript): Promise<ScriptEnding | undefined> {
-    const { record } = this;
-    const { host, records } = this.deps;
-    const { timeoutMs } = record.plan;
-    this.script = script;
-    const stop = (): void => {
-      if (!script.stop()) return;
-      record.isLate = true;
-      void records.save(record);
-    };
-    const leftMs = Math.min(timeoutMs, Math.max(0, record.scriptMs + timeoutMs - host.clock.wallMs()));
-    if (timeoutMs > 0) this.limitTimer = host.timers.after(leftMs, stop);
-    if (record.cancelledBy !== "") script.stop();
-    const ending = await script.ended;
-    this.limitTimer?.cancel();
-    await this.unlessStopping();
-    return ending;
-  }
-
-  private judge(ending: ScriptEnding | undefined): Outcome {
-    const { record } = this;
-    const { cancelledBy, isLate, plan } = record;
-    if (isLate || cancelledBy !== "") {
-      const why = isLate
-        ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded`
-        : runReasons.cancelledBy + cancelledBy;
-      if (!ending?.survives) return [isLate ? "timeout" : "failed", why];
-      const { session } = ending;
-      if (session !== undefined) record.survivors = { session, names: describeSession(session) };
-      return ["unknown", `${why}, ${survivorsText}${record.survivors ? `: ${record.survivors.names}` : ""}`];
+    let ending: ScriptEnding | undefined;
+    try {
+      ending = await script.start(command, payload, this.report, this.isSaved);
+    } catch (error) {
+      return { status: "refused", reason: messageOf(error) };
     }
-    if (ending === undefined) return ["unknown", "the agent restarted, and the script has left no exit code"];
-    record.exitCode = ending.exitCode ?? -1;
-    return ending.problem === undefined ? ok : ["failed", ending.problem];
+    await this.unlessStopping();
+    const outcome = script.judge(ending);
+    const mayBeRebooting = outcome === ok || (!record.isLate && isCutOff(ending));
+    return record.plan.restartMs > 0 && mayBeRebooting ? this.awaitRestart(outcome) : outcome;
+  }
+
+  private async adoptScript({ isReady }: Extract<Start, { kind: "takeover" }>): Promise<Outcome> {
+    this.isSaved = true;
+    this.record.phase = "running";
+    const ending = await this.script.adopt();
+    await this.unlessStopping();
+    this.script.addLateOutput();
+    await isReady;
+    return this.script.judge(ending);
   }
 
   /** Resolves only if the restart does not come. */
-  private async awaitRestart(outcome: Outcome): Promise<Outcome> {
-    const { record } = this;
-    record.phase = "restarting";
+  private async awaitRestart(ofScript: Outcome): Promise<Outcome> {
+    const { restartMs } = this.record.plan;
+    this.record.phase = "restarting";
     this.tell("restarting");
-    await this.wait(record.plan.restartMs);
+    await this.wait(restartMs);
     await this.unlessStopping();
-    if (record.cancelledBy !== "") return ["failed", runReasons.cancelledBy + record.cancelledBy];
-    return outcome === ok
-      ? ["failed", `the agent did not restart within ${formatDuration(record.plan.restartMs)}`]
-      : outcome;
+    const missed: Outcome = {
+      status: "failed",
+      reason: `the agent did not restart within ${formatDuration(restartMs)}`,
+    };
+    return this.cancellation("failed") ?? (ofScript === ok ? missed : ofScript);
   }
 
-  private async afterScript(outcome: Outcome): Promise<Outcome> {
-    const { record } = this;
-    const { drainMs, healthMs } = record.plan;
-    if (drainMs === 0 && (outcome !== ok || healthMs === 0)) {
-      this.deps.tags.recheck(record.deploy?.service);
-      return outcome;
-    }
-    record.phase = "checking";
-    if (outcome === ok) this.tell("checking");
-    if (drainMs > 0) this.deps.tags.forgetVerdicts(record.deploy?.service);
-    const limitMs = outcome === ok ? healthMs || runHealthTimeoutMsDefault : verdictMs;
-    const checked = await this.awaitChecks(limitMs).catch((error): Outcome => ["failed", messageOf(error)]);
-    return outcome === ok ? checked : outcome;
+  /** A failed script stays the result, whatever the checks say. */
+  private async awaitHealth(ofScript: Outcome): Promise<Outcome> {
+    if (ofScript === ok) return this.awaitChecks(this.record.plan.healthMs || runHealthTimeoutMsDefault);
+    await this.awaitChecks(verdictMs);
+    return ofScript;
   }
 
   private async awaitChecks(limitMs: number): Promise<Outcome> {
     const { record } = this;
     const { health, serf } = this.deps;
+    const failed = (reason: string): Outcome => ({ status: "failed", reason });
     const over = new AbortController();
     void this.wait(limitMs, over.signal).then(() => over.abort());
-    const { passed, checks, problem } = await health
+    const verdict = await health
       .untilPassed(over.signal, record.wasInMaintenance || record.plan.drainMs > 0, record.deploy?.service)
+      .catch(messageOf)
       .finally(() => over.abort());
+    if (typeof verdict === "string") return failed(verdict);
     await this.unlessStopping();
-    if (record.cancelledBy !== "") return ["failed", runReasons.cancelledBy + record.cancelledBy];
-    if (serf.state !== "alive") return ["unknown", "the agent stopped before its checks passed"];
-    if (!passed) return ["failed", `not healthy after ${formatDuration(limitMs)}: ${problem}`];
-    return checks === 0 && record.plan.healthMs > 0 ? ["failed", "the checks were removed during the run"] : ok;
+    const cancelled = this.cancellation("failed");
+    if (cancelled !== undefined) return cancelled;
+    if (serf.state !== "alive") return { status: "unknown", reason: "the agent stopped before its checks passed" };
+    if (!verdict.passed) return failed(`not healthy after ${formatDuration(limitMs)}: ${verdict.problem}`);
+    return verdict.checks === 0 && record.plan.healthMs > 0 ? failed("the checks were removed during the run") : ok;
   }
 
-  /** A service whose check has not passed stays out of its pools by that check. */
-  private async finish(outcome: Outcome): Promise<void> {
-    const { record } = this;
-    const { host, records, serf, tags } = this.deps;
-    tags.endDrain(record.id);
-    const [status, reason] = outcome === ok ? this.confirm() : outcome;
-    if (record.plan.drainMs > 0 || record.deploy) {
-      // After a timeout, the node has the tags and continues to send them.
-      if (serf.state === "alive") await tags.announce().catch(() => undefined);
+  private confirmVersion(): Outcome {
+    try {
+      return { status: "ok", reason: this.deps.versions.confirm(this.record) };
+    } catch (error) {
+      return { status: "failed", reason: `the new version runs, but cannot be noted: ${messageOf(error)}` };
     }
+  }
+
+  private saveResult({ status, reason }: Outcome): void {
+    const { record } = this;
+    const { host, records } = this.deps;
     const durationMs = Math.max(0, Math.round(host.clock.wallMs() - record.startedMs));
     Object.assign(record, { phase: "done", status, reason, durationMs });
-    this.saveOutput();
+    this.script.saveOutput();
     void records.save(record);
   }
 
-  private confirm(): Outcome {
-    try {
-      return ["ok", this.deps.versions.confirm(this.record)];
-    } catch (error) {
-      return ["failed", `the new version runs, but cannot be noted: ${messageOf(error)}`];
-    }
+  /** Returns the outcome of a run that has been cancelled, and otherwise undefined. */
+  private cancellation(status: "skipped" | "failed"): Outcome | undefined {
+    const { cancelledBy } = this.record;
+    return cancelledBy === "" ? undefined : { status, reason: runReasons.cancelledBy + cancelledBy };
   }
 
-  /** Stays pending if the next process of the agent has to decide. */
+  /** Stays pending if the agent stops, because its next process then decides the result. */
   private unlessStopping(): Promise<void> {
     const { phase } = this.record;
-    const isLeaving =
-      this.isSaved && this.deps.serf.state !== "alive" && (phase === "checking" || phase === "restarting");
-    return this.isAbandoned || isLeaving ? new Promise(() => undefined) : Promise.resolve();
+    const isPastScript = phase === "checking" || phase === "restarting";
+    const isLeftToNextProcess = isPastScript && this.isSaved && this.deps.serf.state !== "alive";
+    return this.isAbandoned || isLeftToNextProcess ? new Promise(() => undefined) : Promise.resolve();
   }
 
   /** Ends early at an interruption, or when `signal` fires. */
@@ -286,33 +236,21 @@ export class LocalRun {
     });
   }
 
-  private tell(type: "started" | "restarting" | "checking"): void {
-    this.send(runRecord(type, { Run: { ...factsOf(this.record, false), Saved: this.isSaved } }));
-  }
-
-  private addOutput(chunk: Uint8Array): void {
-    this.output.append(chunk);
-    this.record.outputBytes += chunk.length;
-  }
-
-  private addLateOutput(rest: Uint8Array): void {
-    const { record } = this;
-    // The record on the disk can be older than the output there.
-    record.outputBytes = Math.max(record.outputBytes, this.output.totalBytes);
-    for (const chunk of record.wasHandedOver ? [rest] : [gapMark, rest]) {
-      this.addOutput(chunk);
-      record.lateBytes += chunk.length;
-    }
-  }
-
-  private saveOutput(): void {
-    this.outputTimer?.cancel();
-    this.outputTimer = undefined;
-    this.deps.records.saveOutput(this.record.id, this.output.bytes());
+  private tell(kind: "started" | "restarting" | "checking"): void {
+    this.report({ kind, run: this.record, isSaved: this.isSaved });
   }
 }
 
-/** Whether the script may have ended only because the system shuts down. */
-function isCutOff(ending: ScriptEnding | undefined): boolean {
-  return ending === undefined || ending.problem === "signal: terminated" || ending.exitCode === 143;
+function hasStarted({ status }: Outcome): boolean {
+  return status !== "refused" && status !== "skipped";
+}
+
+/** An error before the script starts is a refusal. */
+function attempt(step: () => void): Outcome {
+  try {
+    step();
+    return ok;
+  } catch (error) {
+    return { status: "refused", reason: messageOf(error) };
+  }
 }

@@ -15,7 +15,7 @@ import { hashOf } from "../../rpc/run-orders.ts";
 import { runStatuses } from "../../rpc/runs.ts";
 import { emptyNotes, findLasting, type LastingFiles } from "../scripts/lasting-script.ts";
 
-/** Runs under way are always kept. */
+/** The most records that a target keeps. Runs under way are kept beyond that. */
 export const recordsMax = 64;
 const extensions = ["record", "output", "notes", "rest", "new"] as const;
 const mode = 0o600;
@@ -30,14 +30,14 @@ const schema = v.object({
   user: text,
   from: text,
   signer: text,
-  /** Only its caller knows it. Empty if the run held no handler. */
+  /** The secret that proves the caller of the run. Empty if the run held no handler. */
   nonce: text,
   targets: number,
   payloadBytes: number,
-  /** Both in milliseconds since 1970. The second is 0 until the script starts. */
+  /** When the run and its script began, in milliseconds since 1970. `scriptMs` is 0 until the script starts. */
   startedMs: number,
   scriptMs: number,
-  /** A limit of 0 is not asked for. */
+  /** The times that the caller has asked for. 0 means none. */
   plan: v.object({ drainMs: number, timeoutMs: number, restartMs: number, healthMs: number }),
   boot: text,
   wasInMaintenance: v.boolean(),
@@ -70,11 +70,32 @@ export function newRecord(
   startedMs: number,
 ): StoredRun {
   return {
-    ...{ version: 1, id, name, user, from, signer, nonce, targets, startedMs, payloadBytes: 0, scriptMs: 0 },
+    version: 1,
+    id,
+    name,
+    user,
+    from,
+    signer,
+    nonce,
+    targets,
+    startedMs,
+    payloadBytes: 0,
+    scriptMs: 0,
     ...(deploy && { deploy }),
     plan: { drainMs: 0, timeoutMs: 0, restartMs: 0, healthMs: 0 },
-    ...{ boot: "", wasInMaintenance: false, wasHandedOver: false, isLate: false, cancelledBy: "", problem: "" },
-    ...{ phase: "done", status: "unknown", reason: "", exitCode: -1, durationMs: 0, outputBytes: 0, lateBytes: 0 },
+    boot: "",
+    wasInMaintenance: false,
+    wasHandedOver: false,
+    isLate: false,
+    cancelledBy: "",
+    problem: "",
+    phase: "done",
+    status: "unknown",
+    reason: "",
+    exitCode: -1,
+    durationMs: 0,
+    outputBytes: 0,
+    lateBytes: 0,
   };
 }
 
@@ -163,7 +184,7 @@ export class RunRecords {
     await this.writing;
   }
 
-  /** One at a time, so that no older content wins. */
+  /** Writes one change at a time, so that no older content wins. */
   private write(change: () => Promise<unknown>): Promise<boolean> {
     const { folder } = this;
     if (folder === undefined) return Promise.resolve(false);
@@ -222,7 +243,7 @@ export class RunRecords {
     }
   }
 
-  /** Not the path, which an agent in a container on this machine may have too. */
+  /** Identifies the data directory. Its path does not: an agent in a container on this machine may have the same. */
   private identity(): string {
     try {
       const { dev, ino } = statSync(dirname(this.folder!));

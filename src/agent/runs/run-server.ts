@@ -4,10 +4,13 @@ import { messageOf } from "../../base/errors.ts";
 import type { Channel, ChannelHandler, ChannelService } from "../../memberlist/channels/channel.ts";
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
-import { type RunRecord, resultRecord, runPayloadBytesMax, runRecord } from "../../rpc/runs.ts";
+import { type RunRecord, runPayloadBytesMax, runRecord } from "../../rpc/runs.ts";
+import type { Answer, Order } from "./answers.ts";
 import type { LocalRun } from "./local-run.ts";
+import type { Admitted } from "./order-check.ts";
 import { decodeRunMessage } from "./run-messages.ts";
-import type { Order, RunTarget } from "./run-target.ts";
+import type { RunTarget } from "./run-target.ts";
+import { answerRecord, progressRecord, stepOf } from "./wire-answers.ts";
 
 const notAccepted =
   "this agent accepts runs only with an encryption key, when bound to loopback, or with -allow-unencrypted-runs";
@@ -26,25 +29,26 @@ export class RunServer implements ChannelService {
     if (!this.acceptsRuns()) return notAccepted;
     let run: LocalRun | undefined;
     let isOpen = true;
+    /** The caller may send its next renewal on this channel. */
     let isKept = false;
     // Without a caller, the output is discarded and the script continues.
     const send = (record: RunRecord): boolean => !isOpen || channel.send(encodeFrame(record));
-    const finish = (result: RunRecord): void => {
-      // The caller may send its next renewal on this channel.
-      if (send(result) && isKept) receive = receiveRequest;
+    const finish = (result: Answer): void => {
+      if (send(answerRecord(result)) && isKept) receive = receiveRequest;
       else channel.end();
     };
     const unexpected = (): void => undefined;
     const receiveRequest = (message: Uint8Array): void => {
       const request = decodeRunMessage(commands.run.request, message);
-      if (request === undefined || (isKept && request.Action !== "renew")) return void channel.abort("invalid request");
+      if (request === undefined || (isKept && stepOf(request) !== "renew"))
+        return void channel.abort("invalid request");
       const order = { ...request, from: channel.peer.name };
-      isKept = order.Action === "renew" || (order.Action === "dry-run" && order.Hold);
-      const proceed = (answer: RunRecord | string): void => {
-        if (typeof answer !== "string") return void finish(answer);
+      isKept = stepOf(order) === "renew" || stepOf(order) === "reserve";
+      const proceed = (answer: Answer | Admitted): void => {
+        if (answer.kind !== "admitted") return void finish(answer);
         receive = (payload) => {
-          const started = this.target.start(order, answer, payload, send);
-          if ("Type" in started) return finish(started);
+          const started = this.target.start(order, answer.signer, payload, (step) => send(progressRecord(step)));
+          if (started.kind !== "started") return finish(started);
           run = started.run;
           void started.result.then(finish);
         };
@@ -69,14 +73,16 @@ export class RunServer implements ChannelService {
     };
   }
 
-  /** Resolves with the result, or with the signer if the script is to start. */
-  private async answer(order: Order, send: (record: RunRecord) => boolean): Promise<RunRecord | string> {
+  /** Resolves to the answer, or to the admission of a script that waits for its payload. */
+  private async answer(order: Order, send: (record: RunRecord) => boolean): Promise<Answer | Admitted> {
     const { target } = this;
-    switch (order.Action) {
+    switch (stepOf(order)) {
       case "run":
         return target.admit(order);
-      case "dry-run":
-        return target.dryRun(order);
+      case "try":
+        return target.try(order);
+      case "reserve":
+        return target.reserve(order);
       case "renew":
         return target.renew(order);
       case "release":
@@ -91,8 +97,8 @@ export class RunServer implements ChannelService {
       case "result":
         return target.result(order.ID);
       case "list":
-        for (const entry of target.list()) send({ ...entry, Type: "entry" });
-        return resultRecord("ok", "");
+        for (const entry of target.list()) send({ ...answerRecord(entry), Type: "entry" });
+        return { kind: "listed" };
     }
   }
 }

@@ -3,8 +3,8 @@ import { exit, FakeRecords, job, order, TargetBench, verdictOf } from "../../../
 import { emptyBytes } from "../../base/bytes.ts";
 import { hashOf, ticketOf } from "../../rpc/run-orders.ts";
 import { runDrainLeaseMs, runHoldMs } from "../../rpc/runs.ts";
+import type { Order } from "./answers.ts";
 import { RunRecords } from "./run-records.ts";
-import type { Order } from "./run-target.ts";
 
 const held = "refused: held by the rolling run 1 of claimed:ann@ops";
 const known = "refused: run 1 has already started here";
@@ -168,9 +168,9 @@ describe("drains", () => {
   });
 
   test("a drain that cannot be announced is refused and undone", async () => {
-    const { deps, drains, target } = new TargetBench();
-    deps.tags.announce = () => Promise.reject(new Error("timeout"));
-    expect([verdictOf(await target.drain(order("drain"))), drains.size]).toEqual(["refused: timeout", 0]);
+    const bench = new TargetBench();
+    bench.announceError = new Error("timeout");
+    expect([verdictOf(await bench.target.drain(order("drain"))), bench.drains.size]).toEqual(["refused: timeout", 0]);
   });
 });
 

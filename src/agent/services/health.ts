@@ -8,11 +8,10 @@ import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts
 import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
-import { judgedOf } from "../../services/deployed.ts";
 import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
+import type { OwnInstances } from "../../services/own-instances.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { askForChecks, serveChecks } from "./check-channel.ts";
-import type { OwnTags } from "./own-tags.ts";
 
 /** The outcome of waiting for the checks of a node. */
 export interface HealthVerdict {
@@ -46,14 +45,14 @@ const resultLengthMax = 1_000;
 /** The checks of an agent: those of its services, and those of all instances of the plugin `check`. */
 export class AgentHealth {
   private readonly agent: CheckedAgent;
-  private readonly tags: OwnTags;
+  private readonly instances: OwnInstances;
   private readonly timers: Timers;
 
   /** @internal */
-  constructor(agent: CheckedAgent, tags: OwnTags, timers: Timers) {
+  constructor(agent: CheckedAgent, instances: OwnInstances, timers: Timers) {
     this.timers = timers;
     this.agent = agent;
-    this.tags = tags;
+    this.instances = instances;
     serveChecks(agent.serf, () => this.checks());
   }
 
@@ -76,25 +75,25 @@ export class AgentHealth {
     const sinceMs = Date.now();
     // Times have whole milliseconds, and a check must begin in a later one.
     await sleep(2);
-    for (const [, check] of this.judgedChecks(service)) check.recount();
+    for (const [, check] of this.instances.judgedChecks(service)) check.recount();
     for (let askMs = 0; ; ) {
       const checks = await this.collect(service);
       const open = checks.filter((check) => problemOf(check, sinceMs) !== undefined);
-      for (const { service, id = service } of open) this.tags.instances.hurry(instanceKey({ service, id }));
+      for (const { service, id = service } of open) this.instances.checks.hurry(instanceKey({ service, id }));
       if (performance.now() >= askMs) {
         askMs = performance.now() + askAgainMs;
         this.askPlugins(open);
       }
       const problem =
         checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") ||
-        (service === undefined ? this.tagProblem(allowsMaintenance) : this.serviceProblem(service));
+        (service === undefined ? this.tagProblem(allowsMaintenance) : this.instances.whyNotServing(service));
       if (problem === "" || signal.aborted || serf.state !== "alive")
         return { passed: problem === "", checks: checks.length, problem };
       await sleep(pollMs);
     }
   }
 
-  /** Does not wait for the results. An instance that does not answer shows that in `collect`. */
+  /** Asks the plugin `check` to run these checks now. A plugin that does not answer shows up in `collect`. */
   private askPlugins(checks: readonly Check[]): void {
     for (const name of new Set(checks.flatMap(({ instance }) => instance ?? [])))
       this.agent.plugins?.perform("call", { name, action: "run", words: [] }).catch(() => undefined);
@@ -106,29 +105,16 @@ export class AgentHealth {
     if (maintenanceOf(self) !== undefined) return allowsMaintenance ? "" : "the node is in maintenance";
     if (isCutOff(self)) return "no member can connect to the node";
     if (!isServing(self)) return "the node has the tag check=down";
-    const missing = servicesOf({ ...self, instances: this.tags.instances.list }).filter(
+    const missing = servicesOf({ ...self, instances: this.instances.list }).filter(
       (one) => !isAvailable(one) && one.health !== "maintenance",
     );
     return missing.map((one) => `${instanceKey(one)} is ${one.health}`).join("; ");
   }
 
-  private serviceProblem(service: string): string {
-    if (!this.tags.declares(service)) return `${service} has no instance. Has its program or container exited?`;
-    const missing = judgedOf(this.tags.instances.of(service)).filter(
-      ({ verdict }) => !isAvailable({ health: verdict }),
-    );
-    return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
-  }
-
-  private judgedChecks(only?: string) {
-    const keys = only === undefined ? undefined : new Set(judgedOf(this.tags.instances.of(only)).map(instanceKey));
-    return this.tags.instances.checks.filter(([one]) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
-  }
-
   private async collect(only?: string): Promise<readonly Check[]> {
     const { plugins } = this.agent;
     const ofPlugins = plugins === undefined || only !== undefined ? [] : await pluginChecks(plugins);
-    const ofServices = this.judgedChecks(only).map(([{ service, id }, check]) => ({
+    const ofServices = this.instances.judgedChecks(only).map(([{ service, id }, check]) => ({
       ...toCheck(statusOf(check)),
       passes: { inRow: check.passesInRow, needed: check.options.rise },
       service,
@@ -160,7 +146,7 @@ async function instancesOfPlugin(plugins: AgentPlugins, name: string): Promise<s
   );
 }
 
-/** The engine's events can lag behind a script. If it does not answer, the checks of the known containers decide. */
+/** Reads the containers anew, because Docker's events can lag behind a script. Without an answer, the known ones count. */
 async function readContainers(plugins: AgentPlugins, signal: AbortSignal): Promise<void> {
   for (const name of await instancesOfPlugin(plugins, "docker"))
     await untilAborted(signal, () => plugins.perform("call", { name, action: "list", words: [] })).catch(
@@ -168,7 +154,7 @@ async function readContainers(plugins: AgentPlugins, signal: AbortSignal): Promi
     );
 }
 
-/** An instance that does not answer counts as one check without a verdict. */
+/** An instance of the plugin `check` that does not answer counts as one check without a verdict. */
 async function pluginChecks(plugins: AgentPlugins): Promise<readonly Check[]> {
   const asked = (await instancesOfPlugin(plugins, "check")).map(async (name): Promise<readonly Check[]> => {
     try {

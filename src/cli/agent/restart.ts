@@ -7,5 +7,5 @@ const pluginsMs = 100;
 /** Tells the members that this node is back in a moment. It leaves instead if its services end with it. */
 export async function prepareRestart(agent: Agent, endsServices: boolean): Promise<void> {
   if (endsServices) await agent.leaveCluster();
-  else await Promise.all([agent.ownTags.announceRestart(), sleep(pluginsMs)]);
+  else await Promise.all([agent.ownTags.instances.announceRestart(), sleep(pluginsMs)]);
 }

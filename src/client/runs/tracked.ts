@@ -1,16 +1,9 @@
 /** What a rolling run knows of one member. Pools only grow, and only a passed check ends "down". Pure. */
 
 import type { ListedInstance } from "../../base/service-instance.ts";
-import {
-  deployReason,
-  drainReason,
-  hasFailedCheck,
-  healthTag,
-  isServing,
-  maintenanceOf,
-  unknownVersion,
-} from "../../base/services.ts";
+import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/services.ts";
 import { versionsIn } from "../../services/deployed.ts";
+import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
 
 export interface Plan {
@@ -92,7 +85,7 @@ function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): Listed
 function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): boolean {
   const reason = maintenanceOf(member);
   const isNew = whenChosen !== undefined && maintenanceOf(whenChosen.member) === undefined;
-  return reason === drainReason || (reason === "" && isNew);
+  return isNodeDrain(reason) || (reason === "" && isNew);
 }
 
 /** A balancer can select by service or by role, so a member counts in both. Targets that have neither are one pool. */
@@ -106,7 +99,7 @@ function seatsOf(given: ServiceProvider, plan: Plan, former: readonly string[]):
     const seat = seats.get(service) ?? down;
     const serves = available && weight > 0;
     const isHidden =
-      member.status === "alive" && (health === "starting" || reason === deployReason || outdated === true);
+      member.status === "alive" && (health === "starting" || isServiceDrain(reason) || outdated === true);
     const mayServe = seat.mayServe || serves || isHidden;
     seats.set(service, { available: seat.available + Number(serves && !outdated), mayServe });
   }

@@ -1,5 +1,6 @@
 import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { deployReason, listTag, serviceNamesIn } from "../../base/services.ts";
+import { listTag, serviceNamesIn } from "../../base/services.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey } from "../../services/instances.ts";
 import type { AppliedChange } from "../member-map.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
@@ -7,7 +8,7 @@ import { abridge, describeFailing, type Member } from "../page/member.ts";
 import { explainTagChanges, type TagChange } from "../page/tag-changes.ts";
 import type { Topic } from "./history.ts";
 
-/** Members in one event. A larger change takes several. */
+/** The most members in one event. A larger change takes several events. */
 const membersMax = 100;
 
 /**
@@ -45,20 +46,20 @@ export function memberEvents(
   return events;
 }
 
-/** Returns undefined unless the check of an instance has begun or ceased to fail. That is expected in a deploy. */
+/** Returns the instances whose checks have begun or ceased to fail, if any. Those that a deploy drains do not count. */
 export function compareInstances(
   old: readonly AnnouncedInstance[] = [],
   now: readonly AnnouncedInstance[] = [],
 ): MemberEvent["instances"] {
   const keysOf = (list: typeof now, verdict: string) =>
-    list.filter((one) => one.verdict === verdict && one.maintenance !== deployReason).map(instanceKey);
+    list.filter((one) => one.verdict === verdict && !isServiceDrain(one.maintenance)).map(instanceKey);
   const wasDown = new Set(keysOf(old, "down"));
   const down = abridge(keysOf(now, "down").filter((key) => !wasDown.has(key)));
   const up = abridge(keysOf(now, "up").filter((key) => wasDown.has(key)));
   return down.length + up.length === 0 ? undefined : { down, up };
 }
 
-/** The end of a trouble is kept as long as its beginning. */
+/** A recovery has the topic of its failure, so that the history keeps both equally long. */
 function topicOf(old: Member, now: Member): Topic {
   if (old.status === "failed" || now.status === "failed") return "failures";
   const troubles = (member: Member) => `${describeFailing(member)} ${member.suspicion?.accusers.length}`;

@@ -1,16 +1,15 @@
 import { expectRecord } from "../../async/arguments.ts";
-import { completed } from "../../async/completed.ts";
 import { isRecord } from "../../async/wrong-types.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { listTag, serviceTag } from "../../base/services.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Tags } from "../../serf/members/member.ts";
-import { checkRoom, needsList } from "../../services/announced-tags.ts";
-import { type Declaration, expectFewInstances, readFields, toAnnounced } from "../../services/declaration.ts";
+import { type Declaration, readFields } from "../../services/declaration.ts";
 import { functionCheckOptions, probeFunction } from "../../services/function-check.ts";
 import type { WatchDeps } from "../../services/instance-watch.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { OwnInstances } from "../../services/own-instances.ts";
+import { noSources } from "../../services/sources.ts";
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
@@ -23,89 +22,90 @@ export class Provider {
   tags: Tags;
   private readonly deps: ServiceDeps;
   private readonly instances: OwnInstances;
-  private readonly provided = new Map<Declaration, ProvideOptions["check"]>();
+  /** The checks that are functions of the program, by instance. */
+  private readonly functions = new Map<string, () => unknown>();
   /** A program may pass back the tags that its node announces. These must not become its own, and outlast a drain. */
-  private readonly ownedTags = new Set([listTag]);
-  private readonly drainers = new Set<() => void>();
+  private ownedTags: ReadonlySet<string> = new Set([listTag]);
 
   constructor(deps: ServiceDeps) {
     const { serf, host, catalog } = deps;
     this.deps = deps;
     this.tags = serf.tags.own;
-    this.instances = new OwnInstances([], {
-      timers: host.timers,
-      logger: host.logger,
-      tags: () => Object.fromEntries(Object.entries(this.tags).filter(([key]) => !this.ownedTags.has(key))),
-      probe: (one, signal) => new Promise((resolve) => deps.context(() => resolve(this.probe(one, signal)))),
-    });
+    this.instances = new OwnInstances(
+      { tags: without(this.tags, this.ownedTags), sources: noSources },
+      {
+        clock: host.clock,
+        timers: host.timers,
+        logger: host.logger,
+        protocolVersion: serf.protocolVersion,
+        probe: (one, signal) => new Promise((resolve) => deps.context(() => resolve(this.probe(one, signal)))),
+      },
+    );
     this.instances.firstTags(serf.localMember.address);
     this.instances.start(serf, catalog);
   }
 
   /** Changes nothing if it throws. */
   add(options: ProvideOptions): ProvidedInstance {
-    const { serf, network } = this.deps;
     const one = readOptions(options);
-    const declared = [...this.provided.keys(), one];
-    if (declared.find((other) => instanceKey(other) === instanceKey(one)) !== one)
-      throw invalid(`this node already provides ${instanceKey(one)}. Drain it first, or choose another id`);
-    if (network === undefined && isRecord(options.check))
+    const key = instanceKey(one);
+    if (this.provided.some((other) => instanceKey(other) === key))
+      throw invalid(`this node already provides ${key}. Drain it first, or choose another id`);
+    if (this.deps.network === undefined && isRecord(options.check))
       throw new SerfError("NOT_SUPPORTED", "with the option host, a check must be a function");
-    expectFewInstances(declared.length);
-    checkRoom(this.tags, [...this.announced, toAnnounced(one)], serf.protocolVersion);
-    this.provided.set(one, options.check);
-    this.ownedTags.add(serviceTag(one.service, one.port, "up")[0]);
-    this.instances.set(declared);
-    this.instances.publish(serf);
+    const ownedTags = new Set(this.ownedTags).add(serviceTag(one.service, one.port, "up")[0]);
+    const sources = { ...noSources, provided: [...this.provided, one] };
+    // The first check begins during the change.
+    if (typeof options.check === "function") this.functions.set(key, options.check);
+    else this.functions.delete(key);
+    this.instances.change({ tags: without(this.tags, ownedTags), sources });
+    this.ownedTags = ownedTags;
+    this.instances.announceChanges();
     return { drain: () => this.drain([one]) };
   }
 
   /** Never rejects, because the program must go on to finish its requests. */
-  async drain(drained = [...this.provided.keys()]): Promise<void> {
+  async drain(drained = this.provided): Promise<void> {
     const { serf, host, keepingAlive } = this.deps;
-    for (const one of drained) this.provided.delete(one);
-    this.instances.set([...this.provided.keys()]);
+    const { drains } = this.instances;
+    const provided = this.provided.filter((one) => !drained.includes(one));
+    for (const one of this.provided) if (drained.includes(one)) this.functions.delete(instanceKey(one));
+    this.instances.change({ sources: { ...noSources, provided } });
     if (serf.state === "left" || serf.state === "shutdown") return;
-    const sent = this.publish().catch((error: unknown) =>
-      host.logger.log("WARN", `serf: some members may not know of the drain yet: ${messageOf(error)}`),
-    );
-    const followed = new Promise<void>((resolve) => {
-      this.drainers.add(resolve);
-      host.timers.after(drainMs, () => void sent.then(() => this.drainers.delete(resolve) && resolve()));
+    const owner = Symbol("drain");
+    drains.begin(owner, { kind: "removed" }, drainMs).catch((error: unknown) => {
+      host.logger.log("WARN", `serf: some members may not know of the drain yet: ${messageOf(error)}`);
     });
-    return keepingAlive(followed);
+    return keepingAlive(drains.untilEnded(owner));
   }
 
-  /** As in an agent, a longer tag must not push services out of the tags. */
   setTags(tags: Tags): Promise<void> {
-    const { announced } = this;
-    checkRoom(tags, announced, this.deps.serf.protocolVersion, needsList(this.tags, announced));
+    this.instances.change({ tags: without(tags, this.ownedTags) });
     this.tags = tags;
-    return this.publish();
+    return this.instances.announce();
   }
 
   /** Called after the shutdown of the node, when timers may no longer fire. */
   stop(): void {
     this.instances.stop();
-    for (const wake of this.drainers) wake();
   }
 
-  private get announced() {
-    return [...this.provided.keys()].map((one) => toAnnounced(one));
-  }
-
-  private publish(): Promise<void> {
-    return completed((done) => this.instances.publish(this.deps.serf, done));
+  private get provided(): readonly Declaration[] {
+    return this.instances.state.sources.provided;
   }
 
   private async probe(one: Declaration, signal: AbortSignal): ReturnType<WatchDeps["probe"]> {
     const { serf, host, network } = this.deps;
-    const check = this.provided.get(one);
-    if (typeof check === "function") return probeFunction(check, host.timers);
+    const check = this.functions.get(instanceKey(one));
+    if (check !== undefined) return probeFunction(check, host.timers);
     if (network === "test") return { level: "passed", text: "not run in a test" };
     const { probeInstance } = await import("../../services/probe.ts");
     return probeInstance(one, signal, () => serf.localMember.address);
   }
+}
+
+function without(tags: Tags, keys: ReadonlySet<string>): Tags {
+  return Object.fromEntries(Object.entries(tags).filter(([key]) => !keys.has(key)));
 }
 
 function readOptions(options: ProvideOptions): Declaration {

@@ -2,12 +2,15 @@
 
 import { setImmediate } from "node:timers/promises";
 import type { ScriptEnding } from "../../../src/agent/runs/adopted-script.ts";
+import type { Order } from "../../../src/agent/runs/answers.ts";
 import { RunRecords } from "../../../src/agent/runs/run-records.ts";
 import { RunServer } from "../../../src/agent/runs/run-server.ts";
-import { type Order, RunTarget, type RunTargetDeps } from "../../../src/agent/runs/run-target.ts";
+import { RunTarget, type RunTargetDeps } from "../../../src/agent/runs/run-target.ts";
+import { answerRecord } from "../../../src/agent/runs/wire-answers.ts";
 import type { EventScript } from "../../../src/agent/scripts/event-handler.ts";
 import { emptyBytes, utf8Encode } from "../../../src/base/bytes.ts";
 import { type RunRecord, runRequest } from "../../../src/rpc/runs.ts";
+import { Drains } from "../../../src/services/drains.ts";
 import { SimulatedNetwork } from "../../../src/simulator/simulated-network.ts";
 import { serfMember } from "./members.ts";
 
@@ -24,7 +27,9 @@ const versions = {
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {
   const deps: RunTargetDeps = {
     records: new RunRecords("", ignore),
-    tags: { announce: async () => {}, beginDrain: ignore, endDrain: ignore, forgetVerdicts: ignore, recheck: ignore },
+    drains: new Drains({ ...given.host, expectRoom: ignore, announce: (done) => done(), announceChanges: ignore }),
+    checks: { checkAnew: ignore },
+    announce: async () => {},
     versions,
     scripts: () => [job],
     health: { checks: async () => [], untilPassed: () => Promise.reject(new Error("no checks")) },
@@ -84,25 +89,49 @@ export class TargetBench {
   print: (text: string) => void = ignore;
   /** The calls to the tags, and the types of the records for the caller. */
   readonly trace: string[] = [];
-  readonly drains = new Set<string>();
+  /** Makes each announcement fail. */
+  announceError: Error | undefined;
   readonly serf = { localMember: serfMember("web-1"), state: "alive" as RunTargetDeps["serf"]["state"] };
   readonly deps: RunTargetDeps;
-  readonly target: RunTarget;
+  readonly served: RunTarget;
+  /** The steps of `served`, with the answers as a caller gets them. */
+  readonly target = {
+    admit: async (order: Order) => {
+      const answer = await this.served.admit(order);
+      return answer.kind === "admitted" ? answer.signer : answerRecord(answer);
+    },
+    dryRun: (order: Order) => this.served[order.Hold ? "reserve" : "try"](order).then(answerRecord),
+    renew: (order: Order) => answerRecord(this.served.renew(order)),
+    drain: (order: Order) => this.served.drain(order).then(answerRecord),
+    undrain: (order: Order) => answerRecord(this.served.undrain(order)),
+    release: (order: Order) => answerRecord(this.served.release(order)),
+    cancel: (order: Order) => this.served.cancel(order).then(answerRecord),
+    result: (id: string) => answerRecord(this.served.result(id)),
+    list: () => this.served.list().map(answerRecord),
+    stop: () => {
+      this.deps.drains.stop();
+      return this.served.stop();
+    },
+  };
   private readonly network = new SimulatedNetwork({ seed: 1 });
 
   constructor(records: RunRecords = new FakeRecords(), isReady = Promise.resolve()) {
+    const host = this.network.createHost({ address: "10.0.0.1" });
+    const announce = () => void this.trace.push(this.drains.size > 0 ? "out" : "in");
     this.deps = {
       records,
       versions,
-      host: this.network.createHost({ address: "10.0.0.1" }),
+      host,
       serf: this.serf,
-      tags: {
-        announce: async () => void this.trace.push(this.drains.size > 0 ? "out" : "in"),
-        beginDrain: (id) => void this.drains.add(id),
-        endDrain: (id) => void this.drains.delete(id),
-        forgetVerdicts: () => void this.trace.push("forget"),
-        recheck: ignore,
-      },
+      drains: new Drains({
+        clock: host.clock,
+        timers: host.timers,
+        expectRoom: ignore,
+        announce: (done) => done(this.announceError ?? announce()),
+        announceChanges: announce,
+      }),
+      checks: { checkAnew: (occasion) => void (occasion === "after a drained script" && this.trace.push("forget")) },
+      announce: async () => announce(),
       scripts: () => this.scripts,
       health: {
         checks: async () => Array(this.checks.checks).fill("api"),
@@ -127,7 +156,11 @@ export class TargetBench {
         unref: ignore,
       }),
     };
-    this.target = new RunTarget(this.deps, isReady);
+    this.served = new RunTarget(this.deps, isReady);
+  }
+
+  get drains(): { readonly size: number } {
+    return { size: this.deps.drains.scopes.length };
   }
 
   get verdict(): string {
@@ -148,8 +181,8 @@ export class TargetBench {
 
   /** The step after `admit`. Returns "started" or the refusal. */
   start(fields: Partial<Order> = {}, signer = "", payload = emptyBytes): string {
-    const started = this.target.start(order("run", fields), signer, payload, ({ Type }) => this.trace.push(Type) > 0);
-    return "Type" in started ? verdictOf(started) : "started";
+    const started = this.served.start(order("run", fields), signer, payload, ({ kind }) => this.trace.push(kind) > 0);
+    return started.kind === "started" ? "started" : verdictOf(answerRecord(started));
   }
 
   async end(ending: ScriptEnding): Promise<void> {

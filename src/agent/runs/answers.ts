@@ -1,0 +1,82 @@
+/** What a target is asked, and what it answers. `wire-answers` translates these to and from the released records. */
+
+import type { RunRequest } from "../../rpc/runs.ts";
+import type { Hold } from "./holds.ts";
+import type { StoredRun } from "./run-records.ts";
+
+/** A request, with the member that has sent it. A signature covers its released form, so it keeps that. */
+export type Order = RunRequest & { readonly from: string };
+
+/** The steps of a run in their order, and then the requests of onlookers. "try" changes nothing. */
+export type Step =
+  | "try"
+  | "reserve"
+  | "renew"
+  | "drain"
+  | "undrain"
+  | "run"
+  | "release"
+  | "stop"
+  | "cancel"
+  | "result"
+  | "list";
+
+/** Why a target does not take a step. `detail` is the whole message. */
+export type Refusal =
+  | { readonly kind: "no-handler"; readonly detail: string }
+  /** The node lacks the checks, the data directory or the declaration that the run needs. */
+  | { readonly kind: "lacks-means"; readonly detail: string }
+  | { readonly kind: "handler-taken"; readonly detail: string }
+  /** Another run has taken the handler while the hold of this one had lapsed. The caller must stop. */
+  | { readonly kind: "hold-lost"; readonly detail: string }
+  | { readonly kind: "already-started"; readonly id: string }
+  | { readonly kind: "other-caller" }
+  | { readonly kind: "other-deploy" }
+  | { readonly kind: "bad-signature"; readonly detail: string }
+  | { readonly kind: "no-ticket" }
+  | { readonly kind: "not-as-signed" }
+  | { readonly kind: "signers-removed" }
+  | { readonly kind: "drain-failed"; readonly detail: string }
+  | { readonly kind: "drain-interrupted" };
+
+/** The answers that keep a script from starting. A refusal to cancel has the number of the run's targets. */
+export type Rejection =
+  | { readonly kind: "refused"; readonly refusal: Refusal; readonly targets?: number }
+  | { readonly kind: "cancelled"; readonly by: string };
+
+/** What the caller of a deploy learns in advance: the version that runs, and whether a new one survives a restart. */
+export interface FormerVersion {
+  readonly version: string;
+  readonly isSaved: boolean;
+}
+
+export type Answer =
+  | Rejection
+  /** The answer to "try". */
+  | { readonly kind: "tried"; readonly hasVersion: boolean; readonly former: FormerVersion | undefined }
+  /** With `hasVersion`, the deploy is over on this target, which still keeps its handler for the run. */
+  | {
+      readonly kind: "reserved";
+      readonly nonce: string;
+      readonly hasVersion: boolean;
+      readonly former: FormerVersion | undefined;
+    }
+  | { readonly kind: "renewed" }
+  | { readonly kind: "draining"; readonly lastedMs: number }
+  | { readonly kind: "undrained" }
+  | { readonly kind: "released" }
+  /** A run whose turn has not come. */
+  | { readonly kind: "hold"; readonly hold: Hold; readonly phase: "waiting" | "draining" }
+  /** A run that has a record, under way or over. */
+  | { readonly kind: "run"; readonly run: StoredRun; readonly isHeld: boolean; readonly output?: Uint8Array }
+  | { readonly kind: "no-record" }
+  /** The end of a list. */
+  | { readonly kind: "listed" };
+
+/** What a target reports before the result of its script. With `isSaved`, a restart of its agent would find the run. */
+export type Progress =
+  | { readonly kind: "output"; readonly bytes: Uint8Array }
+  | { readonly kind: "started" | "restarting" | "checking"; readonly run: StoredRun; readonly isSaved: boolean };
+
+/** Sends progress to the caller. Returns false to hold further output until `resume`. */
+export type Report = (progress: Progress) => boolean;

@@ -1,0 +1,37 @@
+/** The lines that a target logs about its runs. */
+
+import type { Logger, LogLevel } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { describeCaller } from "../../rpc/runs.ts";
+import type { Order, Refusal } from "./answers.ts";
+import type { StoredRun } from "./run-records.ts";
+import { describeRefusal, stepOf } from "./wire-answers.ts";
+
+export class RunLog {
+  private readonly logger: Logger;
+
+  constructor(logger: Logger) {
+    this.logger = logger;
+  }
+
+  line(level: LogLevel, message: string): void {
+    this.logger.log(level, `agent: ${escapeUnprintable(message)}`);
+  }
+
+  about({ deploy, from, id, name, signer, user }: StoredRun, level: LogLevel, message: string): void {
+    const what = deploy ? ` (${deploy.service} ${deploy.version})` : "";
+    const caller = describeCaller({ From: from, Signer: signer, User: user });
+    this.line(level, `Run ${id} of '${name}'${what} by ${caller}: ${message}`);
+  }
+
+  /** Renewals repeat, and an unsigned try changes nothing, so their refusals are not logged. */
+  refusal(order: Order, refusal: Refusal): void {
+    const { ID, Name, Signature, User, from } = order;
+    const step = stepOf(order);
+    const isLogged = ["reserve", "drain", "run", "cancel"].includes(step) || (step === "try" && Signature !== "");
+    if (!isLogged) return;
+    const what = step === "cancel" ? "Cancelling run" : "Run";
+    const caller = describeCaller({ From: from, Signer: "", User });
+    this.line("WARN", `${what} ${ID} of '${Name}' by ${caller}: refused: ${describeRefusal(refusal)}`);
+  }
+}

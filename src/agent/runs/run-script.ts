@@ -1,0 +1,169 @@
+/** The script of one run: starts it or adopts it from the former process, keeps its output, and limits its time. */
+
+import { utf8Encode } from "../../base/bytes.ts";
+import { formatDuration } from "../../base/duration.ts";
+import type { Host, Timer } from "../../base/host.ts";
+import { OutputTail } from "../../base/output-tail.ts";
+import { bootIdentity, describeSession } from "../../host/processes.ts";
+import { type RunStatus, runReasons } from "../../rpc/runs.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { readNotes } from "../scripts/lasting-script.ts";
+import { type startScript, survivorsText } from "../scripts/script-process.ts";
+import { adoptScript, type FollowedScript, type ScriptEnding } from "./adopted-script.ts";
+import type { Report } from "./answers.ts";
+import { recordOutputBytesMax } from "./run-messages.ts";
+import type { RunRecords, StoredRun } from "./run-records.ts";
+
+export interface RunScriptDeps {
+  readonly host: Pick<Host, "clock" | "timers" | "logger">;
+  readonly records: RunRecords;
+  readonly serf: Pick<Serf, "localMember" | "state">;
+  readonly startScript: typeof startScript;
+}
+
+export interface Outcome {
+  readonly status: RunStatus;
+  readonly reason: string;
+}
+
+export const ok: Outcome = { status: "ok", reason: "" };
+
+const saveOutputMs = 2_000;
+const gapMark = utf8Encode("[the agent was killed: output may be missing here]\n");
+
+export class RunScript {
+  private readonly record: StoredRun;
+  private readonly deps: RunScriptDeps;
+  private readonly output = new OutputTail(recordOutputBytesMax);
+  private process: FollowedScript | undefined;
+  private outputTimer: Timer | undefined;
+  private limitTimer: Timer | undefined;
+
+  constructor(record: StoredRun, deps: RunScriptDeps) {
+    this.record = record;
+    this.deps = deps;
+  }
+
+  get outputSoFar(): Uint8Array {
+    return this.output.bytes();
+  }
+
+  /** Resolves when the script has ended. With `savesOutput`, its output reaches the disk while it runs. */
+  start(command: string, payload: Uint8Array, report: Report, savesOutput: boolean): Promise<ScriptEnding | undefined> {
+    const { id, name, from, signer, user, deploy } = this.record;
+    const { host, records, serf } = this.deps;
+    const input = deploy ? { service: deploy.service, payload: utf8Encode(`${deploy.version}\n`) } : { payload };
+    const trigger = { kind: "run", name, id, from, signer, user, ...input } as const;
+    const onOutput = (chunk: Uint8Array): boolean => {
+      this.addOutput(chunk);
+      if (savesOutput) this.outputTimer ??= host.timers.after(saveOutputMs, () => this.saveOutput());
+      let hasRoom = true;
+      for (let at = 0; at < chunk.length; at += recordOutputBytesMax)
+        hasRoom = report({ kind: "output", bytes: chunk.subarray(at, at + recordOutputBytesMax) });
+      return hasRoom;
+    };
+    const options = { detached: true, lasting: records.lastingFiles(this.record), outputBytesMax: 0, onOutput };
+    return this.follow(this.deps.startScript(command, trigger, serf.localMember, options));
+  }
+
+  /** Resolves when the script of the former process has ended, and to undefined if nobody has seen how. */
+  async adopt(): Promise<ScriptEnding | undefined> {
+    const { record } = this;
+    const { records } = this.deps;
+    const files = records.lastingFiles(record);
+    const leader = files && (readNotes(files).leader ?? records.leaderOf(record.id));
+    const hasBooted = record.boot !== bootIdentity();
+    this.output.append(records.output(record.id));
+    const noted = await this.follow(adoptScript(files, hasBooted ? undefined : leader));
+    // Where scripts leave no notes, the former process may have seen the exit.
+    const ending = noted ?? (record.exitCode === 0 ? { exitCode: 0, problem: undefined } : undefined);
+    const hasRebootedAsPlanned = record.plan.restartMs > 0 && leader !== undefined && hasBooted && record.wasHandedOver;
+    // A script that reboots its machine or container is ended by that reboot, and has succeeded.
+    return hasRebootedAsPlanned && isCutOff(ending) ? { exitCode: undefined, problem: undefined } : ending;
+  }
+
+  /** Adds the output that an adopted script has printed while no agent read it. */
+  addLateOutput(): void {
+    const { record } = this;
+    if (record.lateBytes > 0) return;
+    const rest = this.deps.records.rest(record.id);
+    // The record on the disk can be older than the output there.
+    record.outputBytes = Math.max(record.outputBytes, this.output.totalBytes);
+    for (const chunk of record.wasHandedOver ? [rest] : [gapMark, rest]) {
+      this.addOutput(chunk);
+      record.lateBytes += chunk.length;
+    }
+  }
+
+  /** Returns what the end of the script means for the run. Notes its exit code, or its surviving processes. */
+  judge(ending: ScriptEnding | undefined): Outcome {
+    const { record } = this;
+    if (record.isLate || record.cancelledBy !== "") return this.judgeStopped(ending);
+    if (ending === undefined)
+      return { status: "unknown", reason: "the agent restarted, and the script has left no exit code" };
+    record.exitCode = ending.exitCode ?? -1;
+    return ending.problem === undefined ? ok : { status: "failed", reason: ending.problem };
+  }
+
+  resume(): void {
+    this.process?.resume();
+  }
+
+  stop(): void {
+    this.process?.stop();
+  }
+
+  /** Allows the agent to exit. The script continues. */
+  abandon(): void {
+    this.limitTimer?.cancel();
+    this.process?.unref();
+    this.saveOutput();
+  }
+
+  saveOutput(): void {
+    this.outputTimer?.cancel();
+    this.outputTimer = undefined;
+    this.deps.records.saveOutput(this.record.id, this.output.bytes());
+  }
+
+  private async follow(process: FollowedScript): Promise<ScriptEnding | undefined> {
+    const { record } = this;
+    const { host, records } = this.deps;
+    const { timeoutMs } = record.plan;
+    this.process = process;
+    const stopAtLimit = (): void => {
+      if (!process.stop()) return;
+      record.isLate = true;
+      void records.save(record);
+    };
+    const leftMs = Math.min(timeoutMs, Math.max(0, record.scriptMs + timeoutMs - host.clock.wallMs()));
+    if (timeoutMs > 0) this.limitTimer = host.timers.after(leftMs, stopAtLimit);
+    if (record.cancelledBy !== "") process.stop();
+    const ending = await process.ended;
+    this.limitTimer?.cancel();
+    return ending;
+  }
+
+  private judgeStopped(ending: ScriptEnding | undefined): Outcome {
+    const { record } = this;
+    const { cancelledBy, isLate, plan } = record;
+    const why = isLate
+      ? `time limit of ${formatDuration(plan.timeoutMs)} exceeded`
+      : runReasons.cancelledBy + cancelledBy;
+    if (!ending?.survives) return { status: isLate ? "timeout" : "failed", reason: why };
+    const { session } = ending;
+    if (session !== undefined) record.survivors = { session, names: describeSession(session) };
+    const names = record.survivors ? `: ${record.survivors.names}` : "";
+    return { status: "unknown", reason: `${why}, ${survivorsText}${names}` };
+  }
+
+  private addOutput(chunk: Uint8Array): void {
+    this.output.append(chunk);
+    this.record.outputBytes += chunk.length;
+  }
+}
+
+/** Whether the script may have ended only because the system shuts down. */
+export function isCutOff(ending: ScriptEnding | undefined): boolean {
+  return ending === undefined || ending.problem === "signal: terminated" || ending.exitCode === 143;
+}

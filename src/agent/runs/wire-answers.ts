@@ -1,0 +1,119 @@
+/**
+ * Translates a target's steps and answers to and from the released records. These have one status for several states:
+ * "skipped" also means reserved, renewed, draining and released. Callers of every version tell them apart by the reason.
+ */
+
+import { type RunFacts, type RunRecord, type RunRequest, resultRecord, runReasons, runRecord } from "../../rpc/runs.ts";
+import type { Answer, FormerVersion, Progress, Refusal, Step } from "./answers.ts";
+import { newRecord, type StoredRun } from "./run-records.ts";
+
+export function stepOf({ Action, Hold }: RunRequest): Step {
+  if (Action !== "dry-run") return Action;
+  return Hold ? "reserve" : "try";
+}
+
+export function answerRecord(answer: Answer): RunRecord {
+  switch (answer.kind) {
+    case "refused":
+      return resultRecord("refused", describeRefusal(answer.refusal), {
+        Cancelled: answer.refusal.kind === "hold-lost",
+        Targets: answer.targets ?? 0,
+      });
+    case "cancelled":
+      return resultRecord("skipped", runReasons.cancelledBy + answer.by, { Cancelled: true });
+    case "tried":
+      return resultRecord("skipped", readinessOf(answer), deployedField(answer.former));
+    case "reserved":
+      return resultRecord(answer.hasVersion ? "ok" : "skipped", readinessOf(answer), {
+        ...deployedField(answer.former),
+        Nonce: answer.nonce,
+      });
+    case "renewed":
+      return resultRecord("skipped", runReasons.held);
+    case "draining":
+      return resultRecord("skipped", runReasons.draining, { DurationMs: Math.floor(answer.lastedMs) });
+    case "undrained":
+      return resultRecord("skipped", "not drained");
+    case "released":
+      return resultRecord("skipped", runReasons.released);
+    case "hold":
+      return holdRecord(answer);
+    case "run":
+      return recordOfRun(answer);
+    case "no-record":
+      return resultRecord("unknown", `${runReasons.noRecord}: it did not start here, or the agent has forgotten it`);
+    case "listed":
+      return resultRecord("ok", "");
+  }
+}
+
+export function progressRecord(progress: Progress): RunRecord {
+  if (progress.kind === "output") return runRecord("output", { Output: progress.bytes });
+  return runRecord(progress.kind, { Run: { ...factsOf(progress.run, false), Saved: progress.isSaved } });
+}
+
+export function describeRefusal(refusal: Refusal): string {
+  switch (refusal.kind) {
+    case "already-started":
+      return `run ${refusal.id} has already started here`;
+    case "other-caller":
+      return "another caller has this run";
+    case "other-deploy":
+      return "it has announced another deploy";
+    case "no-ticket":
+      return runReasons.noTicket;
+    case "not-as-signed":
+      return "the payload or the order is not the signed one";
+    case "signers-removed":
+      return "the run is signed, and its handler has no signers any more";
+    case "drain-interrupted":
+      return "its drain was interrupted";
+    default:
+      return refusal.detail;
+  }
+}
+
+function readinessOf({ hasVersion }: { readonly hasVersion: boolean }): string {
+  return hasVersion ? runReasons.hasVersion : runReasons.wouldRun;
+}
+
+function deployedField(former: FormerVersion | undefined): Partial<RunRecord> {
+  return former === undefined ? {} : { Deployed: { Saved: former.isSaved, Version: former.version } };
+}
+
+function holdRecord({ hold, phase }: Extract<Answer, { kind: "hold" }>): RunRecord {
+  const Run = { ...factsOf(newRecord(hold, hold.sinceMs), true), Phase: phase };
+  const reason = phase === "draining" ? runReasons.draining : "waits for its turn";
+  return resultRecord("unknown", reason, { Run, Targets: hold.targets });
+}
+
+/** Callers of 0.3.0 know a run under way as "unknown". */
+function recordOfRun({ run, isHeld, output }: Extract<Answer, { kind: "run" }>): RunRecord {
+  const common = {
+    Cancelled: run.cancelledBy !== "",
+    Run: factsOf(run, isHeld),
+    Targets: run.targets,
+    ...(output && { Cut: run.outputBytes > output.length, Output: output }),
+  };
+  if (run.phase !== "done") return resultRecord("unknown", runReasons.running, common);
+  return resultRecord(run.status, run.reason, { ...common, DurationMs: run.durationMs, ExitCode: run.exitCode });
+}
+
+function factsOf(run: StoredRun, isHeld: boolean): RunFacts {
+  const { deploy } = run;
+  return {
+    ...(deploy && { Deploy: { Force: deploy.force, Service: deploy.service, Version: deploy.version } }),
+    From: run.from,
+    Held: isHeld,
+    ID: run.id,
+    LateBytes: run.lateBytes,
+    Name: run.name,
+    OutputBytes: run.outputBytes,
+    Phase: run.phase === "done" ? "" : run.phase,
+    Problem: run.problem,
+    Saved: false,
+    Signer: run.signer,
+    Started: run.startedMs,
+    User: run.user,
+  };
+}

@@ -1,0 +1,37 @@
+/**
+ * How a drain looks to other members: as maintenance with a certain reason. Released versions send and expect these
+ * texts, and only this file knows them.
+ */
+
+import type { AnnouncedInstance } from "../base/service-instance.ts";
+import { maintenanceTag } from "../base/services.ts";
+
+type Tags = Readonly<Record<string, string>>;
+
+const nodeReason = "serf run -drain";
+const instanceReason = "serf deploy";
+
+/** An operator's maintenance keeps its reason. The short mark has none, for tags that lack the room. */
+export function markNode(tags: Tags, length: "full" | "short"): Tags {
+  return { [maintenanceTag]: length === "full" ? nodeReason : "", ...tags };
+}
+
+/** An operator's maintenance keeps its reason. */
+export function markInstance(one: AnnouncedInstance): AnnouncedInstance {
+  return { ...one, maintenance: one.maintenance ?? instanceReason };
+}
+
+/** Whether a reason of maintenance means that a run drains the whole node. */
+export function isNodeDrain(reason: string | undefined): boolean {
+  return reason === nodeReason;
+}
+
+/** Whether a reason of maintenance means that a deploy drains the instance. */
+export function isServiceDrain(reason: string | undefined): boolean {
+  return reason === instanceReason;
+}
+
+/** Whether an operator, and not a deploy, has put this instance into maintenance. */
+export function isInOwnMaintenance({ maintenance }: Pick<AnnouncedInstance, "maintenance">): boolean {
+  return maintenance !== undefined && !isServiceDrain(maintenance);
+}

@@ -1,0 +1,161 @@
+/**
+ * The drains of this node. A drain keeps instances out of their pools, so that they can stop without a failed request.
+ *
+ *     begin ──► announcing ──► leased ── keep ──► kept ◄── restore
+ *                   │            │                 │
+ *                   └─ undo ─────┴─ undo, lapse ───┴─ end ──► (gone)
+ */
+
+import type { Host, Timer } from "../base/host.ts";
+
+export type DrainScope =
+  /** A run: other members see the node in maintenance. */
+  | { readonly kind: "node" }
+  /** A deploy: other members see the instances of the service in maintenance, also those that come later. */
+  | { readonly kind: "service"; readonly service: string }
+  /** A program: it has removed its instances for good, and waits for other members to follow. */
+  | { readonly kind: "removed" };
+
+/**
+ * - `announcing`: the change of the tags is on its way to the members.
+ * - `leased`: the drain lapses unless its owner renews it, so that a lost caller cannot empty a pool.
+ * - `kept`: a script may be replacing the instances. Only the end of its run ends the drain.
+ */
+export type DrainState = "announcing" | "leased" | "kept";
+
+/** The ID of a run, or a symbol for one call of a program. */
+type Owner = string | symbol;
+
+interface Drain {
+  readonly scope: DrainScope;
+  state: DrainState;
+  /** When the members had been told, and when the lease lapses, by the monotonic clock. */
+  announcedMs: number;
+  lapsesMs: number;
+  leaseTimer?: Timer;
+  /** Resolves `untilEnded`. */
+  wake?: () => void;
+}
+
+export interface DrainDeps extends Pick<Host, "clock" | "timers"> {
+  /** Throws TAGS_TOO_LARGE if the tags have no room for a further drain. */
+  expectRoom(scope: DrainScope): void;
+  /** Sends the tags, and calls `done` when they have spread, or with the reason why they may not have. */
+  announce(done: (error?: Error) => void): void;
+  /** Sends the tags if they have changed. */
+  announceChanges(): void;
+}
+
+/** A deploy drains its service, and a plain run the whole node. */
+export function scopeOfRun(service: string | undefined): DrainScope {
+  return service === undefined ? { kind: "node" } : { kind: "service", service };
+}
+
+export class Drains {
+  private readonly deps: DrainDeps;
+  private readonly drains = new Map<Owner, Drain>();
+
+  constructor(deps: DrainDeps) {
+    this.deps = deps;
+  }
+
+  get scopes(): readonly DrainScope[] {
+    return [...this.drains.values()].map(({ scope }) => scope);
+  }
+
+  has(owner: Owner): boolean {
+    return this.drains.has(owner);
+  }
+
+  /** Returns for how long the members have known of the drain. That is 0 if there is none. */
+  lastedMs(owner: Owner): number {
+    const announcedMs = this.drains.get(owner)?.announcedMs ?? Infinity;
+    return Math.max(0, this.deps.clock.monotonicMs() - announcedMs);
+  }
+
+  /**
+   * Resolves when the members have been told, or at once if the owner has a drain already. If it rejects because they
+   * may not know, the drain stays until `undo` or the end of its lease.
+   */
+  async begin(owner: Owner, scope: DrainScope, leaseMs: number): Promise<void> {
+    if (this.has(owner)) return;
+    const { announce, clock } = this.deps;
+    const drain = this.add(owner, scope, "announcing");
+    drain.lapsesMs = clock.monotonicMs() + leaseMs;
+    await new Promise<void>((resolve, reject) => {
+      announce((error) => {
+        if (error === undefined) drain.announcedMs = clock.monotonicMs();
+        if (drain.state === "announcing" && this.drains.get(owner) === drain) this.lease(owner, drain);
+        if (error === undefined) resolve();
+        else reject(error);
+      });
+    });
+  }
+
+  /** Takes over the drain of a run that the agent's former process has started. Throws TAGS_TOO_LARGE. */
+  restore(owner: Owner, scope: DrainScope): void {
+    this.add(owner, scope, "kept");
+  }
+
+  renew(owner: Owner, leaseMs: number): void {
+    const drain = this.drains.get(owner);
+    if (drain === undefined) return;
+    drain.lapsesMs = this.deps.clock.monotonicMs() + leaseMs;
+    if (drain.state === "leased") this.lease(owner, drain);
+  }
+
+  /** The script of the run starts now. */
+  keep(owner: Owner): void {
+    const drain = this.drains.get(owner);
+    if (drain === undefined) return;
+    drain.leaseTimer?.cancel();
+    drain.state = "kept";
+  }
+
+  /** Puts the instances back into their pools, unless a script has started. */
+  undo(owner: Owner): void {
+    const state = this.drains.get(owner)?.state;
+    if (state === undefined || state === "kept") return;
+    this.end(owner);
+    this.deps.announceChanges();
+  }
+
+  /** Ends a drain in any state. The caller announces that, together with the other results of its run. */
+  end(owner: Owner): void {
+    const drain = this.drains.get(owner);
+    this.drains.delete(owner);
+    drain?.leaseTimer?.cancel();
+    drain?.wake?.();
+  }
+
+  /** Resolves when the drain has ended, or the node has stopped. Call it at most once for a drain. */
+  untilEnded(owner: Owner): Promise<void> {
+    return new Promise((resolve) => {
+      const drain = this.drains.get(owner);
+      if (drain === undefined) resolve();
+      else drain.wake = resolve;
+    });
+  }
+
+  /** No drain lapses any more, so a node that stops does not return to its pools. */
+  stop(): void {
+    for (const [owner, drain] of this.drains) {
+      this.keep(owner);
+      drain.wake?.();
+    }
+  }
+
+  private add(owner: Owner, scope: DrainScope, state: DrainState): Drain {
+    if (scope.kind !== "removed") this.deps.expectRoom(scope);
+    const drain: Drain = { scope, state, announcedMs: Infinity, lapsesMs: Infinity };
+    this.drains.set(owner, drain);
+    return drain;
+  }
+
+  private lease(owner: Owner, drain: Drain): void {
+    const { clock, timers } = this.deps;
+    drain.state = "leased";
+    drain.leaseTimer?.cancel();
+    drain.leaseTimer = timers.after(Math.max(0, drain.lapsesMs - clock.monotonicMs()), () => this.undo(owner));
+  }
+}

@@ -1,0 +1,70 @@
+/** The checks of all instances of this node, and the one rule for when they begin anew. */
+
+import type { AnnouncedInstance } from "../base/service-instance.ts";
+import type { HealthCheck } from "../checks/health-check.ts";
+import { type Declaration, toAnnounced } from "./declaration.ts";
+import { InstanceWatch, type WatchDeps } from "./instance-watch.ts";
+import { instanceKey } from "./instances.ts";
+
+/** A time at which the program of an instance may have been replaced. */
+export type Occasion = "after maintenance" | "after a drained script" | "after a script";
+
+export class InstanceChecks {
+  private readonly deps: WatchDeps;
+  private watches = new Map<string, InstanceWatch>();
+
+  constructor(deps: WatchDeps) {
+    this.deps = deps;
+  }
+
+  checkOf(one: Declaration): HealthCheck | undefined {
+    return this.watches.get(instanceKey(one))?.check;
+  }
+
+  /** Returns the instance with its verdict. If it has moved, it may still have its former address. */
+  announcedOf(one: Declaration): AnnouncedInstance {
+    const announced = this.watches.get(instanceKey(one))?.announced ?? toAnnounced(one);
+    return { ...announced, maintenance: one.maintenance };
+  }
+
+  /** Starts the checks of new instances, and stops those of instances that are gone. */
+  set(declared: readonly Declaration[]): void {
+    const former = this.watches;
+    this.watches = new Map();
+    for (const one of declared) {
+      const watch = former.get(instanceKey(one));
+      const hasLeftMaintenance = watch?.declaration.maintenance !== undefined && one.maintenance === undefined;
+      const next = hasLeftMaintenance ? this.anew(watch, one, "after maintenance") : watch?.changeTo(one);
+      this.watches.set(instanceKey(one), next ?? new InstanceWatch(one, this.deps));
+    }
+    for (const [key, watch] of former) if (!this.watches.has(key)) watch.stop();
+  }
+
+  /** Makes the instances of a service, or all, prove their health again. */
+  checkAnew(occasion: Occasion, service?: string): void {
+    for (const [key, watch] of this.watches) {
+      const { declaration } = watch;
+      if (service === undefined || declaration.service === service)
+        this.watches.set(key, this.anew(watch, declaration, occasion));
+    }
+  }
+
+  /** See `InstanceWatch.hurry`. */
+  hurry(key: string): void {
+    this.watches.get(key)?.hurry();
+  }
+
+  /**
+   * An instance that was out of its pools loses its verdict, and stays out until it has passed. One that still serves
+   * keeps its verdict, because a script on all members would otherwise empty every pool.
+   */
+  private anew(watch: InstanceWatch, declaration: Declaration, occasion: Occasion): InstanceWatch {
+    if (occasion === "after a script") {
+      watch.recheck();
+      return watch;
+    }
+    watch.stop();
+    const { firstRise, rise } = declaration.check ?? {};
+    return new InstanceWatch(declaration, this.deps, occasion === "after maintenance" ? firstRise : rise);
+  }
+}

@@ -1,0 +1,103 @@
+/** The versions of this node's services, as deploys read and set them. */
+
+import { serviceNamesIn, unknownVersion } from "../base/services.ts";
+import { type Deployed, judgedOf, versionsIn } from "./deployed.ts";
+import { isAvailable } from "./instances.ts";
+import type { OwnInstances } from "./own-instances.ts";
+import { declaredIn, withDeployed } from "./sources.ts";
+
+/** The part of a run that versions depend on. */
+interface Run {
+  /** The name of the handler. */
+  readonly name: string;
+  /** Empty if the run is not signed. */
+  readonly signer: string;
+  /** `former` is the last version that is known to have run before. */
+  readonly deploy?: { readonly service: string; readonly version: string; readonly former: string } | undefined;
+}
+
+export class OwnVersions {
+  private readonly instances: OwnInstances;
+  private readonly hasSigners: (handler: string) => boolean;
+
+  constructor(instances: OwnInstances, hasSigners: (handler: string) => boolean) {
+    this.instances = instances;
+    this.hasSigners = hasSigners;
+  }
+
+  /** Returns the reason to refuse a deploy, if there is one. A node without an instance can get its first. */
+  findLack(service: string, needsChecks: boolean): string | undefined {
+    const own = this.instances.of(service);
+    if (own.length === 0 && serviceNamesIn(this.instances.state.tags).includes(service))
+      return `${service} is only a tag here. Declare it, such as with -service ${service}:PORT/health`;
+    return needsChecks && own.some(({ verdict }) => verdict === "unchecked")
+      ? `${service} has no check to wait for. Declare one, such as ${service}:PORT/health, or use -wait-healthy=false`
+      : undefined;
+  }
+
+  /** Returns the last version that is known to have run, or "". */
+  lastKnown(service: string): string {
+    const [shown = unknownVersion, other] = versionsIn(this.instances.of(service));
+    if (shown !== unknownVersion && other === undefined) return shown;
+    return this.lastDeploy(service)?.version ?? "";
+  }
+
+  /** Whether a deploy can skip this node. A version that another handler has set does not count, as its work differs. */
+  isHealthyWith(service: string, version: string, handler: string): boolean {
+    if ((this.lastDeploy(service)?.handler ?? handler) !== handler) return false;
+    const instances = this.instances.of(service);
+    const isHealthy = judgedOf(instances).every(({ verdict }) => isAvailable({ health: verdict }));
+    const [shown, other] = versionsIn(instances);
+    return shown === version && other === undefined && isHealthy;
+  }
+
+  /**
+   * Makes the versions unknown that a run can change: before its script starts, and if its success is taken back. If
+   * that cannot be saved for a version that is known, it throws as `confirm` does.
+   */
+  doubt(run: Run): void {
+    if (this.isProtectedFrom(run)) return;
+    const { deploy, name: handler } = run;
+    const affected = deploy ? [deploy] : this.instances.state.sources.deployed.filter((one) => one.handler === handler);
+    for (const { service } of affected) {
+      try {
+        this.note({ service, version: deploy?.former ?? "", handler, isInDoubt: true });
+      } catch (error) {
+        // A failed deploy that has filled the disk must not keep out the one that goes back.
+        if (!this.lastDeploy(service)?.isInDoubt) throw error;
+      }
+    }
+  }
+
+  /** Notes the version of a successful deploy. Returns a remark, or "". Throws STATE_FILE_FAILED or TAGS_TOO_LARGE. */
+  confirm(run: Run): string {
+    const { deploy, name: handler } = run;
+    if (this.isProtectedFrom(run)) return "its version stays, because only a signed deploy can change that";
+    if (deploy) this.note({ service: deploy.service, version: deploy.version, handler, isInDoubt: false });
+    return "";
+  }
+
+  /** If a handler with signers has set a version, a deploy without a signature runs its script, but leaves the version. */
+  private isProtectedFrom({ deploy, name, signer }: Run): boolean {
+    const last = deploy && this.lastDeploy(deploy.service);
+    return last !== undefined && signer === "" && last.handler !== name && this.hasSigners(last.handler);
+  }
+
+  private lastDeploy(service: string): Deployed | undefined {
+    return this.instances.state.sources.deployed.find((one) => one.service === service);
+  }
+
+  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt">): void {
+    const { instances } = this;
+    const { sources } = instances.state;
+    const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;
+    const deployed = {
+      ...last,
+      overrides: versionsIn(declaredIn(sources).filter(isOwn)),
+      port: instances.of(last.service)[0]?.port ?? 0,
+      isConfigured: sources.configured.some(isOwn),
+    };
+    instances.change({ sources: withDeployed(sources, deployed) }, { mustSave: true });
+    instances.announceChanges();
+  }
+}

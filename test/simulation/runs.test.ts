@@ -42,23 +42,26 @@ function setUp(seed: number) {
     serf.memberlist.channels.serve(runService, server);
   };
   nodes.forEach(serve);
+  const ask = (Node: string, Action: "run" | "dry-run") =>
+    new Promise<RunResult>((resolve) =>
+      callRun(
+        new KeptChannels(nodes[0]!.serf),
+        runRequest(Action, "1", { Name: "job", Node, Targets: 6 }),
+        emptyBytes,
+        ({ Type, Status, Reason }) => {
+          if (Type === "result") resolve(emptyResult(Node, Status as RunStatus, Reason));
+        },
+      ),
+    );
   const run = async (plan: RunOptions): Promise<RunResult[]> => {
     const results: RunResult[] = [];
     void rollOut(
       nodes.map(({ name }) => name),
       plan,
       {
-        ask: (Node, Action) =>
-          new Promise((resolve) =>
-            callRun(
-              new KeptChannels(nodes[0]!.serf),
-              runRequest(Action, "1", { Name: "job", Node, Targets: 6 }),
-              emptyBytes,
-              ({ Type, Status, Reason }) => {
-                if (Type === "result") resolve(emptyResult(Node, Status as RunStatus, Reason));
-              },
-            ),
-          ),
+        try: (node) => ask(node, "dry-run"),
+        reserve: (node) => ask(node, "dry-run").then((result) => (result.status === "skipped" ? undefined : result)),
+        run: (node) => ask(node, "run"),
         pause: async () => undefined,
         whyStop: () => undefined,
         settle: (result) => results.push(result),

@@ -1,5 +1,6 @@
 /** Frees the targets that an RPC client holds when its connection ends, so that the next run need not wait for a lapse. */
 
+import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest } from "../../rpc/runs.ts";
 
 /** Further holds lapse by themselves. */
@@ -15,9 +16,10 @@ export class ClientHolds {
   }
 
   /** Takes each request with its result. A release can come over another connection. */
-  note(client: object, { Action, ID, Name, Node }: RunRequest, { Nonce, Status }: RunRecord): void {
+  note(client: object, { ID, Name, Node }: RunRequest, result: RunRecord): void {
+    const { Nonce } = result;
     const key = JSON.stringify([ID, Node]);
-    if (Action === "release" && Status === "skipped") this.holds.delete(key);
+    if (kindOfReply(result) === "released") this.holds.delete(key);
     else if (Nonce !== "" && this.holds.size < holdsMax)
       this.holds.set(key, { client, release: runRequest("release", ID, { Name, Node, Nonce }) });
   }

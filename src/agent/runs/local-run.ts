@@ -64,7 +64,7 @@ export class LocalRun {
   /** The steps of a run or deploy on this node. Resolves when the record has the result, or never if the agent stops. */
   async perform(start: Start): Promise<void> {
     const { record } = this;
-    const { checks, drains, serf, versions } = this.deps;
+    const { checks, drains, versions } = this.deps;
     const isDrained = record.plan.drainMs > 0;
 
     // From here on, the instances stay out of their pools even if the caller is lost.
@@ -80,8 +80,7 @@ export class LocalRun {
     // After the script, also if it has failed: the instances must prove their health.
     if (hasStarted(outcome)) {
       const waits = isDrained || (outcome === ok && record.plan.healthMs > 0);
-      if (waits) record.phase = "checking";
-      if (waits && outcome === ok) this.tell("checking");
+      if (waits) this.beginChecking(outcome);
       checks.checkAnew(isDrained ? "after a drained script" : "after a script", record.deploy?.service);
       if (waits) outcome = await this.awaitHealth(outcome);
     }
@@ -89,8 +88,7 @@ export class LocalRun {
     // Back into the pools, with the new version. An instance that has not passed stays out by its check.
     drains.end(record.id);
     if (outcome === ok) outcome = this.confirmVersion();
-    // After a timeout, the node has the tags and continues to send them.
-    if ((isDrained || record.deploy) && serf.state === "alive") await this.deps.announce().catch(() => undefined);
+    if (isDrained || record.deploy) await this.announce();
 
     this.saveResult(outcome);
   }
@@ -169,6 +167,12 @@ export class LocalRun {
     return this.cancellation("failed") ?? (ofScript === ok ? missed : ofScript);
   }
 
+  /** The caller is not told after a failed script, whose result follows in a moment. */
+  private beginChecking(ofScript: Outcome): void {
+    this.record.phase = "checking";
+    if (ofScript === ok) this.tell("checking");
+  }
+
   /** A failed script stays the result, whatever the checks say. */
   private async awaitHealth(ofScript: Outcome): Promise<Outcome> {
     if (ofScript === ok) return this.awaitChecks(this.record.plan.healthMs || runHealthTimeoutMsDefault);
@@ -201,6 +205,11 @@ export class LocalRun {
     } catch (error) {
       return { status: "failed", reason: `the new version runs, but cannot be noted: ${messageOf(error)}` };
     }
+  }
+
+  private async announce(): Promise<void> {
+    // After a timeout, the node has the tags and continues to send them.
+    if (this.deps.serf.state === "alive") await this.deps.announce().catch(() => undefined);
   }
 
   private saveResult({ status, reason }: Outcome): void {

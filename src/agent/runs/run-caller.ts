@@ -3,7 +3,8 @@
 import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
 import { commands } from "../../rpc/commands.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
-import { type RunRecord, type RunRequest, resultRecord, runReasons, runVersions, whyTooOld } from "../../rpc/runs.ts";
+import { kindOfReply } from "../../rpc/run-replies.ts";
+import { type RunRecord, type RunRequest, resultRecord, runVersions, whyTooOld } from "../../rpc/runs.ts";
 import type { KeptChannels } from "./kept-channels.ts";
 import { decodeRunMessage } from "./run-messages.ts";
 
@@ -46,7 +47,7 @@ export function callRun(
   const finish = (result: RunRecord): void => {
     if (phase === "over") return;
     phase = "over";
-    const isHeld = result.Nonce !== "" || (request.Action === "renew" && result.Reason === runReasons.held);
+    const isHeld = result.Nonce !== "" || kindOfReply(result) === "renewed";
     if (isHeld && result.Version >= runVersions.deploys) channels.keep(line);
     else channel.end();
     receive(result);

@@ -3,7 +3,7 @@
 import { untilAborted } from "../../async/abort.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
-import { runReasons } from "../../rpc/runs.ts";
+import { isBelowMinimum, kindOfResult } from "../../rpc/run-replies.ts";
 import type { Invocation } from "../command.ts";
 import { deployOptions, type RunInvocation, runOptions } from "./options.ts";
 import { exactly, formatRunCommand } from "./summary.ts";
@@ -31,9 +31,7 @@ export function stepsAfterDeploy(report: RunReport, { args, given, options }: In
   if (rest.length === 0) return [];
   const isPartial = options.nodes.length + options.tags.length > 0;
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };
-  const changed = results.filter(
-    ({ reason, status }) => !["skipped", "refused", "unreachable"].includes(status) && reason !== runReasons.hasVersion,
-  );
+  const changed = results.filter((result) => ["ended", "unknown", "no-record"].includes(kindOfResult(result)));
   const versions = [...new Set(Object.values(deploy?.former ?? {}))];
   const back = versions.flatMap((version) => {
     // If the members had several versions, each gets its own, and a canary does not spread.
@@ -60,7 +58,7 @@ function warnings({ id, results }: RunReport, { nodes, service, tags, rpcAddress
     results.some(({ status }) => status === "unknown")
       ? `\nIf the status is unknown, the script may have run. Check first:\n  ${recall}`
       : "",
-    results.some(({ reason }) => reason.includes("-min-available is"))
+    results.some(isBelowMinimum)
       ? `\nRepair the other instances first, or forget retired ones with "serf force-leave -prune".${more}\nTo accept an outage, add -min-available 0.`
       : "",
   ];

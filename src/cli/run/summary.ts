@@ -4,7 +4,8 @@ import { formatDuration } from "../../base/duration.ts";
 import type { OptionDeclarations, OptionSource } from "../../base/options.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { RunResult } from "../../client/runs/types.ts";
-import { runReasons, runStatuses } from "../../rpc/runs.ts";
+import { kindOfResult } from "../../rpc/run-replies.ts";
+import { runStatuses } from "../../rpc/runs.ts";
 
 /** Returns one line for each group of members with the same status and reason. */
 export function summaryLines(results: readonly RunResult[], dryRun: boolean): string[] {
@@ -15,7 +16,7 @@ export function summaryLines(results: readonly RunResult[], dryRun: boolean): st
       groups.get(reason)?.push(node);
     }
     return [...groups].map(([reason, nodes]) => {
-      const word = dryRun && reason === runReasons.wouldRun ? "would run" : status;
+      const word = dryRun && kindOfResult({ reason, status }) === "would-run" ? "would run" : status;
       return escapeUnprintable(`${nodes.length} ${word}: ${nodes.join(", ")}${reason && ` (${reason})`}`);
     });
   });

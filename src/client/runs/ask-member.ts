@@ -2,7 +2,8 @@
 
 import { StringDecoder } from "node:string_decoder";
 import { OutputTail } from "../../base/output-tail.ts";
-import { type RunRecord, type RunRequest, resultRecord, runPhases, runReasons, runStatuses } from "../../rpc/runs.ts";
+import { phaseOf } from "../../rpc/run-replies.ts";
+import { type RunRecord, type RunRequest, resultRecord, runStatuses } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
 import type { RunResult } from "./types.ts";
 
@@ -58,14 +59,12 @@ export class MemberOutput {
     if (text !== "") this.show(text);
   }
 
-  /** Adds the output of the last record. */
+  /** Adds the output of the last record, and returns the result. */
   conclude(node: string, record: RunRecord): RunResult {
     this.add(record.Output);
     const rest = this.decoder.end();
     if (rest !== "") this.show(rest);
-    // Targets of 0.3.0 tell it only in the reason.
-    const named = record.Run?.Phase ?? (record.Reason === runReasons.running ? "running" : "");
-    const phase = runPhases.find((one) => one === named);
+    const phase = phaseOf(record);
     return {
       node,
       status: runStatuses.find((status) => status === record.Status) ?? "unknown",

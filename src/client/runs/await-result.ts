@@ -1,11 +1,12 @@
 import { formatDuration } from "../../base/duration.ts";
-import { type RunRecord, type RunRequest, runReasons } from "../../rpc/runs.ts";
+import { kindOfReply, stepFields } from "../../rpc/run-replies.ts";
+import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { SideLink } from "./side-link.ts";
 
 const askEveryMs = 250;
 
 export interface Patience {
-  /** The longest silence. */
+  /** The longest time that the target may be silent. */
   readonly limitMs: number;
   /** The bytes of output that have arrived live. */
   readonly seenBytes: number;
@@ -13,7 +14,7 @@ export interface Patience {
   sleep(ms: number): Promise<boolean>;
 }
 
-/** Asks a target that keeps records until it has the result. That has only the output which the caller lacks. */
+/** Asks a target for its result after contact was lost. The result has only the output that the caller lacks. */
 export async function awaitResult(
   side: SideLink,
   request: RunRequest,
@@ -22,13 +23,13 @@ export async function awaitResult(
 ): Promise<RunRecord> {
   const { limitMs, seenBytes, sleep } = patience;
   for (let heardMs = performance.now(); await sleep(askEveryMs); ) {
-    const answer = await side.ask({ ...request, Action: "result" });
+    const answer = await side.ask({ ...request, ...stepFields("result") });
     const { Output: output, Run: facts } = answer;
     if (facts?.Phase === "") {
       const lacking = Math.max(facts.OutputBytes - seenBytes, facts.LateBytes);
       return { ...answer, Cut: lacking > output.length, Output: output.subarray(Math.max(0, output.length - lacking)) };
     }
-    if (answer.Reason.startsWith(runReasons.noRecord))
+    if (kindOfReply(answer) === "no-record")
       return { ...lost, Reason: "the member is back, but has no record of the run" };
     if (facts !== undefined) heardMs = performance.now();
     else if (performance.now() - heardMs >= limitMs)

@@ -5,24 +5,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort } from "../../async/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
-import {
-  type RunRecord,
-  type RunRequest,
-  runHealthTimeoutMsDefault,
-  runReasons,
-  runRequest,
-  whyTooOld,
-} from "../../rpc/runs.ts";
+import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { membersWithInstances } from "../instances.ts";
-import { agentLost, askMember, MemberOutput } from "./ask-member.ts";
-import { awaitResult } from "./await-result.ts";
+import { agentLost } from "./ask-member.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { describeDeploy, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { emptyResult, rollOut } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
+import { Target, type TargetDeps } from "./target.ts";
 import { type FoundTargets, select, sortNaturally } from "./targets.ts";
 import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from "./types.ts";
 
@@ -38,18 +31,17 @@ export class CalledRun {
   private readonly connection: RpcConnection;
   private readonly side: SideLink;
   private readonly order: RunOrder;
-  private readonly reservations: Reservations;
-  private readonly results = new Map<string, RunResult>();
-  private readonly before = new Map<string, NonNullable<RunRecord["Deployed"]>>();
-  /** No more scripts start. */
+  private readonly targets: ReadonlyMap<string, Target>;
+  /** Fires with the reason when no more scripts may start. */
   private readonly stop = new AbortController();
-  /** The caller does not wait any more. */
+  /** Fires when the caller does not wait any more. */
   private readonly left = new AbortController();
   private request: RunRequest;
   private problem: string;
-  private latecomers: readonly string[] = [];
+  /** The results of members that came to match during the run. */
+  private latecomers: readonly RunResult[] = [];
+  /** The number of targets that were ok, and have failed since. */
   private fallen = 0;
-  private hasBegun = false;
   /** The promises of `onProgress` that have not settled. */
   private unread = 0;
 
@@ -59,66 +51,76 @@ export class CalledRun {
     this.order = order;
     this.problem = order.targets.problem;
     this.request = requestOf(order);
-    // Each target that restarts waits on it.
+    // Each target that restarts waits on this signal.
     setMaxListeners(0, this.left.signal);
-    this.reservations = new Reservations(side, this.request, (reason) => this.stop.abort(reason));
+    const deps: TargetDeps = {
+      connection,
+      side,
+      unsigned: this.request,
+      request: () => this.request,
+      stop: (reason) => this.stop.abort(reason),
+      hasLeft: () => this.left.signal.aborted,
+      limitMs: silenceMsOf(order.options),
+      sleep: (ms) => wait(ms, this.left.signal),
+      notify: (notice) => this.notify(notice),
+      report: (progress) => void this.report(progress),
+    };
+    this.targets = new Map(order.targets.nodes.map((node) => [node, new Target(node, deps)]));
   }
 
   /** Rejects only if it cannot sign. */
   async perform(): Promise<RunReport> {
-    const { deploy, name, options, targets } = this.order;
-    const { dryRun, stopSignal } = options;
+    const { signal, stopSignal } = this.order.options;
     const interrupt = (): void => this.stop.abort("interrupted");
     const leave = (): void => {
       interrupt();
       this.left.abort();
     };
-    const stopListening = [onAbort(stopSignal, interrupt), onAbort(options.signal, leave)];
+    const stopListening = [onAbort(stopSignal, interrupt), onAbort(signal, leave)];
     if (stopSignal?.aborted) interrupt();
     this.connection.watch(({ error }) => (error ? this.stop.abort(agentLost) : leave()));
+    const reservations = new Reservations([...this.targets.values()]);
     try {
       await this.rollOut();
       if (this.hasBegun && !this.left.signal.aborted) await this.addLatecomers();
     } finally {
       for (const stop of stopListening) stop();
       const problem = this.problem || this.describeMissed();
-      await this.reservations.release((node) => this.verdictOf(node, problem));
+      // A run that never began adds nothing to the records.
+      const { hasBegun } = this;
+      await reservations.release((target) => (hasBegun ? this.verdictOf(target, problem) : undefined));
     }
-    const { problem } = this;
-    const results = sortNaturally([...this.results.keys()]).map((node) => this.results.get(node)!);
-    const isGood = ({ status }: RunResult) =>
-      dryRun ? status === "skipped" && !this.stop.signal.aborted : status === "ok";
-    const ok = problem === "" && results.every(isGood);
-    const unsaved = sortNaturally([...this.before].flatMap(([node, { Saved }]) => (Saved ? [] : node)));
-    const notes = targets.notes.concat(
-      unsaved.length > 0 ? `Without -data-dir, a restart forgets the version on ${unsaved.join(", ")}.` : [],
-    );
-    return {
-      id: this.request.ID,
-      ok,
-      problem,
-      results,
-      name,
-      state: stateOf(ok, results),
-      ...(notes.length > 0 && { notes }),
-      ...(deploy && { deploy: describeDeploy(deploy, this.before) }),
-    };
+    return this.writeReport();
+  }
+
+  private get hasBegun(): boolean {
+    return [...this.targets.values()].some(({ hasRecord }) => hasRecord);
+  }
+
+  private get results(): readonly RunResult[] {
+    return [...[...this.targets.values()].flatMap(({ result }) => result ?? []), ...this.latecomers];
+  }
+
+  private target(node: string): Target {
+    return this.targets.get(node)!;
   }
 
   private async rollOut(): Promise<void> {
     const { options, targets } = this.order;
     const { batch, drainMs, pauseMs = 0, sign, waitHealthy, waitRestart } = options;
     const settle = (result: RunResult): void => {
-      this.results.set(result.node, result);
+      this.target(result.node).settle(result);
       void this.report({ kind: "result", result });
     };
     void this.report({ kind: "targets", id: this.request.ID, nodes: targets.nodes });
-    // These miss the run, but do not count against `maxFailures`: one dead machine would block every deploy for a day.
+    // Failed members miss the run, but do not count against `maxFailures`. One would block every deploy for a day.
     for (const node of targets.failed)
       settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
     const problem = await rollOut(alive, options, {
-      ask: (node, action) => (action === "run" ? this.run(node) : this.reserve(node)),
+      try: (node) => this.target(node).try(),
+      reserve: (node) => this.target(node).reserve(),
+      run: (node) => this.target(node).run(),
       pause: async () => void (await wait(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
       settle,
@@ -131,79 +133,16 @@ export class CalledRun {
     this.problem ||= problem;
   }
 
-  private async reserve(node: string): Promise<RunResult> {
-    const request = { ...this.request, ...this.reservations.proofFor(node) };
-    const answer = await askMember(this.connection, {
-      ...request,
-      Action: "dry-run",
-      Hold: !this.order.options.dryRun,
-    });
-    // Targets of 0.4.0 say this of a trusted key if the order is only a trial.
-    if (this.order.options.dryRun && answer.Reason === runReasons.noTicket)
-      Object.assign(answer, { Status: "skipped", Reason: runReasons.wouldRun });
-    if (answer.Deployed) this.before.set(node, answer.Deployed);
-    this.hasBegun ||= answer.Status === "ok";
-    const tooOld = answer.Status === "skipped" ? whyTooOld(request, answer.Version) : undefined;
-    this.reservations.note(node, answer);
-    if (answer.Cancelled) this.stop.abort(answer.Reason);
-    return tooOld === undefined ? new MemberOutput(1).conclude(node, answer) : emptyResult(node, "refused", tooOld);
-  }
-
   private async sign(nodes: readonly string[], key: string): Promise<void> {
     const { signRun } = await import("./signing.ts");
-    const targets = nodes.map((node) => this.reservations.proofFor(node));
-    this.request = await signRun(this.request, this.order.payload, targets, key);
-  }
-
-  private async run(node: string): Promise<RunResult> {
-    const request = { ...this.request, ...this.reservations.proofFor(node) };
-    const output = new MemberOutput(request.Targets, (text) => void this.report({ kind: "output", node, text }));
-    let isSaved = false;
-    let answer: RunRecord = await askMember(this.connection, request, ({ Output, Run, Type: kind }) => {
-      this.hasBegun = true;
-      this.reservations.draining.delete(node);
-      isSaved ||= Run?.Saved === true;
-      output.add(Output);
-      if (kind === "started" || kind === "checking") void this.report({ kind, node });
-      else if (kind === "restarting") this.notify({ kind: "phase", node, phase: kind });
-    });
-    // A target that has refused its script goes back into its pools.
-    this.reservations.draining.delete(node);
-    if (isSaved && answer.Run === undefined && !this.left.signal.aborted) {
-      this.notify({ kind: "phase", node, phase: "restarting" });
-      const patience = { limitMs: silenceMsOf(this.order.options), seenBytes: output.totalBytes };
-      answer = await awaitResult(this.side, request, answer, {
-        ...patience,
-        sleep: (ms) => wait(ms, this.left.signal),
-      });
-    }
-    if (answer.Cancelled)
-      this.stop.abort(answer.Reason.startsWith(runReasons.cancelledBy) ? answer.Reason : "cancelled");
-    return output.conclude(node, answer);
+    const proofs = nodes.map((node) => this.target(node).proof);
+    this.request = await signRun(this.request, this.order.payload, proofs, key);
   }
 
   private drainSteps(): DrainSteps {
-    const ask = (Action: "drain" | "undrain", node: string) =>
-      this.side.ask({ ...this.request, ...this.reservations.proofFor(node), Action });
     return {
-      begin: async (node) => {
-        this.notify({ kind: "phase", node, phase: "draining" });
-        const isAgain = this.reservations.draining.has(node);
-        this.reservations.draining.add(node);
-        const { Cancelled, DurationMs, Reason, Status } = await ask("drain", node);
-        if (Cancelled) this.stop.abort(Reason);
-        const leftMs = this.request.DrainMs - DurationMs;
-        if (Reason === runReasons.draining && isAgain && leftMs > 0)
-          this.notify({ kind: "waiting", reason: `the drain of ${node} was interrupted, and has begun anew` });
-        if (Reason === runReasons.draining) return leftMs;
-        this.reservations.draining.delete(node);
-        return emptyResult(node, Status === "refused" || Status === "skipped" ? Status : "unreachable", Reason);
-      },
-      undo: (node) => {
-        this.notify({ kind: "phase", node, phase: "waiting" });
-        this.reservations.draining.delete(node);
-        return ask("undrain", node);
-      },
+      begin: (node) => this.target(node).drain(),
+      undo: (node) => this.target(node).undrain(),
       nowMs: () => performance.now(),
       sleep: (ms) => wait(ms, this.stop.signal),
     };
@@ -211,52 +150,79 @@ export class CalledRun {
 
   private createGate(): HealthGate {
     const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
-    const { results, side } = this;
+    const { side } = this;
     return new HealthGate({
-      ...{ drains: Boolean(drainMs), limitMs, minAvailable, service, targets: new Set(this.order.targets.nodes) },
+      drains: Boolean(drainMs),
+      limitMs,
+      minAvailable,
+      service,
+      targets: new Set(this.targets.keys()),
       isDeploy: this.order.deploy !== undefined,
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use(membersWithInstances),
       checks: async (Node) =>
         (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
-      deployed: () => [...results.values()].flatMap(({ node, status }) => (status === "ok" ? node : [])),
+      deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
+        const result: RunResult = { ...this.target(node).result!, status: "failed", reason };
         this.fallen += 1;
-        this.revise({ ...results.get(node)!, status: "failed", reason });
+        this.target(node).settle(result);
+        this.notify({ kind: "revised", result });
       },
       noteWait: (reason) => this.notify({ kind: "waiting", reason }),
       warn: (reason) => this.notify({ kind: "warning", reason }),
     });
   }
 
-  /** They still have what the run was to replace. */
+  /** A member that came to match during the run still has what the run was to replace. */
   private async addLatecomers(): Promise<void> {
     const now = await this.side.use((link) => select(link, this.order.options));
-    const late = now?.nodes.filter((node) => !this.results.has(node)) ?? [];
-    for (const node of late) this.revise(emptyResult(node, "skipped", "it came to match during the run"));
-    this.latecomers = late;
+    const late = now?.nodes.filter((node) => !this.targets.has(node)) ?? [];
+    this.latecomers = late.map((node) => emptyResult(node, "skipped", "it came to match during the run"));
+    for (const result of this.latecomers) this.notify({ kind: "revised", result });
   }
 
-  /** A run that never began, or whose caller has left, adds nothing to the records. */
-  private verdictOf(node: string, Problem: string): RunRequest["Verdict"] {
-    const result = this.results.get(node);
-    if (result === undefined || !this.hasBegun || (this.left.signal.aborted && result.status !== "failed"))
-      return undefined;
+  /** A caller that has stopped waiting knows only the failures for certain. */
+  private verdictOf({ result }: Target, Problem: string): RunRequest["Verdict"] {
+    if (result === undefined || (this.left.signal.aborted && result.status !== "failed")) return undefined;
     return { Problem, Reason: result.reason, Status: result.status };
   }
 
-  /** These targets have no record of the run. Those that a deploy has skipped may not be asked for theirs. */
+  /** Names the members whose records cannot show that the run is incomplete. */
   private describeMissed(): string {
     const { deploy, targets } = this.order;
-    const skipped = [...this.results.values()].flatMap(({ node, status }) => (status === "skipped" ? node : []));
-    const missed = [...targets.failed, ...(deploy ? skipped : this.latecomers)];
+    // After a deploy, a member without the service is not asked for its record.
+    const skipped = (deploy ? this.results : this.latecomers).filter(({ status }) => status === "skipped");
+    const missed = [...targets.failed, ...skipped.map(({ node }) => node)];
     return missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "";
   }
 
-  private revise(result: RunResult): void {
-    this.results.set(result.node, result);
-    this.notify({ kind: "revised", result });
+  private writeReport(): RunReport {
+    const { deploy, name, options, targets } = this.order;
+    const { problem } = this;
+    const byNode = new Map(this.results.map((result) => [result.node, result]));
+    const results = sortNaturally([...byNode.keys()]).map((node) => byNode.get(node)!);
+    const isGood = ({ status }: RunResult) =>
+      options.dryRun ? status === "skipped" && !this.stop.signal.aborted : status === "ok";
+    const ok = problem === "" && results.every(isGood);
+    const former = new Map(
+      [...this.targets].flatMap(([node, one]) => (one.former ? [[node, one.former] as const] : [])),
+    );
+    const unsaved = [...former].flatMap(([node, { Saved }]) => (Saved ? [] : node));
+    const notes = targets.notes.concat(
+      unsaved.length > 0 ? `Without -data-dir, a restart forgets the version on ${unsaved.join(", ")}.` : [],
+    );
+    return {
+      id: this.request.ID,
+      ok,
+      problem,
+      results,
+      name,
+      state: stateOf(ok, results),
+      ...(notes.length > 0 && { notes }),
+      ...(deploy && { deploy: describeDeploy(deploy, former) }),
+    };
   }
 
   private notify(notice: RunNotice): void {

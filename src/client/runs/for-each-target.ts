@@ -2,7 +2,7 @@
 const targetsAtOnceMax = 128;
 
 /** Calls `work` for the nodes in order, for a limited number at a time. */
-export async function forEachTarget(nodes: readonly string[], work: (node: string) => Promise<void>): Promise<void> {
+export async function forEachTarget<T>(nodes: readonly T[], work: (node: T) => Promise<void>): Promise<void> {
   const queue = nodes.values();
   const worker = async (): Promise<void> => {
     for (const node of queue) await work(node);

@@ -1,6 +1,7 @@
 /** Which targets of a rolling run can go next without taking a service down. Pure. */
 
 import { healthTag, isServing, maintenanceOf } from "../../base/services.ts";
+import { belowMinimum } from "../../rpc/run-replies.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
 
@@ -41,7 +42,7 @@ export function chooseBatch(all: readonly Tracked[], plan: Plan, pending: readon
     const short = isRepair ? undefined : taken.find(({ pool, left }) => left < pool.minimum);
     if (short !== undefined) {
       const { pool, left } = short;
-      waitsFor ??= `without ${one.member.name}, ${pool.name} would have ${left} available, and -min-available is ${pool.minimum}${listDown(pool)}`;
+      waitsFor ??= `without ${one.member.name}, ${pool.name} would have ${left} available, and ${belowMinimum} ${pool.minimum}${listDown(pool)}`;
       continue;
     }
     for (const { pool, left } of taken) {
@@ -79,12 +80,12 @@ function serves({ seats }: Tracked, pool: string): boolean {
   return seats.get(pool)!.available > 0;
 }
 
-/** The sickest go first. */
+/** Targets that are down go first, then those that may serve, and those that do serve last. */
 function rankOf({ seats }: Tracked): number {
   return Math.min(2, ...[...seats.values()].map(({ available, mayServe }) => (available > 0 ? 2 : Number(mayServe))));
 }
 
-/** Its services are down, and no check says that it serves its role. So nothing may hold up its fix. */
+/** Whether all services of a member are down, and no check says that it serves its role. No minimum delays its fix. */
 function isBroken({ member }: Tracked): boolean {
   const instances = servicesOf(member);
   return instances.length > 0 && instances.every(({ health }) => health === "down") && member.tags[healthTag] !== "up";

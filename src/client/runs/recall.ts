@@ -1,6 +1,7 @@
 /** Looks at runs from outside: their results, their list, and cancelling. The targets' records are the only source. */
 
 import { SerfError } from "../../base/errors.ts";
+import { phaseOf } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";
 import { askMember, MemberOutput } from "./ask-member.ts";
@@ -93,19 +94,25 @@ function reportOf(
   const state = isRunning ? "running" : ofCaller !== "" ? "failed" : stateOf(ok, results, isComplete);
   const { Deploy, Name: name = "" } = facts[0] ?? {};
   const waiting = known.filter(([, record]) => isWaiting(record));
-  const obeys = ([, { Run, Version }]: Answer) => Run?.Signer === "" && Version >= runVersions.deploys;
+  const obeysUnsignedStop = ([, { Run, Version }]: Answer) => Run?.Signer === "" && Version >= runVersions.deploys;
   return {
-    ...{ id, ok, problem, results, name, state },
+    id,
+    ok,
+    problem,
+    results,
+    name,
+    state,
     ...(Deploy && { deploy: { service: Deploy.Service, version: Deploy.Version } }),
-    ...(waiting.length > 0 && waiting.every(obeys) && { stoppable: true }),
+    ...(waiting.length > 0 && waiting.every(obeysUnsignedStop) && { stoppable: true }),
   };
 }
 
-function isWaiting({ Run }: RunRecord): boolean {
-  return Run?.Phase === "waiting" || Run?.Phase === "draining";
+function isWaiting(record: RunRecord): boolean {
+  const phase = phaseOf(record);
+  return phase === "waiting" || phase === "draining";
 }
 
-/** The local agent answers a question for no member itself. */
+/** Throws NOT_SUPPORTED if the local agent is too old. It answers a request without a member itself, with its version. */
 export async function expectVersion(link: AgentLink, what: string, needed: number): Promise<void> {
   const { Version } = await askMember(link, runRequest("result", "version"));
   if (Version >= needed) return;

@@ -1,62 +1,44 @@
-/** Keeps the handler reserved on a run's targets, and frees it at the end. */
+/** Renews the holds and drains of a run's targets, and frees the targets at the end. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type RunRecord, type RunRequest, runHoldMs } from "../../rpc/runs.ts";
+import { type RunRequest, runHoldMs } from "../../rpc/runs.ts";
 import { forEachTarget } from "./for-each-target.ts";
-import type { SideLink } from "./side-link.ts";
+import type { Target } from "./target.ts";
 
 const renewMs = runHoldMs / 5;
 const renewDrainsMs = 500;
 /** For one target that drains. With packet loss, a new connection is often quicker than one that waits for a repeat. */
 const renewalsAtOnceMax = 8;
-/** A larger batch would need too many connections for that. */
+/** A larger batch would need too many connections for several renewals at once. */
 const smallBatchMax = 16;
 /** A silent target must not delay the end of the command. Its hold lapses by itself. */
 const silenceMs = 1_000;
 
 export class Reservations {
-  /** The targets whose drain must not lapse before their script starts. */
-  readonly draining = new Set<string>();
-  private readonly side: SideLink;
-  private readonly request: RunRequest;
-  private readonly stop: (reason: string) => void;
-  private readonly holds = new Map<string, { readonly nonce: string; readonly sinceMs: number }>();
-  private readonly renewing = new Map<string, Set<Promise<unknown>>>();
-  private readonly timers: NodeJS.Timeout[] = [];
+  private readonly targets: readonly Target[];
+  /** The renewals that wait for their answer. */
+  private readonly renewing = new Map<Target, Set<Promise<void>>>();
+  private readonly timers: readonly NodeJS.Timeout[];
   private isOver = false;
 
-  /** `stop` is called if a target says that the run is cancelled, or that another run has taken its handler. */
-  constructor(side: SideLink, request: RunRequest, stop: (reason: string) => void) {
-    this.side = side;
-    this.request = request;
-    this.stop = stop;
+  /** Renews until `release`. */
+  constructor(targets: readonly Target[]) {
+    this.targets = targets;
+    const renewAll = () => void this.renew(this.reserved);
+    const renewDrains = () => void this.renew(this.reserved.filter(({ phase }) => phase === "draining"));
+    this.timers = [setInterval(renewAll, renewMs).unref(), setInterval(renewDrains, renewDrainsMs).unref()];
   }
 
-  /** Takes the answer to a dry run. Targets of 0.3.0 hold nothing. */
-  note(node: string, { Nonce: nonce }: RunRecord): void {
-    if (nonce === "" || this.holds.has(node)) return;
-    this.holds.set(node, { nonce, sinceMs: performance.now() });
-    if (this.timers.length > 0) return;
-    this.timers.push(setInterval(() => void this.renew([...this.holds.keys()]), renewMs).unref());
-    this.timers.push(setInterval(() => void this.renew([...this.draining]), renewDrainsMs).unref());
-  }
-
-  /** The fields that show a target that the request is from the caller of its hold. */
-  proofFor(Node: string): Pick<RunRequest, "HeldMs" | "Node" | "Nonce"> {
-    const { nonce = "", sinceMs = performance.now() } = this.holds.get(Node) ?? {};
-    return { HeldMs: Math.floor(performance.now() - sinceMs), Node, Nonce: nonce };
-  }
-
-  /** Resolves when all have answered, or none has for a second. */
-  async release(verdictOf: (node: string) => RunRequest["Verdict"]): Promise<void> {
+  /** Resolves when all targets have answered, or none has for a second. */
+  async release(verdictOf: (target: Target) => RunRequest["Verdict"]): Promise<void> {
     this.isOver = true;
     for (const timer of this.timers) clearInterval(timer);
     let answers = 0;
-    const all = forEachTarget([...this.holds.keys()], async (node) => {
-      const Verdict = verdictOf(node);
+    const all = forEachTarget(this.reserved, async (target) => {
+      const verdict = verdictOf(target);
       // A renewal that arrives later would make the hold anew.
-      await Promise.all(this.renewing.get(node) ?? []);
-      await this.side.ask({ ...this.request, ...this.proofFor(node), Action: "release", ...(Verdict && { Verdict }) });
+      await Promise.all(this.renewing.get(target) ?? []);
+      await target.release(verdict);
       answers += 1;
     }).then(() => true);
     for (let before = -1; before < answers; ) {
@@ -65,19 +47,19 @@ export class Reservations {
     }
   }
 
-  private renew(nodes: readonly string[]): Promise<void> {
-    return forEachTarget(nodes, async (node) => {
-      const open = this.renewing.get(node) ?? new Set();
-      if (
-        this.isOver ||
-        open.size >= (this.draining.has(node) && nodes.length <= smallBatchMax ? renewalsAtOnceMax : 1)
-      )
-        return;
-      const asked = this.side.ask({ ...this.request, ...this.proofFor(node), Action: "renew" });
-      this.renewing.set(node, open.add(asked));
-      const { Cancelled, Reason, Status } = await asked;
+  private get reserved(): readonly Target[] {
+    return this.targets.filter(({ isReserved }) => isReserved);
+  }
+
+  private renew(targets: readonly Target[]): Promise<void> {
+    return forEachTarget(targets, async (target) => {
+      const open = this.renewing.get(target) ?? new Set();
+      const isUrgent = target.phase === "draining" && targets.length <= smallBatchMax;
+      if (this.isOver || open.size >= (isUrgent ? renewalsAtOnceMax : 1)) return;
+      const asked = target.renew();
+      this.renewing.set(target, open.add(asked));
+      await asked;
       open.delete(asked);
-      if (Cancelled) this.stop(Status === "refused" ? `stopped, because ${node} is ${Reason}` : Reason);
     });
   }
 }

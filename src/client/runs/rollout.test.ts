@@ -2,6 +2,8 @@ import { expect, test } from "vitest";
 import { emptyResult, rollOut } from "./rollout.ts";
 import type { RunOptions, RunResult } from "./types.ts";
 
+const willing = { try: async (node: string) => emptyResult(node, "skipped", ""), reserve: async () => undefined };
+
 /** A letter is a start, "." its end, and a space a pause. Upper-case nodes fail. */
 test.each<[string, RunOptions, string]>([
   ["aBCde", {}, "aBCde....."],
@@ -15,8 +17,8 @@ test.each<[string, RunOptions, string]>([
   let trace = "";
   let settled = "";
   await rollOut([...nodes], options, {
-    ask: async (node, action) => {
-      if (action === "dry-run") return emptyResult(node, "skipped", "");
+    ...willing,
+    run: async (node) => {
       trace += node;
       await Promise.resolve();
       trace += ".";
@@ -40,9 +42,10 @@ test.each<[string, RunOptions, RunResult["status"], number, string]>([
 ])("a rollout %s", async (_, options, status, fallen, expected) => {
   let started = "";
   await rollOut([..."ab"], options, {
-    ask: async (node, action) => {
-      if (action === "run") started += node;
-      return emptyResult(node, action === "run" ? status : "skipped", "");
+    ...willing,
+    run: async (node) => {
+      started += node;
+      return emptyResult(node, status, "");
     },
     pause: async () => undefined,
     whyStop: () => undefined,

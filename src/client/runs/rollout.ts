@@ -11,15 +11,18 @@ import type { RunOptions, RunResult } from "./types.ts";
 const drainsMax = 3;
 
 export interface RolloutSteps {
-  /** Never rejects. After a dry run, "skipped" means that the member would run. */
-  ask(node: string, action: "run" | "dry-run"): Promise<RunResult>;
+  /** The only step of a dry run. None of these three steps rejects. */
+  try(node: string): Promise<RunResult>;
+  /** Resolves to undefined if the target waits for its turn. */
+  reserve(node: string): Promise<RunResult | undefined>;
+  run(node: string): Promise<RunResult>;
   /** Waits between two batches. */
   pause(): Promise<void>;
   /** Returns the reason to start no more, if there is one. */
   whyStop(): string | undefined;
   /** Called once for each target. */
   settle(result: RunResult): void;
-  /** Signs for the targets that would run. They are then asked again. If it rejects, so does the rollout. */
+  /** Signs the order for these targets. If it rejects, so does the rollout. */
   readonly sign?: ((nodes: readonly string[]) => Promise<void>) | undefined;
   /** Takes the place of `pause`, and chooses the batches. */
   readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
@@ -31,69 +34,112 @@ export interface RolloutSteps {
 }
 
 /** Asks each node to run at most once. Resolves to a problem of the whole run, or to an empty string. */
-export async function rollOut(nodes: readonly string[], options: RunOptions, steps: RolloutSteps): Promise<string> {
-  const { batch, maxFailures = batch === undefined ? Infinity : 0, dryRun, pauseMs = 0 } = options;
-  const { gate, last } = steps;
-  const open = new Set(nodes);
-  let failures = 0;
-  let blocked: string | undefined;
-  const settle = (result: RunResult): void => {
-    open.delete(result.node);
-    if (result.status !== "ok" && result.status !== "skipped") failures += 1;
-    steps.settle(result);
-  };
-  const whyFailed = (): string | undefined => {
-    const count = failures + (steps.fallenCount?.() ?? 0);
-    return count > maxFailures ? `stopped after ${plural(count, "failure")}` : undefined;
-  };
-  const whyStop = (): string | undefined => whyFailed() ?? steps.whyStop() ?? blocked;
-  const isStopped = (): boolean => whyStop() !== undefined;
-  const askAll = (): Promise<void> =>
-    forEachTarget([...open], async (node) => {
-      if (steps.whyStop() !== undefined) return;
-      const result = await steps.ask(node, "dry-run");
-      if (dryRun || result.status !== "skipped") settle(result);
-    });
+export function rollOut(nodes: readonly string[], options: RunOptions, steps: RolloutSteps): Promise<string> {
+  return new Rollout(nodes, options, steps).perform();
+}
 
-  // An order for no target starts nothing, but each can tell whether it trusts the key.
-  if (dryRun && open.size > 0) await steps.sign?.([]);
-  // A run that would stop halfway at a missing handler, or at a target that cannot obey its options, does not begin.
-  if (dryRun || maxFailures < Infinity || batch !== undefined || options.waitRestart || steps.sign) await askAll();
-  if (steps.sign !== undefined && !dryRun && open.size > 0 && !isStopped()) {
-    await steps.sign([...open]);
-    await askAll();
+class Rollout {
+  private readonly options: RunOptions;
+  private readonly steps: RolloutSteps;
+  private readonly size: number;
+  private readonly failuresMax: number;
+  /** The targets without a result. */
+  private readonly open: Set<string>;
+  private failures = 0;
+  /** Why no batch can be chosen or drained. */
+  private blocked: string | undefined;
+
+  constructor(nodes: readonly string[], options: RunOptions, steps: RolloutSteps) {
+    this.options = options;
+    this.steps = steps;
+    this.size = batchSize(options.batch, nodes.length);
+    this.failuresMax = options.maxFailures ?? (options.batch === undefined ? Infinity : 0);
+    this.open = new Set(nodes);
   }
-  const size = batchSize(batch, nodes.length);
-  /** Resolves to the batch, or to the reason why the run stops. */
-  const prepare = async (): Promise<readonly string[] | string> => {
-    for (let drains = 1; ; drains++) {
-      const pending = [...open].filter((node) => node !== last || open.size === 1);
-      const chosen = (await gate?.choose(pending, size, isStopped)) ?? pending.slice(0, size);
-      if (typeof chosen === "string" || steps.drain === undefined || isStopped()) return chosen;
-      const drained = await drainBatch(
-        chosen,
-        steps.drain,
-        settle,
-        async () => (await gate?.review(size)) ?? whyStop(),
-      );
-      if (typeof drained !== "string") return drained;
-      if (isStopped() || open.size === 0 || drains === drainsMax) return `stopped after ${drains} drains: ${drained}`;
+
+  async perform(): Promise<string> {
+    const { dryRun, signal, stopSignal } = this.options;
+    if (dryRun) await this.tryAll();
+    else {
+      await this.reserveAll();
+      await this.runBatches();
     }
-  };
-  for (let isFirst = true; !dryRun && open.size > 0 && !isStopped(); isFirst = false) {
-    if (!isFirst) await (gate?.pause(pauseMs, isStopped) ?? steps.pause());
-    const next = await prepare();
-    if (typeof next === "string") blocked = next;
-    else
-      await forEachTarget(next, async (node) => {
-        if (!isStopped()) settle(await steps.ask(node, "run"));
-      });
+    const skipsLastLook = () =>
+      this.open.size > 0 || this.whyFailed() !== undefined || Boolean(stopSignal?.aborted || signal?.aborted);
+    const problem = await this.steps.gate?.conclude(skipsLastLook);
+    for (const node of this.open) this.settle(emptyResult(node, "skipped", this.whyStop() ?? ""));
+    return problem ?? "";
   }
-  const isOver = () =>
-    open.size > 0 || whyFailed() !== undefined || Boolean(options.stopSignal?.aborted || options.signal?.aborted);
-  const problem = await gate?.conclude(isOver);
-  for (const node of open) settle(emptyResult(node, "skipped", whyStop() ?? ""));
-  return problem ?? "";
+
+  private async tryAll(): Promise<void> {
+    // An order for no target starts nothing, but each target can tell whether it trusts the key.
+    if (this.open.size > 0) await this.steps.sign?.([]);
+    await this.askAll("try");
+  }
+
+  /** A run that would stop halfway at a missing handler, or at a target that cannot obey its options, does not begin. */
+  private async reserveAll(): Promise<void> {
+    const { batch, waitRestart } = this.options;
+    const { sign } = this.steps;
+    const canStopHalfway = this.failuresMax < Infinity || batch !== undefined;
+    if (canStopHalfway || waitRestart || sign) await this.askAll("reserve");
+    if (sign === undefined || this.open.size === 0 || this.isStopped()) return;
+    await sign([...this.open]);
+    await this.askAll("reserve");
+  }
+
+  private askAll(step: "try" | "reserve"): Promise<void> {
+    return forEachTarget([...this.open], async (node) => {
+      if (this.steps.whyStop() !== undefined) return;
+      const result = await this.steps[step](node);
+      if (result !== undefined) this.settle(result);
+    });
+  }
+
+  private async runBatches(): Promise<void> {
+    const { gate, pause, run } = this.steps;
+    for (let isFirst = true; this.open.size > 0 && !this.isStopped(); isFirst = false) {
+      if (!isFirst) await (gate?.pause(this.options.pauseMs ?? 0, this.isStopped) ?? pause());
+      const batch = await this.prepareBatch();
+      if (typeof batch === "string") this.blocked = batch;
+      else
+        await forEachTarget(batch, async (node) => {
+          if (!this.isStopped()) this.settle(await run(node));
+        });
+    }
+  }
+
+  /** Chooses the next batch and drains it. Resolves to the batch, or to the reason why the run stops. */
+  private async prepareBatch(): Promise<readonly string[] | string> {
+    const { drain, gate, last } = this.steps;
+    const whyUndo = async () => (await gate?.review(this.size)) ?? this.whyStop();
+    for (let drains = 1; ; drains++) {
+      const pending = [...this.open].filter((node) => node !== last || this.open.size === 1);
+      const chosen = (await gate?.choose(pending, this.size, this.isStopped)) ?? pending.slice(0, this.size);
+      if (typeof chosen === "string" || drain === undefined || this.isStopped()) return chosen;
+      const drained = await drainBatch(chosen, drain, (result) => this.settle(result), whyUndo);
+      if (typeof drained !== "string") return drained;
+      const givesUp = this.isStopped() || this.open.size === 0 || drains === drainsMax;
+      if (givesUp) return `stopped after ${drains} drains: ${drained}`;
+    }
+  }
+
+  private settle(result: RunResult): void {
+    this.open.delete(result.node);
+    if (result.status !== "ok" && result.status !== "skipped") this.failures += 1;
+    this.steps.settle(result);
+  }
+
+  private whyFailed(): string | undefined {
+    const count = this.failures + (this.steps.fallenCount?.() ?? 0);
+    return count > this.failuresMax ? `stopped after ${plural(count, "failure")}` : undefined;
+  }
+
+  private whyStop(): string | undefined {
+    return this.whyFailed() ?? this.steps.whyStop() ?? this.blocked;
+  }
+
+  private readonly isStopped = (): boolean => this.whyStop() !== undefined;
 }
 
 /** A share is rounded down, so that no more members are out of service than the operator allowed. */

@@ -1,4 +1,7 @@
-/** What a rolling run knows of one member. Pools only grow, and only a passed check ends "down". Pure. */
+/**
+ * What a rolling run knows of one member. A member never leaves a pool in which the run has seen it, and only a passed
+ * check ends "down". These functions are pure.
+ */
 
 import type { ListedInstance } from "../../base/service-instance.ts";
 import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/services.ts";
@@ -11,9 +14,9 @@ export interface Plan {
   readonly minAvailable: number | undefined;
   /** The service that the operator has selected. */
   readonly service: string | undefined;
-  /** A drain asks for no outage. A member that has left the cluster then counts as down, and not as gone. */
+  /** The run drains, so the operator wants no outage. A member that has left the cluster then counts as down. */
   readonly drains?: boolean;
-  /** Only `service` counts. */
+  /** In a deploy, only `service` counts as a pool. */
   readonly isDeploy?: boolean;
 }
 
@@ -27,7 +30,7 @@ export interface Seat {
 export interface Tracked {
   /** Its status is "forgotten" if the agent no longer lists it. */
   readonly member: ServiceProvider;
-  /** By pool. In a pool that it has lost, it is down, so that the rest does not pass for a single server. */
+  /** By pool. In a pool that the member has lost, it is down, so that the rest does not pass for a single server. */
   readonly seats: ReadonlyMap<string, Seat>;
   readonly hasLostPool: boolean;
   /** A check of the whole node has failed. A restart of its agent removes the tag, but does not change this. */
@@ -41,7 +44,7 @@ export const rolePrefix = "the role ";
 const poolOfTargets = "the targets";
 const down: Seat = { available: 0, mayServe: false };
 
-/** `isOk`: its script has succeeded. */
+/** Returns the record of a member after another look at it. `isOk`: its script has succeeded. */
 export function observe(before: Tracked | undefined, member: ServiceProvider, plan: Plan, isOk = false): Tracked {
   const { whenChosen, hasLostPool, isDown: wasDown = false, isDeployed: wasDeployed = false } = before ?? {};
   const isAlive = member.status === "alive";
@@ -59,7 +62,7 @@ export function observe(before: Tracked | undefined, member: ServiceProvider, pl
   return { member, seats, hasLostPool: lost.length > 0, isDown, isDeployed, whenChosen };
 }
 
-/** For a role that a failed check had removed before the run began. */
+/** Seats a member, as down, in the pool of a role that a failed check had removed before the run began. */
 export function withLostRole(one: Tracked, role: string): Tracked {
   return { ...one, seats: new Map(one.seats).set(rolePrefix + role, down), hasLostPool: true };
 }
@@ -81,7 +84,7 @@ function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): Listed
   return isDeploy ? instancesOf(member, service!) : servicesOf(member);
 }
 
-/** The reason of a drain is empty if the tags have no room for it. */
+/** A drain has no reason if the tags lack the room. Maintenance without one counts if it began after the choice. */
 function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): boolean {
   const reason = maintenanceOf(member);
   const isNew = whenChosen !== undefined && maintenanceOf(whenChosen.member) === undefined;
@@ -98,9 +101,8 @@ function seatsOf(given: ServiceProvider, plan: Plan, former: readonly string[]):
   for (const { service, available, health, outdated, reason, weight } of countedIn(member, plan)) {
     const seat = seats.get(service) ?? down;
     const serves = available && weight > 0;
-    const isHidden =
-      member.status === "alive" && (health === "starting" || isServiceDrain(reason) || outdated === true);
-    const mayServe = seat.mayServe || serves || isHidden;
+    const isHidden = health === "starting" || isServiceDrain(reason) || outdated === true;
+    const mayServe = seat.mayServe || serves || (member.status === "alive" && isHidden);
     seats.set(service, { available: seat.available + Number(serves && !outdated), mayServe });
   }
   if (plan.isDeploy) return seats;

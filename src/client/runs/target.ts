@@ -1,0 +1,165 @@
+/**
+ * One target as the caller of a run sees it, with one method for each step that it asks for.
+ *
+ *     waiting ── drain ──► draining ── run ──► started ──► settled
+ *        ▲                    │
+ *        └───── undrain ──────┘
+ */
+
+import { type CallerStep, kindOfReply, stepFields, whyRunStops, withTrustedKey } from "../../rpc/run-replies.ts";
+import { type RunRecord, type RunRequest, whyTooOld } from "../../rpc/runs.ts";
+import type { RpcConnection } from "../connection.ts";
+import { askMember, MemberOutput } from "./ask-member.ts";
+import { awaitResult, type Patience } from "./await-result.ts";
+import { emptyResult } from "./rollout.ts";
+import type { SideLink } from "./side-link.ts";
+import type { RunNotice, RunProgress, RunResult } from "./types.ts";
+
+type TargetPhase = "waiting" | "draining" | "started" | "settled";
+
+/** What the targets of one run share. */
+export interface TargetDeps extends Pick<Patience, "limitMs" | "sleep"> {
+  readonly connection: RpcConnection;
+  readonly side: SideLink;
+  readonly unsigned: RunRequest;
+  /** Returns the request with its signature, once it has one. */
+  request(): RunRequest;
+  /** No more scripts may start. */
+  stop(reason: string): void;
+  /** Whether the caller has stopped waiting. */
+  hasLeft(): boolean;
+  notify(notice: RunNotice): void;
+  report(progress: RunProgress): void;
+}
+
+export class Target {
+  readonly node: string;
+  phase: TargetPhase = "waiting";
+  result: RunResult | undefined;
+  /** For a deploy: the version that the target had, and whether it saves the new one. */
+  former: RunRecord["Deployed"];
+  /** The target has a record of the run, because it has started its script or already has the version. */
+  hasRecord = false;
+  private readonly deps: TargetDeps;
+  /** Undefined until the target has reserved its handler. Targets of 0.3.0 reserve nothing. */
+  private hold: { readonly nonce: string; readonly sinceMs: number } | undefined;
+
+  constructor(node: string, deps: TargetDeps) {
+    this.node = node;
+    this.deps = deps;
+  }
+
+  get isReserved(): boolean {
+    return this.hold !== undefined;
+  }
+
+  /** The fields that show the target that a request is from the caller of its hold. */
+  get proof(): Pick<RunRequest, "HeldMs" | "Node" | "Nonce"> {
+    const { nonce = "", sinceMs = performance.now() } = this.hold ?? {};
+    return { HeldMs: Math.floor(performance.now() - sinceMs), Node: this.node, Nonce: nonce };
+  }
+
+  /** Also replaces an earlier result. */
+  settle(result: RunResult): void {
+    this.phase = "settled";
+    this.result = result;
+  }
+
+  /** Resolves to the result of a dry run. */
+  async try(): Promise<RunResult> {
+    return this.judgeReadiness("try", withTrustedKey(await askMember(this.deps.connection, this.requestFor("try"))));
+  }
+
+  /** Resolves to undefined if the target waits for its turn, and otherwise to its result. */
+  async reserve(): Promise<RunResult | undefined> {
+    const reply = await askMember(this.deps.connection, this.requestFor("reserve"));
+    if (reply.Nonce !== "") this.hold ??= { nonce: reply.Nonce, sinceMs: performance.now() };
+    const result = this.judgeReadiness("reserve", reply);
+    this.hasRecord ||= result.status === "ok";
+    return result.status === "skipped" ? undefined : result;
+  }
+
+  async renew(): Promise<void> {
+    await this.askAside("renew");
+  }
+
+  /** Resolves to the time that the drain still needs, or to the result of a target that cannot drain. */
+  async drain(): Promise<number | RunResult> {
+    const { node } = this;
+    const { notify, request } = this.deps;
+    const wasDraining = this.phase === "draining";
+    notify({ kind: "phase", node, phase: "draining" });
+    this.phase = "draining";
+    const reply = await this.askAside("drain");
+    if (kindOfReply(reply) !== "draining") {
+      const { Reason, Status } = reply;
+      return emptyResult(node, Status === "refused" || Status === "skipped" ? Status : "unreachable", Reason);
+    }
+    const leftMs = request().DrainMs - reply.DurationMs;
+    if (wasDraining && leftMs > 0)
+      notify({ kind: "waiting", reason: `the drain of ${node} was interrupted, and has begun anew` });
+    return leftMs;
+  }
+
+  async undrain(): Promise<void> {
+    this.deps.notify({ kind: "phase", node: this.node, phase: "waiting" });
+    this.phase = "waiting";
+    await this.askAside("undrain");
+  }
+
+  /** Starts the script, and resolves to its result. If the target's agent restarts meanwhile, it asks the next one. */
+  async run(): Promise<RunResult> {
+    const { node } = this;
+    const { connection, hasLeft, limitMs, notify, report, side, sleep } = this.deps;
+    const request = this.requestFor("run");
+    const output = new MemberOutput(request.Targets, (text) => report({ kind: "output", node, text }));
+    let isSaved = false;
+    let reply = await askMember(connection, request, ({ Output, Run, Type: kind }) => {
+      this.phase = "started";
+      this.hasRecord = true;
+      isSaved ||= Run?.Saved === true;
+      output.add(Output);
+      if (kind === "started" || kind === "checking") report({ kind, node });
+      else if (kind === "restarting") notify({ kind: "phase", node, phase: kind });
+    });
+    const hasLostContact = reply.Run === undefined;
+    if (hasLostContact && isSaved && !hasLeft()) {
+      notify({ kind: "phase", node, phase: "restarting" });
+      reply = await awaitResult(side, request, reply, { limitMs, seenBytes: output.totalBytes, sleep });
+    }
+    this.stopIfAsked("run", reply);
+    return output.conclude(node, reply);
+  }
+
+  /** Frees the handler. The verdict goes into the target's record. */
+  async release(Verdict: RunRequest["Verdict"]): Promise<void> {
+    await this.deps.side.ask({ ...this.requestFor("release"), ...(Verdict && { Verdict }) });
+  }
+
+  /** The status is "skipped" if the script would run, or if the run has been cancelled. */
+  private judgeReadiness(step: CallerStep, reply: RunRecord): RunResult {
+    this.former = reply.Deployed ?? this.former;
+    this.stopIfAsked(step, reply);
+    const tooOld = reply.Status === "skipped" ? whyTooOld(this.deps.request(), reply.Version) : undefined;
+    if (tooOld !== undefined) return emptyResult(this.node, "refused", tooOld);
+    return new MemberOutput(1).conclude(this.node, reply);
+  }
+
+  /** Uses the second connection, which a slow reader of output does not pause. */
+  private async askAside(step: CallerStep): Promise<RunRecord> {
+    const reply = await this.deps.side.ask(this.requestFor(step));
+    this.stopIfAsked(step, reply);
+    return reply;
+  }
+
+  private stopIfAsked(step: CallerStep, reply: RunRecord): void {
+    const reason = whyRunStops(step, this.node, reply);
+    if (reason !== undefined) this.deps.stop(reason);
+  }
+
+  private requestFor(step: CallerStep): RunRequest {
+    // These two need no signature, whose tickets grow with the number of targets.
+    const request = step === "renew" || step === "release" ? this.deps.unsigned : this.deps.request();
+    return { ...request, ...this.proof, ...stepFields(step) };
+  }
+}

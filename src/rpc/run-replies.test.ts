@@ -1,0 +1,59 @@
+import { expect, test } from "vitest";
+import { kindOfReply, phaseOf, stepFields, whyRunStops, withTrustedKey } from "./run-replies.ts";
+import { type RunStatus, resultRecord } from "./runs.ts";
+
+const noTicket = "the signed order is for another member, was used before, or the agent has restarted since";
+
+// The texts are those of released targets, so they are written out here.
+test.each<[RunStatus, string, string]>([
+  ["skipped", "dry run: has the handler", "would-run"],
+  ["skipped", "skipped: it has this version. To repeat, add -force", "has-version"],
+  ["ok", "skipped: it has this version. To repeat, add -force", "has-version"],
+  ["skipped", "held", "renewed"],
+  ["skipped", "draining", "draining"],
+  ["unknown", "draining", "unknown"],
+  ["skipped", "released", "released"],
+  ["skipped", "cancelled by ann", "skipped"],
+  ["refused", noTicket, "no-ticket"],
+  ["refused", "busy with run 2", "refused"],
+  ["unreachable", "not a member", "unreachable"],
+  ["unknown", "no record: it did not start here, or the agent has forgotten it", "no-record"],
+  ["unknown", "still running", "unknown"],
+  ["ok", "", "ended"],
+  ["failed", "held", "ended"],
+  ["timeout", "time limit of 1s exceeded", "ended"],
+])("a reply with the status %s and the reason '%s' is of the kind %s", (status, reason, kind) => {
+  expect(kindOfReply(resultRecord(status, reason))).toBe(kind);
+});
+
+test("only a reply that is marked as cancelled stops a run, with a reason that fits its step", () => {
+  const stops = (step: "renew" | "run", status: RunStatus, reason: string, Cancelled = true) =>
+    whyRunStops(step, "web-1", resultRecord(status, reason, { Cancelled }));
+  expect([
+    stops("renew", "refused", "busy with run 2", false),
+    stops("renew", "refused", "overtaken by run 2"),
+    stops("renew", "skipped", "cancelled by ann"),
+    stops("run", "failed", "cancelled by ann"),
+    stops("run", "ok", ""),
+  ]).toEqual([
+    undefined,
+    "stopped, because web-1 is overtaken by run 2",
+    "cancelled by ann",
+    "cancelled by ann",
+    "cancelled",
+  ]);
+});
+
+test("only the step that reserves asks for a hold", () => {
+  expect((["try", "reserve", "run"] as const).map(stepFields)).toEqual([
+    { Action: "dry-run", Hold: false },
+    { Action: "dry-run", Hold: true },
+    { Action: "run", Hold: false },
+  ]);
+});
+
+test("the replies of 0.3.0 and 0.4.0 are read as those of later targets", () => {
+  expect(phaseOf(resultRecord("unknown", "still running"))).toBe("running");
+  const tried = (reason: string) => kindOfReply(withTrustedKey(resultRecord("refused", reason)));
+  expect([tried(noTicket), tried("the key is not in signers")]).toEqual(["would-run", "refused"]);
+});

@@ -1,0 +1,85 @@
+/** The RPC bodies of runs and deploys. */
+
+import * as v from "valibot";
+import { isServiceName, isVersion } from "../../base/services.ts";
+import { body, bytes, flag, label, natural, number, text, wallTime } from "./fields.ts";
+
+const deployRecord = v.object({
+  Force: flag,
+  Service: v.pipe(text, v.check(isServiceName, "is not the name of a service")),
+  Version: v.pipe(text, v.check(isVersion, "is not a version")),
+});
+
+/** The facts that a target has about a run, besides its result. */
+const runFactsRecord = v.object({
+  Deploy: v.exactOptional(deployRecord),
+  From: text,
+  Held: flag,
+  ID: text,
+  LateBytes: number,
+  Name: text,
+  OutputBytes: number,
+  Phase: text,
+  Problem: text,
+  Saved: flag,
+  Signer: text,
+  Started: wallTime,
+  User: text,
+});
+
+/** docs/reference/RPC.md explains the actions and the fields. */
+export const run = {
+  request: body(
+    v.object({
+      Action: v.picklist([
+        "run",
+        "dry-run",
+        "result",
+        "renew",
+        "release",
+        "drain",
+        "undrain",
+        "cancel",
+        "stop",
+        "list",
+      ]),
+      Deploy: v.exactOptional(deployRecord),
+      DrainMs: natural,
+      HealthTimeoutMs: natural,
+      HeldMs: number,
+      Hold: flag,
+      ID: label,
+      Name: text,
+      Node: text,
+      Nonce: text,
+      PayloadHash: text,
+      RestartTimeoutMs: natural,
+      Signature: text,
+      Signs: flag,
+      Targets: natural,
+      Tickets: bytes,
+      TimeoutMs: natural,
+      User: text,
+      Verdict: v.exactOptional(v.object({ Problem: text, Reason: text, Status: text })),
+    }),
+  ),
+  record: body(
+    v.object({
+      Cancelled: flag,
+      Cut: flag,
+      Deployed: v.exactOptional(v.object({ Saved: flag, Version: text })),
+      DurationMs: number,
+      ExitCode: number,
+      Nonce: text,
+      Output: bytes,
+      Reason: text,
+      Run: v.exactOptional(runFactsRecord),
+      Status: text,
+      Targets: natural,
+      Type: text,
+      Version: natural,
+    }),
+  ),
+};
+
+export const runPayload = { request: body(v.object({ Append: flag, Payload: bytes })) };

@@ -35,34 +35,31 @@ export {
   texts,
 } from "../base/options.ts";
 export type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
-export {
-  definePlugin,
-  type Plugin,
-  type PluginAction,
-  type PluginAgent,
-  type PluginApi,
-  type PluginContext,
-  type PluginEnding,
-  type PluginEvents,
-  type PluginLogger,
-  type PluginMember,
-  type PluginMemberEvent,
-  type PluginMembers,
-  type PluginProcesses,
-  type PluginQueries,
-  type PluginQuery,
-  type PluginQueryOptions,
-  type PluginQueryResult,
-  type PluginScheduler,
-  type PluginServiceOptions,
-  type PluginServices,
-  type PluginSignal,
-  type PluginTags,
-  type PluginUserEvent,
-  type RemoteApi,
-  type RpcAccess,
-  type RunningPlugin,
-  type StartedProcess,
-} from "./plugin.ts";
-export { type BenchMember, createPluginBench, type PluginBench, type PluginBenchOptions } from "./runtime/bench.ts";
+export type {
+  PluginEvents,
+  PluginMember,
+  PluginMemberEvent,
+  PluginMembers,
+  PluginQueries,
+  PluginQuery,
+  PluginQueryOptions,
+  PluginQueryResult,
+  PluginServiceOptions,
+  PluginServices,
+  PluginTags,
+  PluginUserEvent,
+} from "./context/cluster.ts";
+export type { PluginApi, PluginContext, RemoteApi } from "./context/context.ts";
+export type {
+  PluginAgent,
+  PluginLogger,
+  PluginProcesses,
+  PluginScheduler,
+  PluginSignal,
+  RpcAccess,
+  StartedProcess,
+} from "./context/machine.ts";
+export { definePlugin, type Plugin, type PluginAction, type PluginEnding, type RunningPlugin } from "./plugin.ts";
+export { createPluginBench, type PluginBench } from "./runtime/bench.ts";
+export type { BenchMember, PluginBenchOptions } from "./runtime/bench-options.ts";
 export { type CheckedFile, type FileOutcome, writeFileChecked } from "./shared/checked-file.ts";

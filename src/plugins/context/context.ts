@@ -1,0 +1,76 @@
+/** The context that a plugin gets at its start. */
+
+import type { PluginEvents, PluginMembers, PluginQueries, PluginServices, PluginTags } from "./cluster.ts";
+import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from "./machine.ts";
+
+/**
+ * @internal Why a plugin starts.
+ *
+ * - "change": an operator has changed its options. If the start fails, the agent returns to the former ones.
+ * - "addition": an operator has installed or enabled it, and it has not run since.
+ * - "restart": nobody waits for the result. The agent has started, or the running plugin has failed.
+ */
+export type StartCause = "change" | "addition" | "restart";
+
+/** @internal With which options a load balancer serves the instance's pools. With "none", it is listed as "waiting". */
+export type Serving = "current" | "former" | "none";
+
+/** The functions that a plugin offers to other plugins. */
+export type PluginApi = Readonly<
+  // biome-ignore lint/suspicious/noExplicitAny: the two plugins agree on the types
+  Record<string, (...args: any[]) => unknown>
+>;
+
+/** A `PluginApi` as another plugin calls it: every function returns a promise. */
+export type RemoteApi<A> = {
+  readonly [K in keyof A]: A[K] extends (...args: infer P) => infer R ? (...args: P) => Promise<Awaited<R>> : never;
+};
+
+/** A plugin's access to its agent. */
+export interface PluginContext<O = unknown> {
+  /** The name of this instance: the plugin's name, or the name given by `-as`. */
+  readonly instance: string;
+  readonly options: O;
+  readonly members: PluginMembers;
+  readonly events: PluginEvents;
+  readonly queries: PluginQueries;
+  readonly tags: PluginTags;
+  /** Older agents do not have it. */
+  readonly services?: PluginServices;
+  readonly agent: PluginAgent;
+  readonly logger: PluginLogger;
+  /**
+   * Returns the data folder of this instance, which survives restarts. The first call creates it. Rejects if the agent
+   * has no plugin directory.
+   */
+  dataDirectory(): Promise<string>;
+  readonly scheduler: PluginScheduler;
+  readonly processes: PluginProcesses;
+  /** @internal For the built-in plugins that keep pools. Agents and benches always set it. */
+  readonly pools?: {
+    readonly cause: StartCause;
+    /** Opens a TCP connection, and closes it. Never rejects. */
+    connect(address: string, port: number, timeoutMs: number): Promise<"accepted" | "refused" | "silent">;
+    /** Makes the agent fetch lists of instances while the plugin runs. Resolves when the members have them. */
+    readInstances(): Promise<void>;
+    /** Names the failed members that stay in its pools, and their endpoints, for listings, the doctor and the metrics. */
+    reportKept(names: readonly string[], endpoints: readonly string[]): void;
+    /** Reports whether a load balancer serves the pools of this instance. */
+    reportServing(serving: Serving): void;
+    /** Returns the other instances of this plugin that have the older right to their files and addresses. */
+    rivals(): Promise<readonly { readonly name: string; readonly options: object }[]>;
+  };
+  /** Aborted when the plugin must stop. */
+  readonly signal: AbortSignal;
+  /**
+   * Sets the text that `serf plugin list` and `serf info` show next to "running", such as "3 servers in 2 pools". At
+   * most 200 characters.
+   */
+  setStatus(text: string): void;
+  /** Reports a temporary problem, such as a failing check. It is shown until the plugin clears it with undefined. */
+  setProblem(text: string | undefined): void;
+  /** Reports that the plugin has failed. The instance stops and is started again after a delay. */
+  fail(error: unknown): void;
+  /** Returns the functions of another plugin, which must be in `buildsOn`. */
+  use<A extends PluginApi>(name: string): RemoteApi<A>;
+}

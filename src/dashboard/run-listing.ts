@@ -1,12 +1,19 @@
-/** A list of runs that viewers share. It asks all members, so it is renewed only if a run may have changed. */
+/**
+ * A cached list of runs, which all viewers of the dashboard share. Fetching the list asks all members, so the cache
+ * lasts longer while no run seems to change.
+ */
 
 import type { RunList, RunTargets } from "../client/runs/types.ts";
 import { pingQueryName } from "../serf/queries/internal-queries.ts";
 import type { Cluster } from "./cluster.ts";
 
+/** The shortest time for which a list is cached. */
 const keptMsMin = 2_000;
-/** For each member of the cluster. The longer time covers runs whose agent sends no ping. */
-const keptMs = { changed: 50, unchanged: 1_000 };
+/**
+ * How long a list is cached, for each member of the cluster. A list that seems unchanged expires too, because some
+ * agents do not announce their runs by a ping.
+ */
+const keptMsPerMember = { changed: 50, unchanged: 1_000 };
 
 export class RunListing {
   private readonly cluster: Pick<Cluster, "listRuns" | "telemetry">;
@@ -19,7 +26,10 @@ export class RunListing {
     this.targets = targets;
   }
 
-  /** Not for HashiCorp's agent, which closes the connection if it is asked for telemetry. */
+  /**
+   * Returns the list for a cluster with this number of members. Do not call it with an agent of HashiCorp Serf, which
+   * closes the connection if it is asked for telemetry.
+   */
   get(members: number): Promise<RunList> {
     this.pending ??= this.renew(members).finally(() => (this.pending = undefined));
     return this.pending;
@@ -27,11 +37,11 @@ export class RunListing {
 
   private async renew(members: number): Promise<RunList> {
     const { cluster, last } = this;
-    // The agent that a run goes through pings the cluster after each step.
+    // The caller's agent pings the cluster after each step of a run. So a new count of pings indicates a change.
     const pings = (await cluster.telemetry()).find(({ name }) => name === `serf.queries.${pingQueryName}`)?.count;
     if (last !== undefined) {
       const hasChanged = pings !== last.pings || last.list.runs.some(({ state }) => state === "running");
-      const limitMs = Math.max(keptMsMin, members * keptMs[hasChanged ? "changed" : "unchanged"]);
+      const limitMs = Math.max(keptMsMin, members * keptMsPerMember[hasChanged ? "changed" : "unchanged"]);
       if (performance.now() - last.atMs < limitMs) return last.list;
     }
     this.last = { list: await cluster.listRuns(this.targets), pings, atMs: performance.now() };

@@ -1,4 +1,7 @@
-/** Finds out what a load balancer has loaded if there is no note: after an upgrade, or without a data folder. */
+/**
+ * Finds out which inputs a load balancer has loaded if the note of note.ts is missing. That happens after an upgrade,
+ * and without a data folder.
+ */
 
 import * as v from "valibot";
 import type { OptionDeclarations } from "../../base/options.ts";
@@ -15,11 +18,14 @@ export interface Source<O> {
   readonly declarations: OptionDeclarations;
   readonly known: KnownMembers;
   render(inputs: Inputs<O>): Promise<string>;
-  /** Has only the members that the agent knows. */
+  /** Returns the pools with only the members that the agent knows now, without the saved ones. */
   liveModel(options: O): PoolsModel;
 }
 
-/** Replaces the notes of 0.4.0, if there are any, by today's. `text` is the content of the file. */
+/**
+ * Converts the notes of serf-ts 0.4.0, if there are any, into one note of the current format. `text` is the content of
+ * the load balancer's file, and `today` has the current inputs.
+ */
 export async function importNotes<O>(
   folder: NoteFolder,
   source: Source<O>,
@@ -38,7 +44,8 @@ export async function importNotes<O>(
   const unconfirmed = await readNote(folder, "unconfirmed.json", v.object({ config, text: v.string(), worker }));
   const retired = await readNote(folder, "retired.json", v.object({ text: v.string(), options: parsed }));
   const pools = await readNote(folder, noteName, v.object({ config, options: completed }));
-  if (!(unconfirmed ?? retired ?? pools)) return {};
+  const hasOldNotes = Boolean(unconfirmed ?? retired ?? pools);
+  if (!hasOldNotes) return {};
   const loaded = unconfirmed?.text ?? text;
   const isCurrent = unconfirmed !== undefined || !source.known.isRewritten(source.config, text, retired?.text);
   const inputs = today && pools && isCurrent ? { ...today, options: pools.options as O } : undefined;
@@ -54,8 +61,11 @@ export async function importNotes<O>(
 }
 
 /**
- * Returns today's inputs, or these with the addresses of `text`, if that is their file. It returns undefined if they
- * may choose another service: the clients of an old address must not reach the service of a new one.
+ * Guesses the inputs from which `text`, the loaded file, was rendered. It tries the current inputs (`today`), and then
+ * the same inputs with the listening addresses that `text` has.
+ *
+ * Returns undefined if neither renders `text`, or if the current pools may select other servers than those in `text`.
+ * Otherwise the clients of an old address could reach the service of a new one.
  */
 export async function guessInputs<O extends PoolsOptions>(
   source: Source<O>,
@@ -68,11 +78,16 @@ export async function guessInputs<O extends PoolsOptions>(
   if (await renders(source, today, text)) return today;
   const binds = bindsByPool(text);
   const pools = poolsOf(today.options, source.instance).map((pool) => ({ ...pool, bind: binds.get(pool.name) ?? [] }));
-  const moved = { ...today, options: { ...today.options, ...(today.options.pools.length > 0 ? { pools } : pools[0]) } };
+  // Without the list `pools`, the options themselves describe the only pool.
+  const poolOptions = today.options.pools.length > 0 ? { pools } : pools[0];
+  const moved = { ...today, options: { ...today.options, ...poolOptions } };
   return (await renders(source, moved, text)) ? moved : undefined;
 }
 
-/** Whether the inputs give that text, apart from servers and comments. The first line names the instance, and counts. */
+/**
+ * Whether the inputs render `text`, apart from servers and comments. The comment in the first line must match too,
+ * because it names the plugin's instance.
+ */
 async function renders<O>(source: Source<O>, inputs: Inputs<O>, text: string): Promise<boolean> {
   const withoutServers = (whole: string) => whole.replace(/\n[ \t]*(server [^{].*|#.*)?$/gm, "");
   return withoutServers(await source.render(inputs).catch(() => "\0")) === withoutServers(text);

@@ -5,28 +5,32 @@ import { digestOf } from "../shared/known-members.ts";
 import { type Candidate, type Inputs, nextStep, type Step } from "./next-step.ts";
 import { type BalancerProgram, NotApplied, type Verdict } from "./program.ts";
 
-/** Drains wait during a reload. So a failed change pauses for this multiple of the time that it took. */
+/**
+ * After a failed reload, the same change pauses for this multiple of the time that the reload took. Drains must wait
+ * during a reload, so constant attempts would hold them up.
+ */
 const pauseFactor = 10;
 
-/** Survives the process. */
+/** The reconciler's saved state, which survives a restart of the agent. */
 export interface State<O = object> {
   readonly applied?: Inputs<O> | undefined;
-  /** Identifies the text that was written last. */
+  /** The hash of the text that was written last. */
   readonly digest?: string | undefined;
-  /** Exists from before a write until the program has loaded the file. */
+  /** The change under way. It is saved before the write, and removed when the program has loaded the file. */
   readonly pending?: Pending<O> | undefined;
 }
 
 interface Pending<O> {
   readonly inputs?: Inputs<O> | undefined;
-  /** Whether the text stays in the file if the program does not hear of it. */
+  /** Whether the new text stays in the file if the reload does not reach the program. */
   readonly mayStay: boolean;
   /** The last text that the program has loaded. */
   readonly before: string;
-  /** The worker before the write. Any later one has read the new file. */
+  /** The program's worker process before the write. Any later worker has read the new file. */
   readonly worker?: number | undefined;
 }
 
+/** The I/O of a reconciler: the load balancer (the "program"), its file, and the saved state. */
 export interface Surroundings<O> {
   readonly program: Pick<BalancerProgram, "setServers" | "reload" | "whyBlocked" | "findWorker"> & {
     readonly process: { readonly runs: boolean };
@@ -35,20 +39,20 @@ export interface Surroundings<O> {
   read(): Promise<string | undefined>;
   /** Checks the text, calls `prepare`, and replaces the file. If it rejects, the file is unchanged. */
   write(text: string, hasWorked: boolean, prepare: (verdict: Verdict) => Promise<void>): Promise<void>;
-  /** Never rejects. */
+  /** Saves the state for the next start. Never rejects. */
   save(state: State<O>): Promise<void>;
   nowMs(): number;
 }
 
-/** The candidates that may stand in for the wanted one. */
+/** The candidates that may replace a wanted one that fails. "all" means the applied and the former one. */
 export type Fallback = "all" | "former" | "none";
 
-/** Make only one call at a time. */
+/** Brings a load balancer and its file up to date. Calls of its methods must not overlap. */
 export class Reconciler<O> {
   state: State<O>;
   /** The text that the program serves, as far as that is known. */
   running: string;
-  /** While this is set, the program may differ from `running`. */
+  /** The reason why the next update must reload. While it is set, the program may serve another text than `running`. */
   whyReload: string | undefined;
   private file: string | undefined;
   private pause: { readonly failed: Candidate<O>; readonly untilMs: number } | undefined;
@@ -60,14 +64,15 @@ export class Reconciler<O> {
     this.running = state.pending?.before ?? file ?? "";
   }
 
-  /** Fills in the facts of `wanted`. Never rejects. */
+  /** Takes steps until none is left, and records their outcome and error in `wanted`. Never rejects. */
   async update(wanted: Candidate<O>, fallback: Fallback = "all") {
     await this.look();
     const { process } = this.world.program;
     const inputs = fallback === "all" ? this.state.applied : undefined;
     const applied: Candidate<O> | undefined = inputs && (isSame(inputs, wanted.inputs) ? wanted : { inputs });
     const text = this.state.pending?.before ?? this.file ?? "";
-    const former = fallback !== "none" && (process.runs || text !== "") ? { text } : undefined;
+    const hasFormer = process.runs || text !== "";
+    const former = fallback !== "none" && hasFormer ? { text } : undefined;
     for (;;) {
       const { file, trial } = this;
       const step = nextStep({ runs: process.runs, file, trial, wanted, applied, former });
@@ -80,19 +85,27 @@ export class Reconciler<O> {
     };
   }
 
-  /** Gives a program in a known state the servers of the applied inputs, ahead of its file. Resolves to whether it has tried. */
+  /**
+   * Sets the servers of the rendered text in the running program, before its file has them. Resolves to false without
+   * an attempt if the program's state is unknown, or if `render` fails.
+   */
   async addServers(render: () => Promise<string>): Promise<boolean> {
-    if (this.state.pending || this.whyReload !== undefined || !this.world.program.process.runs) return false;
+    const isStateKnown = this.state.pending === undefined && this.whyReload === undefined;
+    if (!isStateKnown || !this.world.program.process.runs) return false;
     const text = await render().catch(() => undefined);
     if (text !== undefined) this.whyReload = await this.setServers(text, false).catch(messageOf);
     return text !== undefined;
   }
 
+  /** The pending change, unless it only renders the applied inputs again. */
   private get trial(): Pending<O> | undefined {
     return isSame(this.state.pending?.inputs, this.state.applied) ? undefined : this.state.pending;
   }
 
-  /** Others can reload the program, and a former process can have ended during a change. */
+  /**
+   * Reads the file, and finds out whether the program has loaded a pending change. An operator may have reloaded the
+   * program, or the agent may have exited during that change.
+   */
   private async look(): Promise<void> {
     const { program, read } = this.world;
     this.file = await read().catch(() => undefined);
@@ -114,7 +127,8 @@ export class Reconciler<O> {
       else one.hasServersSet = (await this.setServers(one.text!, true)) === undefined;
     } catch (error) {
       one.error = error;
-      one.outcome = error instanceof NotApplied ? "refused" : kind === "load" ? "unheard" : "stopped";
+      if (error instanceof NotApplied) one.outcome = "refused";
+      else one.outcome = kind === "load" ? "unheard" : "stopped";
     }
   }
 
@@ -125,7 +139,8 @@ export class Reconciler<O> {
     if (!hasWorked && this.trial === undefined) await this.expectChance(one);
     let next = state;
     await world.write(text, hasWorked, async ({ isComplete = false, isStopped = false }) => {
-      // A stopped program may need this change to start. It can also be wrong, so only a command leaves it there.
+      // A stopped program may need this change to start. But the change is not fully checked, so it stays in the file
+      // only if an operator has ordered it.
       const isOrdered = one.isOrdered || (isSame(state.pending?.inputs, inputs) && state.pending!.mayStay);
       const mayStay = isComplete || (isStopped && isOrdered);
       const before = state.pending?.before ?? this.file ?? "";
@@ -135,15 +150,16 @@ export class Reconciler<O> {
     });
     this.state = next;
     this.file = text;
-    // The applied text may have to return to the file.
+    // If the new text fails, the applied text must return to the file. So its steps must be possible again.
     if (!hasWorked && applied) Object.assign(applied, { outcome: undefined, hasServersSet: undefined });
   }
 
-  /** Throws if the change would fail as before. The program could not start while the file has it. */
+  /** Throws if the change is likely to fail again. It then stays out of the file, where it could prevent a restart. */
   private async expectChance({ inputs, text = "" }: Candidate<O>): Promise<void> {
     const { pause, world } = this;
     if (!world.program.process.runs) return;
-    if (pause && isSame(pause.failed.inputs, inputs) && world.nowMs() < pause.untilMs) throw pause.failed.error;
+    const isPaused = pause !== undefined && isSame(pause.failed.inputs, inputs) && world.nowMs() < pause.untilMs;
+    if (isPaused) throw pause.failed.error;
     const why = await world.program.whyBlocked(text, this.running);
     if (why !== undefined) throw new NotApplied(why);
   }
@@ -159,9 +175,9 @@ export class Reconciler<O> {
       const startMs = nowMs();
       await program.reload(text, this.running, why).catch(async (error: unknown) => {
         const untilMs = nowMs() + pauseFactor * (nowMs() - startMs);
-        // A blocked address has a better sign for the next attempt than time.
-        if (runs && this.trial && !(await program.whyBlocked(text, this.running)))
-          this.pause = { failed: one, untilMs };
+        // A blocked address needs no pause: `expectChance` looks at that address again before each attempt.
+        const needsPause = runs && this.trial !== undefined && !(await program.whyBlocked(text, this.running));
+        if (needsPause) this.pause = { failed: one, untilMs };
         throw error;
       });
     }
@@ -183,7 +199,7 @@ export class Reconciler<O> {
   }
 }
 
-/** Compares plain data. Undefined equals nothing. */
+/** Compares plain data by its JSON. Returns false if either value is undefined, even if both are. */
 export function isSame(one: unknown, other: unknown): boolean {
   return one !== undefined && JSON.stringify(one) === JSON.stringify(other);
 }

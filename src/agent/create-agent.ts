@@ -5,7 +5,7 @@ import type { ServiceOptions } from "../base/service-instance.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import type { DirectoryLock } from "../host/directory-lock.ts";
 import { describeFailures } from "../serf/join/join-failures.ts";
-import { serviceToText } from "../services/service-text.ts";
+import { serviceToText } from "../services/own/service-text.ts";
 import { resolveNetwork } from "./addresses.ts";
 import type { Agent } from "./agent.ts";
 import { type AgentConfig, loadConfig } from "./config/config.ts";

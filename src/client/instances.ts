@@ -6,7 +6,7 @@ import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
 import { listServices } from "../services/instances.ts";
-import { serviceToText } from "../services/service-text.ts";
+import { serviceToText } from "../services/own/service-text.ts";
 import type { AgentLink } from "./connection.ts";
 
 /** The result of a change of instances. */

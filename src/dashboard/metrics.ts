@@ -6,7 +6,7 @@ import { whyNotJoined } from "../base/join-state.ts";
 import { isRestarting } from "../base/services.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
-import { countVersions } from "../services/versions.ts";
+import { countVersions } from "../services/view/versions.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
 import type { CheckWarnings } from "./check-warnings.ts";
 import type { Cluster } from "./cluster.ts";

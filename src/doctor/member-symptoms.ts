@@ -1,8 +1,8 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
 import { isCutOff, isServing, lacksList, maintenanceOf } from "../base/services.ts";
-import { missingId } from "../services/deployed.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
+import { missingId } from "../services/own/deployed.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import * as v from "valibot";
 import { readStateFile, writeStateFile } from "../agent/data-dir/state-file.ts";
 import type { PluginServiceOptions } from "../plugins/plugin.ts";
-import { restartMsMax } from "../services/restarts.ts";
+import { restartMsMax } from "../services/view/restarts.ts";
 import type { InstanceFiles } from "./instance-files.ts";
 
 /** Returns a problem for each instance, which is empty if it is accepted. */

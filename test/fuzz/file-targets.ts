@@ -24,9 +24,9 @@ import { findSharedAddress } from "../../src/plugins/haproxy/config-text.ts";
 import { claimsIn, includesIn, listensOf } from "../../src/plugins/nginx/config-text.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
-import { readService } from "../../src/services/declaration.ts";
 import { decodeList, encodeList } from "../../src/services/instance-list.ts";
 import { servicesOf } from "../../src/services/instances.ts";
+import { readService } from "../../src/services/own/declaration.ts";
 import type { FuzzTarget } from "./fuzz.ts";
 
 const shortText = { inputBytesMax: 4_096 };

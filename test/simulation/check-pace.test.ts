@@ -1,8 +1,8 @@
 /** When the check of an instance runs, and how many passes it needs, in virtual time. */
 
 import { expect, test } from "vitest";
-import { readServices } from "../../src/services/declaration.ts";
-import { InstanceChecks } from "../../src/services/instance-checks.ts";
+import { readServices } from "../../src/services/own/declaration.ts";
+import { InstanceChecks } from "../../src/services/own/instance-checks.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 
 /** Each check takes the next sign of `results`, and the last one repeats: "+" passes, "-" fails. */

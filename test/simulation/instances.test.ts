@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { Serf } from "../../src/serf/serf.ts";
-import { Catalog } from "../../src/services/catalog.ts";
-import { type Declaration, readServices } from "../../src/services/declaration.ts";
 import { listServices } from "../../src/services/instances.ts";
-import { OwnInstances } from "../../src/services/own-instances.ts";
-import { noSources } from "../../src/services/sources.ts";
+import { type Declaration, readServices } from "../../src/services/own/declaration.ts";
+import { OwnInstances } from "../../src/services/own/own-instances.ts";
+import { noSources } from "../../src/services/own/sources.ts";
+import { Catalog } from "../../src/services/view/catalog.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
 import { SerfCluster, statusOf } from "../support/fakes/serf-cluster.ts";

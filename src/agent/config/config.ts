@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
 import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options.ts";
 import { isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
-import { readServices, warnOfRepeats } from "../../services/declaration.ts";
+import { readServices, warnOfRepeats } from "../../services/own/declaration.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 import { resolveTiming } from "../options/timing.ts";
 import { type EventScript, hasCommand, parseEventHandler } from "../scripts/event-handler.ts";

@@ -15,9 +15,9 @@ import { commandRefusal, isSeedCommand, parseJoinAddress } from "../../memberlis
 import type { SerfMember } from "../../serf/members/member.ts";
 import { checkNodeName } from "../../serf/members/node-names.ts";
 import { memberlistOptionsOf, serfOptions } from "../../serf/options.ts";
-import { checkRoom } from "../../services/announced-tags.ts";
-import { toAnnounced } from "../../services/declaration.ts";
-import { declaredIn } from "../../services/sources.ts";
+import { checkRoom } from "../../services/own/announced-tags.ts";
+import { toAnnounced } from "../../services/own/declaration.ts";
+import { declaredIn } from "../../services/own/sources.ts";
 import { type AgentNetwork, decideAdvertised, resolveNetwork } from "../addresses.ts";
 import { readSources } from "../data-dir/instances-file.ts";
 import { readMaintenance } from "../data-dir/maintenance-file.ts";

@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import * as v from "valibot";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { readServices } from "../../services/declaration.ts";
 import { reasonLengthMax } from "../../services/instance-list.ts";
-import { noSources, type Sources, withConfigured, withRegistered } from "../../services/sources.ts";
+import { readServices } from "../../services/own/declaration.ts";
+import { noSources, type Sources, withConfigured, withRegistered } from "../../services/own/sources.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 

@@ -4,10 +4,10 @@ import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import { type RequestOf, rpcErrors } from "../../rpc/commands.ts";
-import { readService } from "../../services/declaration.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { instanceKey } from "../../services/instances.ts";
-import { type Sources, withMaintenance, withoutRegistered, withRegistered } from "../../services/sources.ts";
+import { readService } from "../../services/own/declaration.ts";
+import { type Sources, withMaintenance, withoutRegistered, withRegistered } from "../../services/own/sources.ts";
 import { ownerRefusal, type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
 
 interface ChangingClient extends PluginCaller {

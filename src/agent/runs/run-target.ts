@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
-import { scopeOfRun } from "../../services/drains.ts";
+import { scopeOfRun } from "../../services/own/drains.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import type { Answer, FormerVersion, Order, Rejection, Report } from "./answers.ts";
 import { type Hold, Holds } from "./holds.ts";

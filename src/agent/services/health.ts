@@ -9,7 +9,7 @@ import type { CheckView } from "../../rpc/checks.ts";
 import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
-import type { OwnInstances } from "../../services/own-instances.ts";
+import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { askForChecks, serveChecks } from "./check-channel.ts";
 

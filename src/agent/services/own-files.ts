@@ -4,7 +4,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
 import { maintenanceOf, maintenanceTag } from "../../base/services.ts";
 import type { Tags } from "../../serf/members/member.ts";
-import type { OwnState } from "../../services/own-instances.ts";
+import type { OwnState } from "../../services/own/own-instances.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { readSources, saveSources } from "../data-dir/instances-file.ts";
 import { copyMaintenance, readMaintenance, saveMaintenance } from "../data-dir/maintenance-file.ts";

@@ -6,11 +6,11 @@ import type { Host, LogLevel } from "../../base/host.ts";
 import { listTag, maintenanceOf, maintenanceTag, serviceNamesIn } from "../../base/services.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
-import type { Catalog } from "../../services/catalog.ts";
-import { type Declaration, readServices } from "../../services/declaration.ts";
-import { OwnInstances, type OwnState } from "../../services/own-instances.ts";
-import { probeInstance } from "../../services/probe.ts";
-import { declaredIn, type Sources, withConfigured, withPlugin } from "../../services/sources.ts";
+import { type Declaration, readServices } from "../../services/own/declaration.ts";
+import { OwnInstances, type OwnState } from "../../services/own/own-instances.ts";
+import { probeInstance } from "../../services/own/probe.ts";
+import { declaredIn, type Sources, withConfigured, withPlugin } from "../../services/own/sources.ts";
+import type { Catalog } from "../../services/view/catalog.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { OwnFiles } from "./own-files.ts";
 

@@ -1,9 +1,9 @@
 import { formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { choice, pairs, text } from "../../base/options.ts";
 import type { SerfClient } from "../../client/client.ts";
-import { type Declaration, readService, serviceToJson } from "../../services/declaration.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import { instanceKey, instancesOf, weightMax } from "../../services/instances.ts";
+import { type Declaration, readService, serviceToJson } from "../../services/own/declaration.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange } from "../instance-change.ts";

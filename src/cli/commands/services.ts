@@ -11,7 +11,7 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
-import { countVersions, describeVersions } from "../../services/versions.ts";
+import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { formatOption, padColumns, printReport, type Report } from "../output.ts";

@@ -5,9 +5,9 @@
 
 import type { ListedInstance } from "../../base/service-instance.ts";
 import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/services.ts";
-import { versionsIn } from "../../services/deployed.ts";
 import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
+import { versionsIn } from "../../services/own/deployed.ts";
 
 export interface Plan {
   readonly targets: ReadonlySet<string>;

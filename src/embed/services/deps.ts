@@ -2,7 +2,7 @@ import type { Context } from "../../async/own-context.ts";
 import type { Host } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
-import type { Catalog } from "../../services/catalog.ts";
+import type { Catalog } from "../../services/view/catalog.ts";
 import type { CallingNode } from "../calls/calling-node.ts";
 
 /** The parts of a node with which it provides and uses services. */

@@ -4,12 +4,12 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { listTag, serviceTag } from "../../base/services.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Tags } from "../../serf/members/member.ts";
-import { type Declaration, readFields } from "../../services/declaration.ts";
-import { functionCheckOptions, probeFunction } from "../../services/function-check.ts";
-import type { WatchDeps } from "../../services/instance-watch.ts";
 import { instanceKey } from "../../services/instances.ts";
-import { OwnInstances } from "../../services/own-instances.ts";
-import { noSources } from "../../services/sources.ts";
+import { type Declaration, readFields } from "../../services/own/declaration.ts";
+import { functionCheckOptions, probeFunction } from "../../services/own/function-check.ts";
+import type { WatchDeps } from "../../services/own/instance-watch.ts";
+import { OwnInstances } from "../../services/own/own-instances.ts";
+import { noSources } from "../../services/own/sources.ts";
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
@@ -99,7 +99,7 @@ export class Provider {
     const check = this.functions.get(instanceKey(one));
     if (check !== undefined) return probeFunction(check, host.timers);
     if (network === "test") return { level: "passed", text: "not run in a test" };
-    const { probeInstance } = await import("../../services/probe.ts");
+    const { probeInstance } = await import("../../services/own/probe.ts");
     return probeInstance(one, signal, () => serf.localMember.address);
   }
 }

@@ -2,7 +2,7 @@
 
 import { stat } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
-import { SilentMembers } from "../../services/silent-members.ts";
+import { SilentMembers } from "../../services/view/silent-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import type { KnownMembers } from "../shared/known-members.ts";
 import { readText } from "../shared/read-text.ts";

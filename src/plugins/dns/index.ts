@@ -6,7 +6,7 @@ import { assert } from "../../base/errors.ts";
 import { notJoinedText } from "../../base/join-state.ts";
 import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options.ts";
 import { instancesInTags, serviceTag } from "../../base/services.ts";
-import { availableServices, keepSilentOption, SilentMembers } from "../../services/silent-members.ts";
+import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../plugin.ts";
 import { startWaitOption } from "../shared/file-options.ts";
 import { KnownMembers } from "../shared/known-members.ts";

@@ -1,8 +1,8 @@
 /** Reads the labels of a container. Images carry labels too, so none can choose a command, a file or another host. */
 
 import type { ServiceOptions } from "../../base/service-instance.ts";
-import { readService } from "../../services/declaration.ts";
 import { weightMax } from "../../services/instances.ts";
+import { readService } from "../../services/own/declaration.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

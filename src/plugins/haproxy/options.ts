@@ -1,6 +1,6 @@
 import { records, secret } from "../../base/option-types.ts";
 import { boolean, choice, durationMs, integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { keepSilentOption } from "../../services/silent-members.ts";
+import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { isForwarded, isSite } from "../balancer/site-options.ts";

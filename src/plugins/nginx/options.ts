@@ -1,6 +1,6 @@
 import { records } from "../../base/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options.ts";
-import { keepSilentOption } from "../../services/silent-members.ts";
+import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { paceOptions } from "../shared/file-options.ts";
 

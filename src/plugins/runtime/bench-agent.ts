@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { utf8Decode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options.ts";
-import { noSources, withPlugin } from "../../services/sources.ts";
+import { noSources, withPlugin } from "../../services/own/sources.ts";
 import type { PluginMember, PluginQueryOptions, PluginServiceOptions, ProcessResult } from "../plugin.ts";
 import { Programs } from "../shared/system.ts";
 import type { BenchMember, PluginBenchOptions } from "./bench-options.ts";

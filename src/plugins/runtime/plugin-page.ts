@@ -3,7 +3,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import { keyOf } from "../../base/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../base/options.ts";
-import { keepSilentOption } from "../../services/silent-members.ts";
+import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { poolOptions } from "../balancer/pools.ts";
 import type { Plugin } from "../plugin.ts";
 import { paceOptions } from "../shared/file-options.ts";

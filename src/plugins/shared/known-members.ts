@@ -15,7 +15,7 @@ import type { AnnouncedInstance } from "../../base/service-instance.ts";
 import { isRestarting } from "../../base/services.ts";
 import { readList } from "../../services/instance-list.ts";
 import { announcedBy } from "../../services/instances.ts";
-import { Restarts, restartMsMax } from "../../services/restarts.ts";
+import { Restarts, restartMsMax } from "../../services/view/restarts.ts";
 import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
 import { writeFileChecked } from "./checked-file.ts";
 

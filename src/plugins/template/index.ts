@@ -5,7 +5,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { records } from "../../base/option-types.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
 import { isServiceName } from "../../base/services.ts";
-import { availableServices, keepSilentOption, SilentMembers } from "../../services/silent-members.ts";
+import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { fileOptions, paceOptions } from "../shared/file-options.ts";

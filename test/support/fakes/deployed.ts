@@ -1,4 +1,4 @@
-import type { Deployed } from "../../../src/services/deployed.ts";
+import type { Deployed } from "../../../src/services/own/deployed.ts";
 
 /** What a successful deploy by the handler "job" leaves of a service that is not in the configuration. */
 export function deployed(service: string, changes: Partial<Deployed> = {}): Deployed {

@@ -10,7 +10,7 @@ import { answerRecord } from "../../../src/agent/runs/wire-answers.ts";
 import type { EventScript } from "../../../src/agent/scripts/event-handler.ts";
 import { emptyBytes, utf8Encode } from "../../../src/base/bytes.ts";
 import { type RunRecord, runRequest } from "../../../src/rpc/runs.ts";
-import { Drains } from "../../../src/services/drains.ts";
+import { Drains } from "../../../src/services/own/drains.ts";
 import { SimulatedNetwork } from "../../../src/simulator/simulated-network.ts";
 import { serfMember } from "./members.ts";
 

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { ListedInstance } from "../../../base/service-instance.ts";
 import { instanceKey, showAddress } from "../../../services/instances.ts";
-import { countVersions, describeVersions } from "../../../services/versions.ts";
+import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
 import type { AgentInfo } from "./api.ts";

@@ -1,4 +1,4 @@
-import { SerfError } from "../base/errors.ts";
+import { SerfError } from "../../base/errors.ts";
 
 /**
  * Returns a declaration that a program has given as the string that `readService` takes. Throws INVALID_OPTION if JSON

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { deployed } from "../../test/support/fakes/deployed.ts";
+import { deployed } from "../../../test/support/fakes/deployed.ts";
+import { instanceKey } from "../instances.ts";
 import { readServices } from "./declaration.ts";
-import { instanceKey } from "./instances.ts";
 import {
   declaredIn,
   noSources,

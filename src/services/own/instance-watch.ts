@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import type { AnnouncedInstance, ServiceVerdict } from "../base/service-instance.ts";
-import { CheckLoop } from "../checks/check-loop.ts";
-import { HealthCheck } from "../checks/health-check.ts";
-import type { Finding } from "../checks/probes.ts";
+import type { AnnouncedInstance, ServiceVerdict } from "../../base/service-instance.ts";
+import { CheckLoop } from "../../checks/check-loop.ts";
+import { HealthCheck } from "../../checks/health-check.ts";
+import type { Finding } from "../../checks/probes.ts";
+import { instanceKey, isAvailable } from "../instances.ts";
+import type { Scheduler } from "../view/restarts.ts";
 import { CheckPace } from "./check-pace.ts";
 import { type Declaration, type InstanceCheck, toAnnounced } from "./declaration.ts";
-import { instanceKey, isAvailable } from "./instances.ts";
-import type { Scheduler } from "./restarts.ts";
 
 /** The longest that the former address of an instance stands in for a new one that fails its check. */
 const handOverMsMax = 60_000;

@@ -1,7 +1,7 @@
 /** Shows a member whose agent restarts as it was before. Its services run meanwhile, although it fails for a moment. */
 
-import type { ListedInstance } from "../base/service-instance.ts";
-import { hasFailedCheck, healthTag, isRestarting, serviceTag } from "../base/services.ts";
+import type { ListedInstance } from "../../base/service-instance.ts";
+import { hasFailedCheck, healthTag, isRestarting, serviceTag } from "../../base/services.ts";
 import {
   announcedBy,
   describeInstance,
@@ -9,7 +9,7 @@ import {
   isAvailable,
   type ServiceProvider,
   servicesOf,
-} from "./instances.ts";
+} from "../instances.ts";
 
 /** After this time, a member that is not back counts as failed. */
 export const restartMsMax = 60_000;

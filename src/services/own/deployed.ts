@@ -1,8 +1,8 @@
 /** What deploys have done to a node's services, and how its instances show that. Pure. */
 
-import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { unknownVersion, versionTag } from "../base/services.ts";
-import { isInOwnMaintenance, markInstance } from "./drain-marks.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/services.ts";
+import { isInOwnMaintenance, markInstance } from "../drain-marks.ts";
 
 export interface Deployed {
   readonly service: string;

@@ -1,8 +1,8 @@
 /** The versions of this node's services, as deploys read and set them. */
 
-import { serviceNamesIn, unknownVersion } from "../base/services.ts";
+import { serviceNamesIn, unknownVersion } from "../../base/services.ts";
+import { isAvailable } from "../instances.ts";
 import { type Deployed, judgedOf, versionsIn } from "./deployed.ts";
-import { isAvailable } from "./instances.ts";
 import type { OwnInstances } from "./own-instances.ts";
 import { declaredIn, withDeployed } from "./sources.ts";
 

@@ -3,7 +3,7 @@
  * script that may have replaced its program. The pace never changes how many passes it needs.
  */
 
-import type { HealthCheck } from "../checks/health-check.ts";
+import type { HealthCheck } from "../../checks/health-check.ts";
 import type { InstanceCheck } from "./declaration.ts";
 
 const afterPassMs = 250;

@@ -1,7 +1,7 @@
 /** The tags that other members see: those that were set, with instances and maintenance on top. */
 
-import { SerfError } from "../base/errors.ts";
-import type { AnnouncedInstance } from "../base/service-instance.ts";
+import { SerfError } from "../../base/errors.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
 import {
   healthTag,
   instancesInTags,
@@ -10,11 +10,11 @@ import {
   maintenanceTag,
   restartTag,
   serviceTag,
-} from "../base/services.ts";
-import type { Tags } from "../serf/members/member.ts";
-import { checkTags, encodedTagsBytesMax, encodeTags } from "../serf/members/tags.ts";
-import { encodeList, hashList } from "./instance-list.ts";
-import { hasPort, instanceKey, isAvailable } from "./instances.ts";
+} from "../../base/services.ts";
+import type { Tags } from "../../serf/members/member.ts";
+import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/tags.ts";
+import { encodeList, hashList } from "../instance-list.ts";
+import { hasPort, instanceKey, isAvailable } from "../instances.ts";
 
 /** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { AnnouncedInstance } from "../base/service-instance.ts";
-import type { PluginMember, PluginScheduler } from "../plugins/plugin.ts";
-import { SimulatedNetwork } from "../simulator/simulated-network.ts";
-import { servicesOf } from "./instances.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { PluginMember, PluginScheduler } from "../../plugins/plugin.ts";
+import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import { servicesOf } from "../instances.ts";
 import { Restarts } from "./restarts.ts";
 
 const scheduler = { after: () => () => {} } as unknown as PluginScheduler;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { loadConfig } from "../agent/config/config.ts";
+import { loadConfig } from "../../agent/config/config.ts";
 import { needsList } from "./announced-tags.ts";
 import { checkAt, readServices, toAnnounced } from "./declaration.ts";
 

@@ -1,15 +1,15 @@
 /** Reads the declaration of an instance: `api:9000`, `api:9000/health`, or a JSON object. */
 
 import { isDeepStrictEqual } from "node:util";
-import { canonicalIp, formatEndpoint } from "../base/address.ts";
-import { SerfError } from "../base/errors.ts";
-import { readByKeys } from "../base/keyed-options.ts";
-import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../base/options.ts";
-import type { AnnouncedInstance, ServiceVerdict } from "../base/service-instance.ts";
-import { healthTag } from "../base/services.ts";
-import { type CheckOptions, checkFields, findCheckProblem } from "../checks/options.ts";
-import { findInstanceProblem, instancesMax } from "./instance-list.ts";
-import { instanceKey, weightMax } from "./instances.ts";
+import { canonicalIp, formatEndpoint } from "../../base/address.ts";
+import { SerfError } from "../../base/errors.ts";
+import { readByKeys } from "../../base/keyed-options.ts";
+import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../../base/options.ts";
+import type { AnnouncedInstance, ServiceVerdict } from "../../base/service-instance.ts";
+import { healthTag } from "../../base/services.ts";
+import { type CheckOptions, checkFields, findCheckProblem } from "../../checks/options.ts";
+import { findInstanceProblem, instancesMax } from "../instance-list.ts";
+import { instanceKey, weightMax } from "../instances.ts";
 
 /** The check of an instance, with what follows from the options that the operator has set. */
 export interface InstanceCheck extends CheckOptions {

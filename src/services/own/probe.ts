@@ -1,7 +1,7 @@
-import type { RunOptions } from "../base/program-options.ts";
-import type { Finding } from "../checks/probes.ts";
-import { Programs } from "../host/programs.ts";
-import { system } from "../host/system.ts";
+import type { RunOptions } from "../../base/program-options.ts";
+import type { Finding } from "../../checks/probes.ts";
+import { Programs } from "../../host/programs.ts";
+import { system } from "../../host/system.ts";
 import { checkAt, type Declaration } from "./declaration.ts";
 
 /** One check begins in each turn of the event loop. Hundreds at once would delay the node's acks. */
@@ -14,7 +14,7 @@ export async function probeInstance(
   nodeAddress: () => string,
 ): Promise<Finding> {
   // A node without checks does not load HTTP and TLS.
-  const { probeOf } = await import("../checks/probe-choice.ts");
+  const { probeOf } = await import("../../checks/probe-choice.ts");
   turn = turn.then(() => new Promise((resolve) => setImmediate(resolve)));
   await turn;
   if (signal.aborted) return { level: "failed", text: "stopped" };

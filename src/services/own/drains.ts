@@ -6,7 +6,7 @@
  *                   └─ undo ─────┴─ undo, lapse ───┴─ end ──► (gone)
  */
 
-import type { Host, Timer } from "../base/host.ts";
+import type { Host, Timer } from "../../base/host.ts";
 
 export type DrainScope =
   /** A run: other members see the node in maintenance. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ServiceProvider } from "./instances.ts";
+import type { ServiceProvider } from "../instances.ts";
 import { countVersions, describeVersions } from "./versions.ts";
 
 /** An instance is "SERVICE" or "SERVICE VERSION". */

@@ -1,23 +1,23 @@
 /** The one writer of a node's instances. It has their sources, checks and drains, and announces them in tags and a list. */
 
-import type { Host, Timer } from "../base/host.ts";
-import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { restartTag } from "../base/services.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
-import { explainResult, type HealthCheck } from "../checks/health-check.ts";
-import type { Tags } from "../serf/members/member.ts";
-import { checkTags, sameTags } from "../serf/members/tags.ts";
-import type { Serf } from "../serf/serf.ts";
+import type { Host, Timer } from "../../base/host.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import { restartTag } from "../../base/services.ts";
+import { escapeUnprintable } from "../../base/unprintable.ts";
+import { explainResult, type HealthCheck } from "../../checks/health-check.ts";
+import type { Tags } from "../../serf/members/member.ts";
+import { checkTags, sameTags } from "../../serf/members/tags.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { markNode } from "../drain-marks.ts";
+import { instanceKey, isAvailable } from "../instances.ts";
+import { serveList } from "../list-channel.ts";
+import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, announce, checkRoom, needsList } from "./announced-tags.ts";
-import type { Catalog } from "./catalog.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
 import { judgedOf, withDeploys } from "./deployed.ts";
-import { markNode } from "./drain-marks.ts";
 import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
-import { instanceKey, isAvailable } from "./instances.ts";
-import { serveList } from "./list-channel.ts";
 import { declaredIn, type Sources } from "./sources.ts";
 
 /** Each announcement of a list costs every reader a fetch. Verdicts that follow one within this time go together. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SimulatedNetwork } from "../simulator/simulated-network.ts";
+import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import { Drains } from "./drains.ts";
 
 const node = { kind: "node" } as const;

@@ -1,10 +1,10 @@
 /** The checks of all instances of this node, and the one rule for when they begin anew. */
 
-import type { AnnouncedInstance } from "../base/service-instance.ts";
-import type { HealthCheck } from "../checks/health-check.ts";
+import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { HealthCheck } from "../../checks/health-check.ts";
+import { instanceKey } from "../instances.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
 import { InstanceWatch, type WatchDeps } from "./instance-watch.ts";
-import { instanceKey } from "./instances.ts";
 
 /** A time at which the program of an instance may have been replaced. */
 export type Occasion = "after maintenance" | "after a drained script" | "after a script";

@@ -1,12 +1,12 @@
 /** Where a node's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
 
-import { SerfError } from "../base/errors.ts";
-import { suggestWord } from "../base/nearest-word.ts";
-import type { Checked } from "../base/options.ts";
+import { SerfError } from "../../base/errors.ts";
+import { suggestWord } from "../../base/nearest-word.ts";
+import type { Checked } from "../../base/options.ts";
+import { instancesMax, reasonLengthMax } from "../instance-list.ts";
+import { instanceKey } from "../instances.ts";
 import { type Declaration, expectFewInstances, readService, serviceToJson } from "./declaration.ts";
 import type { Deployed } from "./deployed.ts";
-import { instancesMax, reasonLengthMax } from "./instance-list.ts";
-import { instanceKey } from "./instances.ts";
 import { serviceToText } from "./service-text.ts";
 
 /** One instance. With an empty ID, all instances of the service on this node, also future ones. */

@@ -1,10 +1,10 @@
 import { promises as dns } from "node:dns";
 import { canonicalIp, type Endpoint, memberPortDefault } from "../base/address.ts";
 import { SerfError } from "../base/errors.ts";
-import { isAnyAddress } from "../host/advertised-address.ts";
-import { chooseInterfaceAddress } from "../host/interface-address.ts";
-import { chooseFirstAddress } from "../host/machine-addresses.ts";
-import type { AddressSource } from "../host/movable-node.ts";
+import { isAnyAddress } from "../host/network/advertised-address.ts";
+import { chooseInterfaceAddress } from "../host/network/interface-address.ts";
+import { chooseFirstAddress } from "../host/network/machine-addresses.ts";
+import type { AddressSource } from "../host/network/movable-node.ts";
 import { parseJoinAddress } from "../memberlist/sync/join-address.ts";
 import { type AddressForm, addressFormFor } from "../wire/messages.ts";
 

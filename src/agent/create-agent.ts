@@ -3,7 +3,7 @@ import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import type { ServiceOptions } from "../base/service-instance.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
-import type { DirectoryLock } from "../host/directory-lock.ts";
+import type { DirectoryLock } from "../host/files/directory-lock.ts";
 import { describeFailures } from "../serf/join/join-failures.ts";
 import { serviceToText } from "../services/own/service-text.ts";
 import { resolveNetwork } from "./addresses.ts";

@@ -1,5 +1,5 @@
 import type { Endpoint } from "../base/address.ts";
-import { readMemoryLimit } from "../host/process-limits.ts";
+import { readMemoryLimit } from "../host/processes/process-limits.ts";
 import { type MemberlistOptions, memberlistOptions } from "../memberlist/options.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import type { AgentConfig } from "./config/config.ts";

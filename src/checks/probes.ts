@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { messageOf } from "../base/errors.ts";
 import { OutputTail } from "../base/output-tail.ts";
 import type { ProcessResult, RunOptions } from "../base/program-options.ts";
-import { dropBody, type HttpRequest, readHttp } from "../host/http-request.ts";
+import { dropBody, type HttpRequest, readHttp } from "../host/network/http-request.ts";
 import { setTimeLimit } from "../host/time-limit.ts";
 import type { Target } from "./targets.ts";
 

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Logger } from "../base/host.ts";
-import { writeFileWhole } from "../host/replace-file.ts";
+import { writeFileWhole } from "../host/files/replace-file.ts";
 
 const fileName = "rpc-address";
 

@@ -1,14 +1,14 @@
 import type { Host, Logger, Metrics } from "../base/host.ts";
-import { AddressWatch } from "./address-watch.ts";
-import { type BoundSockets, bindDualStack, bindSockets } from "./bind-sockets.ts";
-import { FileStorage } from "./file-storage.ts";
+import { FileStorage } from "./files/file-storage.ts";
 import { type MethodLogger, silentLogger, silentMetrics, singleLineLogger, toLogger } from "./loggers.ts";
-import type { AddressSource, MovableNode } from "./movable-node.ts";
+import { AddressWatch } from "./network/address-watch.ts";
+import { type BoundSockets, bindDualStack, bindSockets } from "./network/bind-sockets.ts";
+import type { AddressSource, MovableNode } from "./network/movable-node.ts";
+import { NodeResolver } from "./network/node-resolver.ts";
+import { SocketTransport } from "./network/socket-transport.ts";
 import { nodeClock } from "./node-clock.ts";
 import { NodeRandom } from "./node-random.ts";
-import { NodeResolver } from "./node-resolver.ts";
 import { nodeTimers } from "./node-timers.ts";
-import { SocketTransport } from "./socket-transport.ts";
 
 /** The addresses, logger and metrics of a node. By default, logs and metrics are discarded. */
 export interface NodeHostOptions {

@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
-import { describeFileFailure } from "../host/file-failure.ts";
-import { readJsonFile } from "../host/json-file.ts";
-import { listJsonFiles } from "../host/list-json-files.ts";
-import { makePrivateDirectory, removeFile, writeFileWhole } from "../host/replace-file.ts";
+import { describeFileFailure } from "../host/files/file-failure.ts";
+import { readJsonFile } from "../host/files/json-file.ts";
+import { listJsonFiles } from "../host/files/list-json-files.ts";
+import { makePrivateDirectory, removeFile, writeFileWhole } from "../host/files/replace-file.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { InstanceConfig, InstanceOrigin } from "./instance-config.ts";
 import type { PluginFolders } from "./plugin-folders.ts";

@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { basename, isAbsolute, join } from "node:path";
 import { SerfError } from "../base/errors.ts";
-import { Programs } from "../host/programs.ts";
+import { Programs } from "../host/processes/programs.ts";
 import { system } from "../host/system.ts";
 import type { ProcessResult } from "../plugins/plugin.ts";
 import type { PluginFound } from "../rpc/plugin-actions.ts";

@@ -4,9 +4,9 @@ import { statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { AgentConfig } from "../agent/config/config.ts";
 import { mayWrite } from "../agent/data-dir/claim.ts";
-import { isSameFile } from "../host/follow-links.ts";
-import { listJsonFiles } from "../host/list-json-files.ts";
-import { isLastingVolume } from "../host/volumes.ts";
+import { isSameFile } from "../host/files/follow-links.ts";
+import { listJsonFiles } from "../host/files/list-json-files.ts";
+import { isLastingVolume } from "../host/files/volumes.ts";
 
 type Places = Pick<AgentConfig, "pluginDir" | "dataDir" | "configPaths">;
 

@@ -2,7 +2,7 @@
 
 import { SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";
-import { Programs } from "../host/programs.ts";
+import { Programs } from "../host/processes/programs.ts";
 import type { PluginMember, PluginSignal, RpcAccess, StartCause } from "../plugins/plugin.ts";
 import type { PluginOccurrence, RequestInput } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";

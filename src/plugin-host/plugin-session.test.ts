@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Programs } from "../host/programs.ts";
+import type { Programs } from "../host/processes/programs.ts";
 import { BenchTimers } from "../plugins/runtime/bench-timers.ts";
 import type { FromThread } from "../plugins/thread/messages.ts";
 import type { AgentServices } from "./agent-services.ts";

@@ -1,5 +1,5 @@
 import { messageOf, SerfError, unreachable } from "../base/errors.ts";
-import type { Programs } from "../host/programs.ts";
+import type { Programs } from "../host/processes/programs.ts";
 import type { PluginEnding, PluginMember, RpcAccess } from "../plugins/plugin.ts";
 import type { PluginNotice, PluginOccurrence, RequestInput, RequestOutput } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";

@@ -3,7 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { messageOf, SerfError } from "../base/errors.ts";
-import { readJsonFile } from "../host/json-file.ts";
+import { readJsonFile } from "../host/files/json-file.ts";
 import type { PluginSource } from "../plugins/thread/messages.ts";
 import type { InstanceConfig } from "./instance-config.ts";
 

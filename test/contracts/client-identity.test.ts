@@ -9,7 +9,7 @@ import { createRpcServer } from "../../src/agent/rpc/rpc-server.ts";
 import type { AgentPlugins, PluginCaller } from "../../src/agent/rpc/served-agent.ts";
 import { connectSerf } from "../../src/client/connect.ts";
 import { silentLogger, silentMetrics } from "../../src/host/loggers.ts";
-import { findRow } from "../../src/host/socket-user.ts";
+import { findRow } from "../../src/host/network/socket-user.ts";
 import { AgentStandIn } from "../support/fakes/agent-stand-in.ts";
 
 /** The server's end reads nothing, as while a request is being answered. */

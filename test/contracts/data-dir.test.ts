@@ -17,8 +17,8 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { claimDataDir, withoutClosedDataDir } from "../../src/agent/data-dir/claim.ts";
 import { type Agent, type AgentOptions, createAgent } from "../../src/agent/index.ts";
-import { tryLockDirectory } from "../../src/host/directory-lock.ts";
-import { hasLastingMount } from "../../src/host/volumes.ts";
+import { tryLockDirectory } from "../../src/host/files/directory-lock.ts";
+import { hasLastingMount } from "../../src/host/files/volumes.ts";
 import { choosePluginFolders, findUnusedPlugins } from "../../src/plugin-host/plugin-folders.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -253,7 +253,7 @@ describe("two agents with one data directory", () => {
     "a paused process keeps the data directory lock, and a killed process releases it",
     async () => {
       const dataDir = await sandbox.folder();
-      const module = new URL("../../src/host/directory-lock.ts", import.meta.url);
+      const module = new URL("../../src/host/files/directory-lock.ts", import.meta.url);
       const program = `import("${module}").then(async (it) => console.log(!!(await it.tryLockDirectory("${dataDir}")))); setTimeout(() => {}, 60000)`;
       const holder = spawn(process.execPath, ["--import", "tsx", "-e", program]);
       onTestFinished(() => void holder.kill("SIGKILL"));

@@ -9,7 +9,7 @@ import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { requestHttp } from "../../src/host/http-request.ts";
+import { requestHttp } from "../../src/host/network/http-request.ts";
 import { listenAtRefusedPort } from "../support/network/refused-port.ts";
 
 const cleanups: (() => unknown)[] = [];

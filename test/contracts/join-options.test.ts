@@ -5,7 +5,7 @@ import { Agent } from "../../src/agent/agent.ts";
 import { Discovery } from "../../src/agent/discovery/mdns.ts";
 import { type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
-import { MulticastLink } from "../../src/host/multicast-link.ts";
+import { MulticastLink } from "../../src/host/network/multicast-link.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 
 const soon = { timeout: 20_000, interval: 5 };

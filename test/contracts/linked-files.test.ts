@@ -18,9 +18,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { utf8Encode } from "../../src/base/bytes.ts";
-import { FileStorage } from "../../src/host/file-storage.ts";
-import { followLinks, isDevice } from "../../src/host/follow-links.ts";
-import { writeFileWhole } from "../../src/host/replace-file.ts";
+import { FileStorage } from "../../src/host/files/file-storage.ts";
+import { followLinks, isDevice } from "../../src/host/files/follow-links.ts";
+import { writeFileWhole } from "../../src/host/files/replace-file.ts";
 
 let folder = "";
 let link = "";

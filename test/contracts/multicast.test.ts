@@ -6,7 +6,7 @@
 import { createSocket } from "node:dgram";
 import { networkInterfaces } from "node:os";
 import { afterAll, describe, expect, test } from "vitest";
-import { type LinkSender, MulticastLink } from "../../src/host/multicast-link.ts";
+import { type LinkSender, MulticastLink } from "../../src/host/network/multicast-link.ts";
 import { leasePort } from "../support/network/ports.ts";
 import { waitFor } from "../support/wait-for.ts";
 

@@ -2,7 +2,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { decode, encode, type Answer as Record, type SrvAnswer } from "dns-packet";
 import { afterEach, describe, expect, test } from "vitest";
-import { NodeResolver, type NodeResolverOptions } from "../../src/host/node-resolver.ts";
+import { NodeResolver, type NodeResolverOptions } from "../../src/host/network/node-resolver.ts";
 
 type Answer = { addresses: readonly string[] } | { error: string };
 

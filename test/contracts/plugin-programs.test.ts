@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { Programs } from "../../src/host/programs.ts";
+import { Programs } from "../../src/host/processes/programs.ts";
 import { createPluginBench, definePlugin, type PluginContext } from "../../src/plugins/index.ts";
 
 const opened: Programs[] = [];

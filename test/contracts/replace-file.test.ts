@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { makePrivateDirectory, removeFile, replaceFile, writeFileWhole } from "../../src/host/replace-file.ts";
+import { makePrivateDirectory, removeFile, replaceFile, writeFileWhole } from "../../src/host/files/replace-file.ts";
 
 /** The synced paths, each with the names in it at that time if it is a directory. */
 const synced: string[] = [];

@@ -9,7 +9,7 @@ import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
 import { startScript } from "../../src/agent/scripts/script-process.ts";
 import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
 import type { LogLevel } from "../../src/base/host.ts";
-import { describeSession } from "../../src/host/processes.ts";
+import { describeSession } from "../../src/host/processes/processes.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 import { RecordingMetrics } from "../../src/simulator/recorder.ts";
 import { serfMember } from "../support/fakes/members.ts";

@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
 import { ScriptRunner } from "../../src/agent/scripts/script-runner.ts";
 import { failingOnError, probeCommand, probeHttp, probeTcp } from "../../src/checks/probes.ts";
-import { Programs } from "../../src/host/programs.ts";
+import { Programs } from "../../src/host/processes/programs.ts";
 import { system } from "../../src/host/system.ts";
 import { AgentServices } from "../../src/plugin-host/agent-services.ts";
 import { Engine } from "../../src/plugins/docker/engine.ts";

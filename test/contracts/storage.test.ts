@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import type { OpenedFile, Storage, StorageDone } from "../../src/base/host.ts";
-import { FileStorage } from "../../src/host/file-storage.ts";
+import { FileStorage } from "../../src/host/files/file-storage.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { until } from "./worlds.ts";
 

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { hexDecode, hexEncode } from "../../src/base/bytes.ts";
-import { writeFileWhole } from "../../src/host/replace-file.ts";
+import { writeFileWhole } from "../../src/host/files/replace-file.ts";
 import { readCorpus } from "./corpus.ts";
 import { Coverage, isFuzzed, type Reached } from "./coverage.ts";
 import { type FuzzReport, fuzz } from "./fuzz.ts";

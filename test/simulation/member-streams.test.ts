@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
-import { collectGarbage } from "../../src/host/process-limits.ts";
+import { collectGarbage } from "../../src/host/processes/process-limits.ts";
 import type { MemberStream } from "../../src/index.ts";
 import { documentedPrograms } from "../support/pages/documentation.ts";
 import { outcome, setUp, times } from "./call-cluster.ts";

@@ -162,9 +162,9 @@ describe("source code conventions", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("only src/host/replace-file.ts renames files", () => {
+  test("only src/host/files/replace-file.ts renames files", () => {
     const renaming = production.filter(({ code }) => /\brename(Sync)?\(/.test(code));
-    expect(renaming.map(({ path }) => path)).toEqual(["src/host/replace-file.ts"]);
+    expect(renaming.map(({ path }) => path)).toEqual(["src/host/files/replace-file.ts"]);
   });
 
   test("no source or test file exceeds its line limit", () => {

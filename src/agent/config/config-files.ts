@@ -8,8 +8,8 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { findRepeatedKey, type KeyPath, parseJson } from "../../base/json-problem.ts";
 import { nearestWord } from "../../base/nearest-word.ts";
 import { addJson, findOption, mergeSources, type OptionSource } from "../../base/options.ts";
-import { listJsonFiles } from "../../host/list-json-files.ts";
-import { readTextFile } from "../../host/read-file.ts";
+import { listJsonFiles } from "../../host/files/list-json-files.ts";
+import { readTextFile } from "../../host/files/read-file.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 
 export interface ConfigSources {

@@ -5,9 +5,9 @@ import { join, resolve, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatDuration } from "../../base/duration.ts";
 import { SerfError } from "../../base/errors.ts";
-import { type DirectoryLock, tryLockDirectory } from "../../host/directory-lock.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
-import { makePrivateDirectory } from "../../host/replace-file.ts";
+import { type DirectoryLock, tryLockDirectory } from "../../host/files/directory-lock.ts";
+import { describeFileFailure } from "../../host/files/file-failure.ts";
+import { makePrivateDirectory } from "../../host/files/replace-file.ts";
 
 /** Longer than an agent needs to leave and to stop its plugins. */
 const waitMsDefault = 20_000;

@@ -5,7 +5,7 @@ import { isAbsolute, join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import * as v from "valibot";
 import { messageOf } from "../../base/errors.ts";
-import { isSameFile } from "../../host/follow-links.ts";
+import { isSameFile } from "../../host/files/follow-links.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { mayWrite } from "./claim.ts";
 import { savedKeyringPath } from "./saved-keyring.ts";

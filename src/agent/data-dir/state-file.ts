@@ -4,9 +4,9 @@ import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
 import * as v from "valibot";
 import { SerfError } from "../../base/errors.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
-import { readJsonFile } from "../../host/json-file.ts";
-import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/replace-file.ts";
+import { describeFileFailure } from "../../host/files/file-failure.ts";
+import { readJsonFile } from "../../host/files/json-file.ts";
+import { makePrivateDirectory, removeFile, writeFileWhole } from "../../host/files/replace-file.ts";
 
 const privateMode = 0o600;
 

@@ -3,8 +3,8 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Host, Logger } from "../../base/host.ts";
-import { checkMulticastInterface } from "../../host/interface-address.ts";
-import { type IpFamily, MulticastLink } from "../../host/multicast-link.ts";
+import { checkMulticastInterface } from "../../host/network/interface-address.ts";
+import { type IpFamily, MulticastLink } from "../../host/network/multicast-link.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { AgentOptions } from "../options/agent-options.ts";

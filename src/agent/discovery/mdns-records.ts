@@ -8,7 +8,7 @@ import { BlockList, isIP } from "node:net";
 import { type Answer, type DecodedPacket, decode, encode, type Question } from "dns-packet";
 import { canonicalIp, type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { type Rejected, rejected } from "../../base/rejected.ts";
-import { isLoopback } from "../../host/advertised-address.ts";
+import { isLoopback } from "../../host/network/advertised-address.ts";
 
 /** The flag AA in the header of a message. */
 const authoritativeAnswer = 1 << 10;

@@ -1,6 +1,6 @@
 import { encode } from "dns-packet";
 import { describe, expect, test } from "vitest";
-import type { LinkSender } from "../../host/multicast-link.ts";
+import type { LinkSender } from "../../host/network/multicast-link.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
 import { Discovery, type DiscoveryDeps, type DiscoveryLink } from "./mdns.ts";

@@ -5,7 +5,7 @@ import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger, Metrics, Timer, Timers } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
-import type { LinkSender } from "../../host/multicast-link.ts";
+import type { LinkSender } from "../../host/network/multicast-link.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import { joinErrorText } from "../messages.ts";
 import {

@@ -7,7 +7,7 @@ import type { Resolver } from "../../base/host.ts";
 import type { ProcessResult } from "../../base/program-options.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
 import type { NodeHost } from "../../host/node-host.ts";
-import { outputBytesMax, Programs } from "../../host/programs.ts";
+import { outputBytesMax, Programs } from "../../host/processes/programs.ts";
 import { system } from "../../host/system.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import { commandPrefix, isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";

@@ -10,8 +10,8 @@ import {
   isStable,
   locate,
   type Machine,
-} from "../../host/advertised-address.ts";
-import { readMachine } from "../../host/machine-addresses.ts";
+} from "../../host/network/advertised-address.ts";
+import { readMachine } from "../../host/network/machine-addresses.ts";
 import type { Surroundings } from "../../rpc/examination.ts";
 import type { ExaminedParts } from "./examined-parts.ts";
 

@@ -1,4 +1,4 @@
-import type { Usage } from "../../host/process-limits.ts";
+import type { Usage } from "../../host/processes/process-limits.ts";
 
 /** The memory that the kernel counts, and the part of it that is in use. */
 export interface MemoryUsage extends Usage {

@@ -1,4 +1,4 @@
-import { readOpenFilesLimit } from "../../host/process-limits.ts";
+import { readOpenFilesLimit } from "../../host/processes/process-limits.ts";
 
 /** The numbers of connections that can be open at the same time. */
 export interface ConnectionLimits {

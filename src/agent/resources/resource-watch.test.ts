@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Usage } from "../../host/process-limits.ts";
+import type { Usage } from "../../host/processes/process-limits.ts";
 import type { MemoryUsage } from "./memory-verdict.ts";
 import { shareOpenFiles } from "./open-files.ts";
 import { type Resource, ResourceWatch } from "./resource-watch.ts";

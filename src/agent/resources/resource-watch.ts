@@ -13,7 +13,7 @@ import {
   readMemoryLimit,
   readOpenFilesLimit,
   type Usage,
-} from "../../host/process-limits.ts";
+} from "../../host/processes/process-limits.ts";
 import { type MemoryUsage, MemoryVerdict } from "./memory-verdict.ts";
 
 export type Resource = "memory" | "files";

@@ -3,9 +3,9 @@
 import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { canonicalIp, type Endpoint } from "../../base/address.ts";
-import { isLoopback } from "../../host/advertised-address.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
-import { findSocketUser } from "../../host/socket-user.ts";
+import { describeFileFailure } from "../../host/files/file-failure.ts";
+import { isLoopback } from "../../host/network/advertised-address.ts";
+import { findSocketUser } from "../../host/network/socket-user.ts";
 import type { AgentConfig } from "../config/config.ts";
 
 /** Only the owner has the key, or can open the Unix socket. */

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, type Server } from "node:net";
 import { dirname } from "node:path";
 import { formatEndpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { describeFileFailure } from "../../host/file-failure.ts";
+import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { formatUnixAddress, parseRpcAddress, type RpcAddress } from "../../rpc/address.ts";
 
 /** Only the owner can write, because a client can control the agent. */

@@ -1,7 +1,7 @@
 /** A lasting script that a former process of the agent has started. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { endSession, isRunning, type ProcessFacts } from "../../host/processes.ts";
+import { endSession, isRunning, type ProcessFacts } from "../../host/processes/processes.ts";
 import { type LastingFiles, readNotes } from "../scripts/lasting-script.ts";
 import { describeExit, type ScriptResult, stopGraceMsDefault } from "../scripts/script-process.ts";
 

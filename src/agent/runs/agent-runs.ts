@@ -1,9 +1,9 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import type { Logger } from "../../base/host.ts";
 import { escapeUnprintable } from "../../base/unprintable.ts";
-import { isLoopback } from "../../host/advertised-address.ts";
+import { isLoopback } from "../../host/network/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
-import { startAsRun } from "../../host/process-origin.ts";
+import { startAsRun } from "../../host/processes/process-origin.ts";
 import { runVariables } from "../../rpc/run-variables.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import { pingQueryName } from "../../serf/queries/internal-queries.ts";

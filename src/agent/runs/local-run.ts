@@ -7,7 +7,7 @@
 
 import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
-import { bootIdentity } from "../../host/processes.ts";
+import { bootIdentity } from "../../host/processes/processes.ts";
 import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
 import type { Drains } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";

@@ -4,7 +4,7 @@ import { utf8Encode } from "../../base/bytes.ts";
 import { formatDuration } from "../../base/duration.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { OutputTail } from "../../base/output-tail.ts";
-import { bootIdentity, describeSession } from "../../host/processes.ts";
+import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
 import { type RunStatus, runReasons } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { readNotes } from "../scripts/lasting-script.ts";

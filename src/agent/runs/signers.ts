@@ -3,8 +3,8 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describeFileFailure, explainFileFailure } from "../../host/file-failure.ts";
-import { readTextFile } from "../../host/read-file.ts";
+import { describeFileFailure, explainFileFailure } from "../../host/files/file-failure.ts";
+import { readTextFile } from "../../host/files/read-file.ts";
 import { signatureNamespace } from "../../rpc/run-orders.ts";
 import { sshKeygen } from "../../rpc/ssh-keygen.ts";
 

@@ -1,6 +1,6 @@
 /** The processes that a stopped script has left, such as those behind `sudo`. They keep its handler busy. */
 
-import { bootIdentity, describeSession } from "../../host/processes.ts";
+import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
 
 const pollMs = 500;

@@ -7,8 +7,8 @@ import { spawn } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { Socket } from "node:net";
 import { constants } from "node:os";
-import type { OpenableStdio } from "../../host/openable-stdio.ts";
-import { listProcesses, type ProcessFacts, parseProcess, readOfProcess } from "../../host/processes.ts";
+import type { OpenableStdio } from "../../host/processes/openable-stdio.ts";
+import { listProcesses, type ProcessFacts, parseProcess, readOfProcess } from "../../host/processes/processes.ts";
 
 export interface LastingFiles {
   /** Must hold `emptyNotes`. */

@@ -5,7 +5,7 @@ import { Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import { goSignalNames } from "../../base/go-signals.ts";
 import { OutputTail } from "../../base/output-tail.ts";
-import { endSession } from "../../host/processes.ts";
+import { endSession } from "../../host/processes/processes.ts";
 import { system } from "../../host/system.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { type LastingFiles, readNotes } from "./lasting-script.ts";

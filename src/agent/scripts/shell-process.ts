@@ -2,8 +2,8 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
-import { openStdio } from "../../host/openable-stdio.ts";
-import { hasPipes } from "../../host/process-limits.ts";
+import { openStdio } from "../../host/processes/openable-stdio.ts";
+import { hasPipes } from "../../host/processes/process-limits.ts";
 import { system } from "../../host/system.ts";
 import { type LastingFiles, labelVariable, lastingArguments, startKeeper } from "./lasting-script.ts";
 

@@ -3,7 +3,7 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import type { Metrics } from "../../base/host.ts";
-import { readResidentBytes } from "../../host/process-limits.ts";
+import { readResidentBytes } from "../../host/processes/process-limits.ts";
 
 const nanosecondsPerMs = 1e6;
 /** The delay before the first measurement. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { originOf } from "../../host/process-origin.ts";
+import { originOf } from "../../host/processes/process-origin.ts";
 import {
   holdOutputs,
   isRunning,
@@ -7,7 +7,7 @@ import {
   type ProcessFacts,
   readOfProcess,
   signalProcess,
-} from "../../host/processes.ts";
+} from "../../host/processes/processes.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 

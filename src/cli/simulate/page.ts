@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { SerfError } from "../../base/errors.ts";
 import { pageFiles } from "../../dashboard/page/index.ts";
-import { explainFileFailure } from "../../host/file-failure.ts";
+import { explainFileFailure } from "../../host/files/file-failure.ts";
 import type { Observations } from "../../simulator/observations.ts";
 import { type PlotColours, type PlotLine, renderPlot } from "./plots.ts";
 

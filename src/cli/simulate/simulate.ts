@@ -2,8 +2,8 @@
 
 import { SerfError } from "../../base/errors.ts";
 import { indentedJson } from "../../base/go-json.ts";
-import { explainFileFailure } from "../../host/file-failure.ts";
-import { readJsonFile } from "../../host/json-file.ts";
+import { explainFileFailure } from "../../host/files/file-failure.ts";
+import { readJsonFile } from "../../host/files/json-file.ts";
 import { allCheckers } from "../../simulator/checkers/index.ts";
 import { Forecast } from "../../simulator/forecast.ts";
 import { type Observations, observe } from "../../simulator/observations.ts";

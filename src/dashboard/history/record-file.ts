@@ -1,8 +1,8 @@
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import * as v from "valibot";
-import { describeFileFailure } from "../../host/file-failure.ts";
-import { makePrivateDirectory, writeFileWhole } from "../../host/replace-file.ts";
+import { describeFileFailure } from "../../host/files/file-failure.ts";
+import { makePrivateDirectory, writeFileWhole } from "../../host/files/replace-file.ts";
 
 const header = { format: "serf-dashboard", version: 1 } as const;
 const headerSchema = v.object({ format: v.literal(header.format), version: v.literal(header.version) });

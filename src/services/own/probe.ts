@@ -1,6 +1,6 @@
 import type { RunOptions } from "../../base/program-options.ts";
 import type { Finding } from "../../checks/probes.ts";
-import { Programs } from "../../host/programs.ts";
+import { Programs } from "../../host/processes/programs.ts";
 import { system } from "../../host/system.ts";
 import { checkAt, type Declaration } from "./declaration.ts";
 

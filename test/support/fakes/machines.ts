@@ -1,4 +1,4 @@
-import type { Machine } from "../../../src/host/advertised-address.ts";
+import type { Machine } from "../../../src/host/network/advertised-address.ts";
 
 /**
  * A machine from a line such as "docker0 172.17.0.1/16; *eth0 10.0.0.2/24 ~fd00::9/64". A star marks the interface of

@@ -1,8 +1,8 @@
 import type { Socket as UdpSocket } from "node:dgram";
 import { connect, isIP, type LookupFunction, type Server, Socket } from "node:net";
-import { type Endpoint, formatEndpoint } from "../base/address.ts";
-import { viewBytes } from "../base/bytes.ts";
-import { dialTimeoutText } from "../base/dial-failure.ts";
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { viewBytes } from "../../base/bytes.ts";
+import { dialTimeoutText } from "../../base/dial-failure.ts";
 import type {
   Clock,
   Logger,
@@ -12,8 +12,8 @@ import type {
   Transport,
   TransportFailure,
   TransportReceiver,
-} from "../base/host.ts";
-import { RateLimitedLog } from "../base/rate-limited-log.ts";
+} from "../../base/host.ts";
+import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import type { BoundSockets } from "./bind-sockets.ts";
 import { PacketGate } from "./packet-gate.ts";
 import { sendAgainIfRefused } from "./send-again.ts";

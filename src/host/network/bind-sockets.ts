@@ -1,7 +1,7 @@
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { createServer, isIP, type Server } from "node:net";
-import { formatEndpoint } from "../base/address.ts";
-import { type ErrorCode, SerfError } from "../base/errors.ts";
+import { formatEndpoint } from "../../base/address.ts";
+import { type ErrorCode, SerfError } from "../../base/errors.ts";
 
 /** A UDP and a TCP socket with the same address and port. */
 export interface BoundSockets {

@@ -2,7 +2,7 @@
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { endianness } from "node:os";
-import { type Endpoint, ipToBytes } from "../base/address.ts";
+import { type Endpoint, ipToBytes } from "../../base/address.ts";
 
 /** A user id. "not-listed": no process here holds the socket. "unsupported": this system has no such tables. */
 export type SocketUser = number | "not-listed" | "unsupported";

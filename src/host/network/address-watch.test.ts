@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { machineOf } from "../../test/support/fakes/machines.ts";
-import type { Endpoint } from "../base/address.ts";
-import { SimulatedNetwork } from "../simulator/index.ts";
+import { machineOf } from "../../../test/support/fakes/machines.ts";
+import type { Endpoint } from "../../base/address.ts";
+import { SimulatedNetwork } from "../../simulator/index.ts";
 import { AddressWatch } from "./address-watch.ts";
 
 function watch(address: string, first: string, { size = 3, listensOn = "::", isConfigured = false, ...source } = {}) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { machineOf } from "../../test/support/fakes/machines.ts";
+import { machineOf } from "../../../test/support/fakes/machines.ts";
 import { chooseAddress, locate } from "./advertised-address.ts";
 
 /**

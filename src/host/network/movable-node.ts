@@ -1,6 +1,6 @@
 /** What the watch over a node's address needs to know of the node. */
 
-import type { Endpoint } from "../base/address.ts";
+import type { Endpoint } from "../../base/address.ts";
 
 /** The node whose address is watched. */
 export interface MovableNode {

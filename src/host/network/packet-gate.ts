@@ -1,4 +1,4 @@
-import { type Endpoint, formatEndpoint } from "../base/address.ts";
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 
 /**
  * The most packets that Node reads in one turn of its event loop. The number comes from libuv. After a full turn, more

@@ -5,13 +5,13 @@
 
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
-import { messageOf, SerfError } from "../base/errors.ts";
-import { OutputTail } from "../base/output-tail.ts";
-import type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
+import { messageOf, SerfError } from "../../base/errors.ts";
+import { OutputTail } from "../../base/output-tail.ts";
+import type { ProcessResult, RunOptions, StartOptions } from "../../base/program-options.ts";
+import { system } from "../system.ts";
+import { setTimeLimit } from "../time-limit.ts";
 import { LineReader } from "./line-reader.ts";
 import { type OpenableStdio, openStdio } from "./openable-stdio.ts";
-import { system } from "./system.ts";
-import { setTimeLimit } from "./time-limit.ts";
 
 export interface ProgramListener {
   /** The program's output is not read further until the promise settles. */

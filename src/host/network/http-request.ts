@@ -8,9 +8,9 @@ import { type RequestOptions, request as sendSecure } from "node:https";
 import { isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectSecure } from "node:tls";
 import { urlToHttpOptions } from "node:url";
-import { messageOf } from "../base/errors.ts";
+import { messageOf } from "../../base/errors.ts";
+import { setTimeLimit } from "../time-limit.ts";
 import { chooseProxy } from "./proxy-choice.ts";
-import { setTimeLimit } from "./time-limit.ts";
 
 /** A request and its limits. */
 export interface HttpRequest {

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
-import type { Endpoint } from "../base/address.ts";
-import type { Clock } from "../base/host.ts";
+import type { Endpoint } from "../../base/address.ts";
+import type { Clock } from "../../base/host.ts";
 
 const limitMs = 2_500;
 const pauseMs = 10_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SerfError } from "../base/errors.ts";
+import { SerfError } from "../../base/errors.ts";
 import type { Interfaces } from "./advertised-address.ts";
 import { chooseInterfaceAddress } from "./interface-address.ts";
 

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
+import { system } from "../system.ts";
 import { chooseAddress, isAnyAddress, type Machine } from "./advertised-address.ts";
-import { system } from "./system.ts";
 
 /**
  * Reads the addresses of this machine, and the rest only on demand. Throws if the process is out of open files, or in a

@@ -1,6 +1,6 @@
 import { closeSync, openSync, write } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import type { OpenedFile, Storage, StorageDone, StoredFile } from "../base/host.ts";
+import type { OpenedFile, Storage, StorageDone, StoredFile } from "../../base/host.ts";
 import { describeFileFailure } from "./file-failure.ts";
 import { isDevice } from "./follow-links.ts";
 import { readWhole } from "./read-file.ts";

@@ -1,6 +1,6 @@
-import { formatEndpoint } from "../base/address.ts";
-import { dialFailureText } from "../base/dial-failure.ts";
-import type { TransportFailure } from "../base/host.ts";
+import { formatEndpoint } from "../../base/address.ts";
+import { dialFailureText } from "../../base/dial-failure.ts";
+import type { TransportFailure } from "../../base/host.ts";
 
 /** An error with the fields that Node adds for `connect`. */
 interface SystemError extends NodeJS.ErrnoException {

@@ -1,7 +1,7 @@
 import { promises as dns, type SrvRecord } from "node:dns";
 import { isIP } from "node:net";
-import { type Endpoint, formatEndpoint } from "../base/address.ts";
-import type { Resolver } from "../base/host.ts";
+import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import type { Resolver } from "../../base/host.ts";
 
 export interface NodeResolverOptions {
   /** The time limit of a lookup. Default: 10 s. */

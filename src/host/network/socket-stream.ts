@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
-import type { Endpoint } from "../base/address.ts";
-import { viewBytes } from "../base/bytes.ts";
-import type { Stream, StreamHandler, TransportFailure } from "../base/host.ts";
+import type { Endpoint } from "../../base/address.ts";
+import { viewBytes } from "../../base/bytes.ts";
+import type { Stream, StreamHandler, TransportFailure } from "../../base/host.ts";
 import { toTransportFailure } from "./transport-failure.ts";
 
 /**

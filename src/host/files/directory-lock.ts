@@ -11,8 +11,8 @@ import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
-import { messageOf } from "../base/errors.ts";
-import { system } from "./system.ts";
+import { messageOf } from "../../base/errors.ts";
+import { system } from "../system.ts";
 
 export interface DirectoryLock {
   /** Further calls do nothing. */

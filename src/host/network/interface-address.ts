@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { SerfError } from "../base/errors.ts";
+import { SerfError } from "../../base/errors.ts";
+import { system } from "../system.ts";
 import { type Interfaces, isAnyAddress, isLinkLocal, isStable, type Machine } from "./advertised-address.ts";
 import { readMachine } from "./machine-addresses.ts";
-import { system } from "./system.ts";
 
 /**
  * Returns the address to listen on if an interface is given by name. It returns `bindAddress` if the interface has that

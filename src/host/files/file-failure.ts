@@ -1,4 +1,4 @@
-import { messageOf } from "../base/errors.ts";
+import { messageOf } from "../../base/errors.ts";
 
 const nodeMessage = /^E\w+: (.*?), (\w+)(?: '(.*?)'(?: -> '.*')?)?$/s;
 

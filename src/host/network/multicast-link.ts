@@ -1,7 +1,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { BlockList, isIP } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
-import { SerfError } from "../base/errors.ts";
+import { SerfError } from "../../base/errors.ts";
 import { listenError } from "./bind-sockets.ts";
 
 export type IpFamily = "ipv4" | "ipv6";

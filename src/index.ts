@@ -30,11 +30,16 @@ export type { QueryAnswer, ReceivedAnswer } from "./async/answers.ts";
 export type { Payload } from "./async/payload.ts";
 export type { MissedEvents, Subscription } from "./async/subscription.ts";
 export type { Endpoint } from "./base/address.ts";
+export type { JoinState, JoinStatus } from "./base/cluster/join-state.ts";
+export { type KeyOperation, type KeyReport, KeysError } from "./base/cluster/key-report.ts";
+export type {
+  InstanceStanding,
+  ListedInstance,
+  ListedService,
+  ServiceHealth,
+} from "./base/cluster/service-instance.ts";
 export { type ErrorCode, errorCodes, SerfError } from "./base/errors.ts";
 export type { Host, Logger, LogLevel, Metrics } from "./base/host.ts";
-export type { JoinState, JoinStatus } from "./base/join-state.ts";
-export { type KeyOperation, type KeyReport, KeysError } from "./base/key-report.ts";
-export type { InstanceStanding, ListedInstance, ListedService, ServiceHealth } from "./base/service-instance.ts";
 export { type Coordinate, distanceSeconds } from "./coordinate/coordinate.ts";
 export type { Answer, Answerer } from "./embed/answerers.ts";
 export type {

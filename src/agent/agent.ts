@@ -2,11 +2,11 @@ import { expectFunction, expectList, expectText, expectTexts, payloadBytes } fro
 import { completed } from "../async/completed.ts";
 import { warnOfWrongTypes } from "../async/wrong-types.ts";
 import type { Endpoint } from "../base/address.ts";
+import type { KeyOperation, KeyReport } from "../base/cluster/key-report.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
-import { goQuote } from "../base/go-quote.ts";
+import { goQuote } from "../base/go/quote.ts";
 import type { LogLevel } from "../base/host.ts";
-import type { KeyOperation, KeyReport } from "../base/key-report.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 import { ClusterNode, type JoinOptions } from "../embed/cluster-node.ts";
 import type { NodeEnd, NodeEnded } from "../embed/node-events.ts";
 import type { NodeHost } from "../host/node-host.ts";

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import type { ServiceOptions } from "../base/cluster/service-instance.ts";
 import { SerfError } from "../base/errors.ts";
-import type { ServiceOptions } from "../base/service-instance.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import type { DirectoryLock } from "../host/files/directory-lock.ts";
 import { describeFailures } from "../serf/join/join-failures.ts";

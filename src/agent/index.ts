@@ -11,16 +11,16 @@
 export type { QueryAnswer, ReceivedAnswer } from "../async/answers.ts";
 export type { Payload } from "../async/payload.ts";
 export type { MissedEvents, Subscription } from "../async/subscription.ts";
-export { type ErrorCode, SerfError } from "../base/errors.ts";
-export type { JoinState, JoinStatus } from "../base/join-state.ts";
-export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
+export type { JoinState, JoinStatus } from "../base/cluster/join-state.ts";
+export { type KeyOperation, type KeyReport, KeysError } from "../base/cluster/key-report.ts";
 export type {
   InstanceStanding,
   ListedInstance,
   ListedService,
   ServiceHealth,
   ServiceOptions,
-} from "../base/service-instance.ts";
+} from "../base/cluster/service-instance.ts";
+export { type ErrorCode, SerfError } from "../base/errors.ts";
 export type {
   CallHandler,
   CallOptions,

@@ -1,9 +1,9 @@
 /** Texts of HashiCorp Serf that operators and scripts search for. */
 
+import type { KeyOperation } from "../base/cluster/key-report.ts";
 import { messageOf } from "../base/errors.ts";
-import type { KeyOperation } from "../base/key-report.ts";
-import { plural } from "../base/plural.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
+import { plural } from "../base/text/plural.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { QueryEvent, SerfEvent } from "../serf/events/events.ts";
 

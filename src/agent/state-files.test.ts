@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { resolveOptions } from "../base/options.ts";
+import { resolveOptions } from "../base/options/options.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { completeConfig } from "./config/config.ts";
 import { type AgentOptions, agentOptions } from "./options/agent-options.ts";

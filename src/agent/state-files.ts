@@ -1,14 +1,14 @@
 /** Reads and writes an agent's tags file and keyring file. The format and the messages are those of HashiCorp Serf. */
 
 import { statSync } from "node:fs";
-import { byName } from "../base/by-name.ts";
 import { base64Decode, base64Encode } from "../base/bytes.ts";
 import { SerfError } from "../base/errors.ts";
-import { indentedJson } from "../base/go-json.ts";
+import { byName } from "../base/go/by-name.ts";
+import { indentedJson } from "../base/go/json.ts";
 import type { Logger } from "../base/host.ts";
-import { findJsonProblem } from "../base/json-problem.ts";
-import { nullsAsEmpty } from "../base/options.ts";
-import type { DecodedText } from "../base/text-encoding.ts";
+import { nullsAsEmpty } from "../base/options/options.ts";
+import { findJsonProblem } from "../base/text/json-problem.ts";
+import type { DecodedText } from "../base/text/text-encoding.ts";
 import { describeFileFailure } from "../host/files/file-failure.ts";
 import { readTextFile } from "../host/files/read-file.ts";
 import { writeFileWhole } from "../host/files/replace-file.ts";

@@ -1,5 +1,5 @@
 import { availableParallelism, cpus } from "node:os";
-import type { JoinStatus } from "../base/join-state.ts";
+import type { JoinStatus } from "../base/cluster/join-state.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { SerfMember } from "../serf/members/member.ts";
 import type { EventScript } from "./scripts/event-handler.ts";

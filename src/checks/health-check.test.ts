@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { resolveOptions } from "../base/options.ts";
+import { resolveOptions } from "../base/options/options.ts";
 import { HealthCheck } from "./health-check.ts";
 import { checkFields } from "./options.ts";
 import type { Finding } from "./probes.ts";

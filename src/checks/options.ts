@@ -1,7 +1,7 @@
 import { isAbsolute } from "node:path";
-import { keyOf } from "../base/keyed-options.ts";
-import { secret } from "../base/option-types.ts";
-import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../base/options.ts";
+import { keyOf } from "../base/options/keyed-options.ts";
+import { secret } from "../base/options/option-types.ts";
+import { boolean, durationMs, integer, pairs, type ResolvedOptions, text } from "../base/options/options.ts";
 import { readTarget } from "./targets.ts";
 
 const kinds = ["http", "tcp", "command", "tls"] as const;

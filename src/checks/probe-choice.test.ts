@@ -2,7 +2,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { PassThrough } from "node:stream";
 import tls, { connect } from "node:tls";
 import { afterEach, expect, test, vi } from "vitest";
-import { resolveOptions } from "../base/options.ts";
+import { resolveOptions } from "../base/options/options.ts";
 import { checkFields } from "./options.ts";
 import { probeOf } from "./probe-choice.ts";
 

@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { connect as connectSecure, type DetailedPeerCertificate } from "node:tls";
-import { plural } from "../base/plural.ts";
+import { plural } from "../base/text/plural.ts";
 import type { HttpRequest } from "../host/network/http-request.ts";
 import type { CheckOptions } from "./options.ts";
 import {

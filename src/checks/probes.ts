@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { messageOf } from "../base/errors.ts";
-import { OutputTail } from "../base/output-tail.ts";
+import { OutputTail } from "../base/limits/output-tail.ts";
 import type { ProcessResult, RunOptions } from "../base/program-options.ts";
 import { dropBody, type HttpRequest, readHttp } from "../host/network/http-request.ts";
 import { setTimeLimit } from "../host/time-limit.ts";

@@ -1,7 +1,7 @@
 /** Finds and runs the command that the arguments of `serf` name. */
 
-import { nearestWord } from "../base/nearest-word.ts";
-import { resolveOptions } from "../base/options.ts";
+import { resolveOptions } from "../base/options/options.ts";
+import { nearestWord } from "../base/text/nearest-word.ts";
 import type { Command, Terminal } from "./command.ts";
 import { commandLoaders, commandsByTask } from "./commands/index.ts";
 import { type FlagMistake, parseFlags } from "./flags.ts";

@@ -1,6 +1,6 @@
 /** The declaration of a command. Its flags, its help and its line in the overview come from it. */
 
-import type { OptionDeclarations, OptionSource, ResolvedOptions, Suggestion } from "../base/options.ts";
+import type { OptionDeclarations, OptionSource, ResolvedOptions, Suggestion } from "../base/options/options.ts";
 
 export interface Command {
   readonly name: string;

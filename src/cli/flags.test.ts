@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { boolean, durationMs, integer, type OptionType, text, texts } from "../base/options.ts";
+import { boolean, durationMs, integer, type OptionType, text, texts } from "../base/options/options.ts";
 import { parseFlags } from "./flags.ts";
 
 const secret: OptionType<string> = {

@@ -1,7 +1,13 @@
 /** Parses flags by the rules of Go's `flag` package, as HashiCorp Serf does. */
 
-import { nearestWord } from "../base/nearest-word.ts";
-import { addText, findOption, type OptionDeclarations, type OptionSource, type OptionType } from "../base/options.ts";
+import {
+  addText,
+  findOption,
+  type OptionDeclarations,
+  type OptionSource,
+  type OptionType,
+} from "../base/options/options.ts";
+import { nearestWord } from "../base/text/nearest-word.ts";
 
 export interface ParsedFlags {
   /** The given options by name. */

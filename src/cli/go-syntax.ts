@@ -1,8 +1,8 @@
 /** Formats values as Go's `%#v` does after decoding MessagePack. `serf monitor` prints events this way. */
 
-import { byName } from "../base/by-name.ts";
 import { utf8Encode } from "../base/bytes.ts";
-import { goQuote } from "../base/go-quote.ts";
+import { byName } from "../base/go/by-name.ts";
+import { goQuote } from "../base/go/quote.ts";
 
 export type GoValue = boolean | number | string | Uint8Array | readonly GoValue[] | { readonly [key: string]: GoValue };
 

@@ -1,7 +1,7 @@
 /** Renders help texts from the declarations of commands and options. */
 
-import { formatDuration } from "../base/duration.ts";
-import type { Option } from "../base/options.ts";
+import { formatDuration } from "../base/go/duration.ts";
+import type { Option } from "../base/options/options.ts";
 import type { Command, OptionGroup } from "./command.ts";
 import { rpcOptions } from "./rpc-options.ts";
 

@@ -1,5 +1,5 @@
+import { whyNotJoined } from "../base/cluster/join-state.ts";
 import { messageOf } from "../base/errors.ts";
-import { whyNotJoined } from "../base/join-state.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { InstanceChange } from "../client/instances.ts";
 import { rpcErrors } from "../rpc/commands.ts";

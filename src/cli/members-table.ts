@@ -3,8 +3,8 @@
  */
 
 import { formatEndpoint } from "../base/address.ts";
-import { byName } from "../base/by-name.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
+import { byName } from "../base/go/by-name.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { padColumns } from "./output.ts";
 

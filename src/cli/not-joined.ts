@@ -1,7 +1,7 @@
-import { formatDuration } from "../base/duration.ts";
-import { heldEventsMs, isLooking, notJoinedText } from "../base/join-state.ts";
-import { plural } from "../base/plural.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
+import { heldEventsMs, isLooking, notJoinedText } from "../base/cluster/join-state.ts";
+import { formatDuration } from "../base/go/duration.ts";
+import { plural } from "../base/text/plural.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { Terminal } from "./command.ts";
 

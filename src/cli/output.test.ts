@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { indentedJson } from "../base/go-json.ts";
+import { indentedJson } from "../base/go/json.ts";
 import { columnize, formatReport, trimSpace } from "./output.ts";
 
 describe("columns", () => {

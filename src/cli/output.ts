@@ -1,8 +1,8 @@
 /** Formats output exactly as HashiCorp Serf does, because scripts parse it. */
 
 import { messageOf } from "../base/errors.ts";
-import { indentedJson } from "../base/go-json.ts";
-import { text } from "../base/options.ts";
+import { indentedJson } from "../base/go/json.ts";
+import { text } from "../base/options/options.ts";
 import { fail } from "./advice.ts";
 import type { Terminal } from "./command.ts";
 

@@ -1,4 +1,4 @@
-import { type OptionDeclarations, text } from "../base/options.ts";
+import { type OptionDeclarations, text } from "../base/options/options.ts";
 
 /** The options of every command that connects to an agent. The help lists them in a group of their own. */
 export const rpcOptions = {

@@ -1,4 +1,4 @@
-import { isOnlySeedSearching, notJoinedText, whyNotJoined } from "../base/join-state.ts";
+import { isOnlySeedSearching, notJoinedText, whyNotJoined } from "../base/cluster/join-state.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { AgentStats } from "../rpc/views.ts";

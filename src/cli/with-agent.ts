@@ -1,5 +1,5 @@
 import { messageOf, SerfError } from "../base/errors.ts";
-import type { ResolvedOptions } from "../base/options.ts";
+import type { ResolvedOptions } from "../base/options/options.ts";
 import type { SerfClient } from "../client/client.ts";
 import { connectBy } from "../client/connect.ts";
 import { connectionClosed } from "../client/connection.ts";

@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { formatEndpoint } from "../base/address.ts";
-import { dialFailureText, dialTimeoutText } from "../base/dial-failure.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
+import { dialFailureText, dialTimeoutText } from "../base/go/dial-failure.ts";
 import { parseRpcAddress, type RpcAddress } from "../rpc/address.ts";
 
 /** Connects to "host:port" or "unix:///path". Rejects with CONNECTION_FAILED, at the latest after `timeoutMs`. */

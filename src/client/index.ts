@@ -3,15 +3,15 @@
 export type { QueryAnswer, ReceivedAnswer } from "../async/answers.ts";
 export type { Payload } from "../async/payload.ts";
 export type { MissedEvents, Subscription } from "../async/subscription.ts";
-export { type ErrorCode, SerfError } from "../base/errors.ts";
-export { type KeyOperation, type KeyReport, KeysError } from "../base/key-report.ts";
+export { type KeyOperation, type KeyReport, KeysError } from "../base/cluster/key-report.ts";
 export type {
   InstanceStanding,
   ListedInstance,
   ListedService,
   ServiceHealth,
   ServiceOptions,
-} from "../base/service-instance.ts";
+} from "../base/cluster/service-instance.ts";
+export { type ErrorCode, SerfError } from "../base/errors.ts";
 export { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
 export type { AgentMember } from "../rpc/agent-member.ts";
 export type { CheckView } from "../rpc/checks.ts";

@@ -1,8 +1,8 @@
 /** The calls of a client that read and change instances of services. */
 
 import { expectRecord, expectText } from "../async/arguments.ts";
+import type { ListedInstance, ServiceOptions } from "../base/cluster/service-instance.ts";
 import { SerfError } from "../base/errors.ts";
-import type { ListedInstance, ServiceOptions } from "../base/service-instance.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
 import { listServices } from "../services/instances.ts";

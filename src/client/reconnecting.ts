@@ -1,6 +1,6 @@
-import { backoffMs } from "../base/backoff.ts";
 import { SerfError } from "../base/errors.ts";
 import type { Random, Timer, Timers } from "../base/host.ts";
+import { backoffMs } from "../base/limits/backoff.ts";
 import { type CommandName, type RecordOf, type RequestOf, type ResponseOf, rpcErrors } from "../rpc/commands.ts";
 import {
   type AgentLink,

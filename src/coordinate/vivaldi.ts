@@ -1,5 +1,5 @@
-import { formatDuration } from "../base/duration.ts";
 import { assert } from "../base/errors.ts";
+import { formatDuration } from "../base/go/duration.ts";
 import type { Random } from "../base/host.ts";
 import {
   type Coordinate,

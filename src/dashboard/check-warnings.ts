@@ -1,4 +1,4 @@
-import { listTag } from "../base/services.ts";
+import { listTag } from "../base/cluster/services.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 

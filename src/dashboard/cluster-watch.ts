@@ -1,6 +1,6 @@
+import { whyNotJoined } from "../base/cluster/join-state.ts";
+import { listTag } from "../base/cluster/services.ts";
 import { messageOf } from "../base/errors.ts";
-import { whyNotJoined } from "../base/join-state.ts";
-import { listTag } from "../base/services.ts";
 import type { ClientEvent } from "../client/events.ts";
 import type { AgentStats } from "../rpc/views.ts";
 import type { Cluster } from "./cluster.ts";

@@ -1,4 +1,4 @@
-import type { MemberFailure } from "../base/member-failure.ts";
+import type { MemberFailure } from "../base/cluster/member-failure.ts";
 import { diagnose } from "../doctor/doctor.ts";
 import type { Diagnosis } from "../doctor/finding.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";

@@ -1,4 +1,4 @@
-import { instancesInTags, listTag } from "../base/services.ts";
+import { instancesInTags, listTag } from "../base/cluster/services.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import { type InstanceList, type ListChanges, stampOf, withList } from "./page/instance-list.ts";
 import type { Member } from "./page/member.ts";

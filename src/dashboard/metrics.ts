@@ -1,9 +1,9 @@
 /** The metrics of a cluster, for Prometheus. */
 
 import { Histogram } from "prom-client";
+import { whyNotJoined } from "../base/cluster/join-state.ts";
+import { isRestarting } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
-import { whyNotJoined } from "../base/join-state.ts";
-import { isRestarting } from "../base/services.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
 import { countVersions } from "../services/view/versions.ts";

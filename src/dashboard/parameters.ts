@@ -1,7 +1,7 @@
 /** Schemas for query parameters, which are text. */
 
 import * as v from "valibot";
-import { parseDuration } from "../base/duration.ts";
+import { parseDuration } from "../base/go/duration.ts";
 
 /** "true" or "false". */
 export const flag = v.pipe(

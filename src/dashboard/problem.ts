@@ -1,7 +1,7 @@
 import { STATUS_CODES } from "node:http";
+import { notJoinedText } from "../base/cluster/join-state.ts";
+import type { KeyReport } from "../base/cluster/key-report.ts";
 import { messageOf } from "../base/errors.ts";
-import { notJoinedText } from "../base/join-state.ts";
-import type { KeyReport } from "../base/key-report.ts";
 
 /** An answer that is an error. The detail is a sentence for people: what failed, with which value, and what to do next. */
 export class Problem extends Error {

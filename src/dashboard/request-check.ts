@@ -1,8 +1,8 @@
 /** Checks a request against the declaration of its route. */
 
 import * as v from "valibot";
-import { nearestWord } from "../base/nearest-word.ts";
-import { orList } from "../base/or-list.ts";
+import { nearestWord } from "../base/text/nearest-word.ts";
+import { orList } from "../base/text/or-list.ts";
 import { Problem } from "./problem.ts";
 import type { Route } from "./route.ts";
 

@@ -1,5 +1,5 @@
-import { compileMemberFilter, type MemberCriteria } from "../base/member-filter.ts";
-import { listTag, serviceNamesIn } from "../base/services.ts";
+import { compileMemberFilter, type MemberCriteria } from "../base/cluster/member-filter.ts";
+import { listTag, serviceNamesIn } from "../base/cluster/services.ts";
 import { emptyResult } from "../client/runs/rollout.ts";
 import type {
   DeployOptions,

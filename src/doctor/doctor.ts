@@ -1,8 +1,8 @@
 /** Collects the facts for `serf doctor` over an agent's RPC. */
 
 import { untilAborted } from "../async/abort.ts";
-import { KeysError } from "../base/key-report.ts";
-import { lacksList } from "../base/services.ts";
+import { KeysError } from "../base/cluster/key-report.ts";
+import { lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";

@@ -1,9 +1,9 @@
 /** Judges the instances of services, apart from their checks. */
 
 import { formatEndpoint } from "../base/address.ts";
-import type { ListedInstance } from "../base/service-instance.ts";
-import { lacksList } from "../base/services.ts";
-import { shellQuote } from "../base/shell-quote.ts";
+import type { ListedInstance } from "../base/cluster/service-instance.ts";
+import { lacksList } from "../base/cluster/services.ts";
+import { shellQuote } from "../base/text/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";

@@ -1,4 +1,4 @@
-import { plural } from "../base/plural.ts";
+import { plural } from "../base/text/plural.ts";
 import { absenceSymptoms } from "./absence-symptoms.ts";
 import { addressSymptoms } from "./address-symptoms.ts";
 import { catalog, type Symptom } from "./catalog.ts";

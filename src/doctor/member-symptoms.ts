@@ -1,6 +1,6 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { isCutOff, isServing, lacksList, maintenanceOf } from "../base/services.ts";
+import { isCutOff, isServing, lacksList, maintenanceOf } from "../base/cluster/services.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { missingId } from "../services/own/deployed.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";

@@ -6,7 +6,7 @@
 import { expectList } from "../async/arguments.ts";
 import { warnUnlessRecord } from "../async/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
-import { pairs } from "../base/options.ts";
+import { pairs } from "../base/options/options.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import type { Tags } from "../serf/members/member.ts";
 import type { QueryParams } from "../serf/queries/open-queries.ts";

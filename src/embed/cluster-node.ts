@@ -3,10 +3,10 @@ import { expectCount, expectList, expectText, keyText, payloadBytes } from "../a
 import { completed } from "../async/completed.ts";
 import { type MissedEvents, Subscription } from "../async/subscription.ts";
 import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import type { JoinStatus } from "../base/cluster/join-state.ts";
+import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/cluster/key-report.ts";
+import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import type { Host, Logger } from "../base/host.ts";
-import type { JoinStatus } from "../base/join-state.ts";
-import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/key-report.ts";
-import type { ListedInstance } from "../base/service-instance.ts";
 import { commandRefusal, isSeedCommand } from "../memberlist/sync/join-address.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";

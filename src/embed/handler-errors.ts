@@ -1,5 +1,5 @@
 import type { Host } from "../base/host.ts";
-import { RateLimitedLog } from "../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 
 /** `subject` names the call, stream or query. Never throws. */
 export type LogHandlerError = (subject: string, error: unknown) => void;

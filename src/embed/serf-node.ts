@@ -1,9 +1,9 @@
 import { expectText } from "../async/arguments.ts";
 import { completed } from "../async/completed.ts";
 import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import type { KeyOperation, KeyReport } from "../base/cluster/key-report.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
-import type { KeyOperation, KeyReport } from "../base/key-report.ts";
 import { type Coordinate, distanceSeconds } from "../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";

@@ -1,7 +1,7 @@
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { Logger, LogLevel, Metrics } from "../base/host.ts";
 import { isAtLeast } from "../base/log-level.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 
 export const silentLogger: Logger = {
   enabled: () => false,

@@ -1,5 +1,5 @@
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
-import { dialTimeoutText } from "../base/dial-failure.ts";
+import { dialTimeoutText } from "../base/go/dial-failure.ts";
 import type { Stream, StreamHandler, Transport, TransportReceiver } from "../base/host.ts";
 
 /** Decides which nodes can reach each other: all, or only those on the same side of a partition. */

@@ -1,6 +1,6 @@
 import type { Endpoint } from "../base/address.ts";
 import type { Host } from "../base/host.ts";
-import { RateLimitedLog } from "../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 import { AllowedNetworks } from "./allowed-networks.ts";
 import { Channels } from "./channels/channels.ts";
 import { CrashBackoff } from "./crash/crash-backoff.ts";

@@ -1,8 +1,8 @@
 import type { Endpoint } from "../base/address.ts";
+import type { MemberFailure } from "../base/cluster/member-failure.ts";
 import { assert, SerfError } from "../base/errors.ts";
 import type { Host, Stream, StreamHandler, TransportFailure, TransportReceiver } from "../base/host.ts";
-import type { MemberFailure } from "../base/member-failure.ts";
-import { Ticker } from "../base/ticker.ts";
+import { Ticker } from "../base/limits/ticker.ts";
 import { encodeMessage } from "../wire/codecs.ts";
 import type { Channels } from "./channels/channels.ts";
 import { CrashDetector } from "./crash/crash-detector.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { resolveOptions } from "../base/options.ts";
+import { resolveOptions } from "../base/options/options.ts";
 import { memberlistOptions, memberlistProfiles, resolveMemberlistOptions } from "./options.ts";
 
 describe("the timing profiles", () => {

@@ -11,7 +11,7 @@ import {
   type ResolvedOptions,
   resolveOptions,
   text,
-} from "../base/options.ts";
+} from "../base/options/options.ts";
 import { type AddressForm, addressFormOf } from "../wire/messages.ts";
 import { protocolVersionDefault, protocolVersionMax, protocolVersionMin } from "../wire/versions.ts";
 import { AllowedNetworks } from "./allowed-networks.ts";

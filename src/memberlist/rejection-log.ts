@@ -1,6 +1,6 @@
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import type { Metrics } from "../base/host.ts";
-import type { RateLimitedLog } from "../base/rate-limited-log.ts";
+import type { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 import type { Rejected } from "../base/rejected.ts";
 
 /** Counts rejected packets and streams by reason, and logs one line a minute for each reason and IP address. */

@@ -1,5 +1,5 @@
 import { SerfError } from "../base/errors.ts";
-import type { KeyedOptions } from "../base/keyed-options.ts";
+import type { KeyedOptions } from "../base/options/keyed-options.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { FromThread, PluginDescription, ThreadSetup } from "../plugins/thread/messages.ts";
 import type { SpawnThread } from "./worker-thread.ts";

@@ -1,6 +1,6 @@
 /** The configuration of a plugin instance, as its file holds it. */
 
-import type { KeyedOptions } from "../base/keyed-options.ts";
+import type { KeyedOptions } from "../base/options/keyed-options.ts";
 
 export interface InstanceConfig {
   /** Also the name of the instance's file, without ".json". */

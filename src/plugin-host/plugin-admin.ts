@@ -2,7 +2,7 @@
 
 import { isAbsolute } from "node:path";
 import { messageOf, SerfError } from "../base/errors.ts";
-import { suggestWord } from "../base/nearest-word.ts";
+import { suggestWord } from "../base/text/nearest-word.ts";
 import { isPluginName } from "../plugins/runtime/declaration.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
 import { type Inspection, inspectPlugin } from "./inspect-plugin.ts";

@@ -1,8 +1,8 @@
 import { LogBuffer } from "../agent/log/log-buffer.ts";
-import { Backoff } from "../base/backoff.ts";
 import { messageOf } from "../base/errors.ts";
 import type { LogLevel } from "../base/host.ts";
-import { escapeUnprintable } from "../base/unprintable.ts";
+import { Backoff } from "../base/limits/backoff.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { PluginEnding, PluginMember, StartCause } from "../plugins/plugin.ts";
 import type { PluginNotice } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";

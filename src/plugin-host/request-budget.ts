@@ -1,5 +1,5 @@
 import { SerfError } from "../base/errors.ts";
-import { TokenBucket } from "../base/token-bucket.ts";
+import { TokenBucket } from "../base/limits/token-bucket.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 
 /** Requests that a plugin may make at once after a pause, and per second in the long run. */

@@ -19,7 +19,7 @@
  */
 
 export { type ErrorCode, SerfError } from "../base/errors.ts";
-export { type RecordsType, records, secret } from "../base/option-types.ts";
+export { type RecordsType, records, secret } from "../base/options/option-types.ts";
 export {
   boolean,
   type Checked,
@@ -33,7 +33,7 @@ export {
   type ResolvedOptions,
   text,
   texts,
-} from "../base/options.ts";
+} from "../base/options/options.ts";
 export type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";
 export type {
   PluginEvents,

@@ -20,7 +20,7 @@
  * ```
  */
 
-import type { OptionDeclarations, ResolvedOptions } from "../base/options.ts";
+import type { OptionDeclarations, ResolvedOptions } from "../base/options/options.ts";
 import type { PluginApi, PluginContext } from "./context/context.ts";
 
 export type { ProcessResult, RunOptions, StartOptions } from "../base/program-options.ts";

@@ -1,4 +1,4 @@
-import type { KnownInstances } from "../base/service-instance.ts";
+import type { KnownInstances } from "../base/cluster/service-instance.ts";
 
 /** A member, as the agent sees it. */
 export interface AgentMember extends KnownInstances {

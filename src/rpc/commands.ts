@@ -68,7 +68,7 @@ export const commands = {
   event: { request: body(v.object({ Coalesce: flag, Name: text, Payload: bytes })) },
   /** Only serf-ts has this command. `Output` is JSON: see `rpc/examination`. */
   examine: { request: body(v.object({ Nodes: textList })), response: body(v.object({ Output: text })) },
-  /** Only serf-ts has this command. `Output` is JSON: see `base/member-failure`. It is null without a known failure. */
+  /** Only serf-ts has this command. `Output` is JSON: see `base/cluster/member-failure`. It is null without a known failure. */
   failure: { request: body(v.object({ Node: text })), response: body(v.object({ Output: text })) },
   "force-leave": { request: body(v.object({ Node: text, Prune: flag })) },
   "get-coordinate": getCoordinate,

@@ -2,7 +2,7 @@
 
 import { bytesToIp, ipToBytes } from "../base/address.ts";
 import { emptyBytes } from "../base/bytes.ts";
-import { type KeyReport, separateUnsaved } from "../base/key-report.ts";
+import { type KeyReport, separateUnsaved } from "../base/cluster/key-report.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { AgentMember } from "./agent-member.ts";
 import type { CoordinateRecord, KeyReportRecord, MemberRecord, ResponseOf } from "./commands.ts";

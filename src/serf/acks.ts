@@ -1,5 +1,5 @@
 import type { Host } from "../base/host.ts";
-import { RateLimitedLog } from "../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 import { isRejected } from "../base/rejected.ts";
 import type { PingDelegate } from "../memberlist/delegates.ts";
 import type { Member } from "../memberlist/members/member.ts";

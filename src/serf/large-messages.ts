@@ -1,6 +1,6 @@
 import { assert, SerfError } from "../base/errors.ts";
 import type { Host, Timer } from "../base/host.ts";
-import { RateLimitedLog } from "../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../base/limits/rate-limited-log.ts";
 import type { SerfMember } from "./members/member.ts";
 
 const streamsMax = 64;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { resolveOptions } from "../base/options.ts";
+import { resolveOptions } from "../base/options/options.ts";
 import { serfOptions, userEventBytesHardMax } from "./options.ts";
 
 const secondMs = 1_000;

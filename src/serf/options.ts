@@ -8,7 +8,7 @@ import {
   pairs,
   type ResolvedOptions,
   text,
-} from "../base/options.ts";
+} from "../base/options/options.ts";
 import { type MemberlistOptions, resolveMemberlistOptions } from "../memberlist/options.ts";
 import type { SerfMember } from "./members/member.ts";
 import { memberlistProtocolVersion, serfProtocolVersionMax, serfProtocolVersionMin } from "./protocol-version.ts";

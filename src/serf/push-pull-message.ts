@@ -1,7 +1,7 @@
 /** Serf's part of a push/pull. It lists every member, so it is read a slice at a time. */
 
+import { finish, WorkSlice } from "../base/limits/work-slice.ts";
 import { explainRejected, isRejected, type Rejected, rejected } from "../base/rejected.ts";
-import { finish, WorkSlice } from "../base/work-slice.ts";
 import {
   bytes,
   field,

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { memberlistMember } from "../../test/support/fakes/members.ts";
 import { utf8Encode } from "../base/bytes.ts";
+import { finish, WorkSlice } from "../base/limits/work-slice.ts";
 import { isRejected } from "../base/rejected.ts";
-import { finish, WorkSlice } from "../base/work-slice.ts";
 import { SimulatedNetwork } from "../simulator/index.ts";
 import type { SerfEvent } from "./events/events.ts";
 import { ReceivedEvents } from "./events/received-events.ts";

@@ -1,7 +1,7 @@
 /** Serf's state in a push/pull: what this node sends, and how it merges the state of the other side. */
 
 import { emptyBytes } from "../base/bytes.ts";
-import type { WorkSlice } from "../base/work-slice.ts";
+import type { WorkSlice } from "../base/limits/work-slice.ts";
 import type { Meeting } from "./events/horizon.ts";
 import type { ReceivedEvents } from "./events/received-events.ts";
 import type { SerfMembership } from "./members/serf-membership.ts";

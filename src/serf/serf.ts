@@ -1,10 +1,10 @@
 import type { Endpoint } from "../base/address.ts";
 import { copyBytes } from "../base/bytes.ts";
+import type { KeyOperation, KeyReport } from "../base/cluster/key-report.ts";
+import { isRestarting } from "../base/cluster/services.ts";
 import { assert, SerfError } from "../base/errors.ts";
 import type { Host } from "../base/host.ts";
-import type { KeyOperation, KeyReport } from "../base/key-report.ts";
-import { resolveOptions } from "../base/options.ts";
-import { isRestarting } from "../base/services.ts";
+import { resolveOptions } from "../base/options/options.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { Delegates } from "../memberlist/delegates.ts";
 import { Memberlist } from "../memberlist/memberlist.ts";

@@ -1,6 +1,6 @@
 import { type Endpoint, formatEndpoint } from "../base/address.ts";
 import type { Host, Timer } from "../base/host.ts";
-import { Ticker } from "../base/ticker.ts";
+import { Ticker } from "../base/limits/ticker.ts";
 import type { SerfDeps } from "./deps.ts";
 import type { Joining } from "./join/joining.ts";
 import { decideReconnect } from "./members/reconnector.ts";

@@ -3,8 +3,8 @@
  * texts, and only this file knows them.
  */
 
-import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { maintenanceTag } from "../base/services.ts";
+import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
+import { maintenanceTag } from "../base/cluster/services.ts";
 
 type Tags = Readonly<Record<string, string>>;
 

@@ -3,9 +3,9 @@
 import { createHash } from "node:crypto";
 import { canonicalIp } from "../base/address.ts";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
-import type { Checked } from "../base/options.ts";
-import type { AnnouncedInstance } from "../base/service-instance.ts";
-import { isServiceName, isVersion, unknownVersion, versionTag } from "../base/services.ts";
+import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
+import { isServiceName, isVersion, unknownVersion, versionTag } from "../base/cluster/services.ts";
+import type { Checked } from "../base/options/options.ts";
 import { instanceKey, weightMax } from "./instances.ts";
 
 export const instancesMax = 1_000;

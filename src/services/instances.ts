@@ -7,8 +7,8 @@ import type {
   ListedInstance,
   ServiceHealth,
   ServiceInstance,
-} from "../base/service-instance.ts";
-import { instancesInTags, isServing, maintenanceOf } from "../base/services.ts";
+} from "../base/cluster/service-instance.ts";
+import { instancesInTags, isServing, maintenanceOf } from "../base/cluster/services.ts";
 
 export const weightMax = 256;
 const noTags = Object.freeze({});

@@ -1,8 +1,8 @@
 /** Carries a list of instances from its owner to a reader. */
 
+import type { AnnouncedInstance } from "../base/cluster/service-instance.ts";
 import type { Timers } from "../base/host.ts";
-import type { Checked } from "../base/options.ts";
-import type { AnnouncedInstance } from "../base/service-instance.ts";
+import type { Checked } from "../base/options/options.ts";
 import type { ChannelPeer } from "../memberlist/channels/channel.ts";
 import type { Serf } from "../serf/serf.ts";
 import { decodeList, hashList, isLocalAddress, listBytesMax } from "./instance-list.ts";

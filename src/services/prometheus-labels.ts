@@ -1,7 +1,7 @@
 /** The labels of a member or an instance as a target of Prometheus. They are the same in files and over HTTP. */
 
-import type { ListedInstance } from "../base/service-instance.ts";
-import { listTag } from "../base/services.ts";
+import type { ListedInstance } from "../base/cluster/service-instance.ts";
+import { listTag } from "../base/cluster/services.ts";
 import type { ServiceProvider } from "./instances.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { type Endpoint, memberPortDefault } from "../base/address.ts";
 import { utf8Decode, utf8Encode } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
-import { finish } from "../base/work-slice.ts";
+import { finish } from "../base/limits/work-slice.ts";
 import { Directory } from "../memberlist/members/directory.ts";
 import { type MemberlistProfile, memberlistProfiles } from "../memberlist/options.ts";
 import type { SerfEvent } from "../serf/events/events.ts";

@@ -1,8 +1,8 @@
 /** Long values that are decoded later than the surrounding message, one slice at a time. */
 
 import { viewBytes } from "../base/bytes.ts";
+import type { WorkSlice } from "../base/limits/work-slice.ts";
 import type { Rejected } from "../base/rejected.ts";
-import type { WorkSlice } from "../base/work-slice.ts";
 import { MsgpackReader } from "./msgpack-reader.ts";
 import type { MsgpackWriter } from "./msgpack-writer.ts";
 import { Schema } from "./schema-base.ts";

@@ -11,7 +11,7 @@ import { completeConfig, loadConfig } from "../../src/agent/config/config.ts";
 import { type AgentOptions, createAgent } from "../../src/agent/index.ts";
 import { joinErrorText } from "../../src/agent/messages.ts";
 import { agentOptions } from "../../src/agent/options/agent-options.ts";
-import { resolveOptions } from "../../src/base/options.ts";
+import { resolveOptions } from "../../src/base/options/options.ts";
 import { connectSerf } from "../../src/client/index.ts";
 import type { SerfEvent } from "../../src/serf/events/events.ts";
 

@@ -9,7 +9,7 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { readByKeys } from "../../src/base/keyed-options.ts";
+import { readByKeys } from "../../src/base/options/keyed-options.ts";
 import { probeOf } from "../../src/checks/probe-choice.ts";
 import { type Finding, probeCommand } from "../../src/checks/probes.ts";
 import { plugin } from "../../src/plugins/check/index.ts";

@@ -15,7 +15,7 @@ import { Service } from "kubernetes-models/v1";
 import { describe, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { agentOptions } from "../../src/agent/options/agent-options.ts";
-import { type Option, variableOf } from "../../src/base/options.ts";
+import { type Option, variableOf } from "../../src/base/options/options.ts";
 import { commandLoaders } from "../../src/cli/commands/index.ts";
 import { telemetryFamily } from "../../src/dashboard/agent-telemetry.ts";
 import { parseJoinAddress } from "../../src/memberlist/sync/join-address.ts";

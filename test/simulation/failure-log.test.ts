@@ -1,7 +1,7 @@
 /** What nodes can tell an operator about the failure of a member. */
 
 import { expect, test } from "vitest";
-import type { MemberFailure } from "../../src/base/member-failure.ts";
+import type { MemberFailure } from "../../src/base/cluster/member-failure.ts";
 import { Cluster, type ClusterNode } from "./cluster.ts";
 
 function explanationsAfter(count: number, fault: (victim: ClusterNode) => void) {

@@ -1,7 +1,7 @@
 /** A node from its start to its first push/pull, and from its last event to its shutdown. */
 
 import { expect, test } from "vitest";
-import type { KeyReport } from "../../src/base/key-report.ts";
+import type { KeyReport } from "../../src/base/cluster/key-report.ts";
 import type { MemberTable } from "../../src/memberlist/members/member-table.ts";
 import type { JoinResult } from "../../src/memberlist/sync/joiner.ts";
 import type { SeedPlan } from "../../src/serf/join/retry-loop.ts";

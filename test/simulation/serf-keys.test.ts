@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { base64Encode } from "../../src/base/bytes.ts";
-import type { KeyOperation, KeyReport } from "../../src/base/key-report.ts";
+import type { KeyOperation, KeyReport } from "../../src/base/cluster/key-report.ts";
 import type { SerfOptions } from "../../src/serf/options.ts";
 import { encodeKeyResponse } from "../../src/serf/queries/key-messages.ts";
 import { countOf, SerfCluster, type SimulatedNode } from "../support/fakes/serf-cluster.ts";

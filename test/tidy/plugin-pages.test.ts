@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { integer, text } from "../../src/base/options.ts";
+import { integer, text } from "../../src/base/options/options.ts";
 import { builtInPlugins } from "../../src/plugins/built-in.ts";
 import { definePlugin } from "../../src/plugins/plugin.ts";
 import { checkDeclaration } from "../../src/plugins/runtime/declaration.ts";

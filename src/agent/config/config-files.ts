@@ -5,9 +5,9 @@
 
 import { realpathSync, statSync } from "node:fs";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { findRepeatedKey, type KeyPath, parseJson } from "../../base/json-problem.ts";
-import { nearestWord } from "../../base/nearest-word.ts";
-import { addJson, findOption, mergeSources, type OptionSource } from "../../base/options.ts";
+import { addJson, findOption, mergeSources, type OptionSource } from "../../base/options/options.ts";
+import { findRepeatedKey, type KeyPath, parseJson } from "../../base/text/json-problem.ts";
+import { nearestWord } from "../../base/text/nearest-word.ts";
 import { listJsonFiles } from "../../host/files/list-json-files.ts";
 import { readTextFile } from "../../host/files/read-file.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";

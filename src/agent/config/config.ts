@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
-import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options.ts";
+import { mergeSources, type Option, type OptionSource, resolveOptions } from "../../base/options/options.ts";
 import { isSeedCommand, parseJoinAddress } from "../../memberlist/sync/join-address.ts";
 import { readServices, warnOfRepeats } from "../../services/own/declaration.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
-import { type Option, variableOf } from "../../base/options.ts";
+import { type Option, variableOf } from "../../base/options/options.ts";
 import { agentOptions } from "../options/agent-options.ts";
 import { loadConfig } from "./config.ts";
 import { readEnvironment } from "./environment.ts";

@@ -1,8 +1,8 @@
 /** Reads options from environment variables: SERF_BIND, SERF_NODE_NAME and so on. */
 
 import { SerfError } from "../../base/errors.ts";
-import { nearestWord } from "../../base/nearest-word.ts";
-import { addVariable, type Option, type OptionSource, variableOf } from "../../base/options.ts";
+import { addVariable, type Option, type OptionSource, variableOf } from "../../base/options/options.ts";
+import { nearestWord } from "../../base/text/nearest-word.ts";
 import { agentOptions } from "../options/agent-options.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;

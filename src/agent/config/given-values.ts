@@ -2,8 +2,8 @@
 
 import { hasStrayBytes } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { Option } from "../../base/options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import type { Option } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { type AgentOptions, agentOptions } from "../options/agent-options.ts";
 
 /** Options whose values never contain spaces. Leading and trailing spaces are removed. */

@@ -3,8 +3,8 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatDuration } from "../../base/duration.ts";
 import { SerfError } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import { type DirectoryLock, tryLockDirectory } from "../../host/files/directory-lock.ts";
 import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { makePrivateDirectory } from "../../host/files/replace-file.ts";

@@ -1,9 +1,9 @@
 /** Finds the other agents of a cluster by multicast DNS, and answers their questions. */
 
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Clock, Logger, Metrics, Timer, Timers } from "../../base/host.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { LinkSender } from "../../host/network/multicast-link.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";

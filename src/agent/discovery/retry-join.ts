@@ -1,6 +1,6 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { Logger } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { RetryListener, SeedPlan } from "../../serf/join/retry-loop.ts";
 import type { AgentConfig } from "../config/config.ts";

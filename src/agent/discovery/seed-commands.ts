@@ -1,11 +1,11 @@
 /** Takes seeds from the output of commands, for `-retry-join exec=COMMAND`. */
 
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { Resolver } from "../../base/host.ts";
 import type { ProcessResult } from "../../base/program-options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { NodeHost } from "../../host/node-host.ts";
 import { outputBytesMax, Programs } from "../../host/processes/programs.ts";
 import { system } from "../../host/system.ts";

@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
+import { isLooking, notJoinedText } from "../../base/cluster/join-state.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isLooking, notJoinedText } from "../../base/join-state.ts";
 import { version } from "../../base/version.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import type { CheckView } from "../../rpc/checks.ts";

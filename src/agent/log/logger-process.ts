@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { Backoff } from "../../base/backoff.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import { hasPipes } from "../../host/processes/process-limits.ts";
 
 /** The number of bytes that can wait for a program that does not read. */

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { LoggerProcess } from "./logger-process.ts";
 import { type SyslogFacility, syslogFacilities } from "./syslog-facility.ts";
 

@@ -3,7 +3,7 @@
  * configuration files, `--help`, docs/reference/CONFIG.md and the typed configuration follow from it.
  */
 
-import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
+import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import { eventOptions } from "./events.ts";
 import { joiningOptions } from "./joining.ts";
 import { memberOptions } from "./member.ts";

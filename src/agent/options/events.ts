@@ -1,6 +1,6 @@
 /** Options for event handlers, and limits of events and queries. */
 
-import { type OptionDeclarations, type OptionType, texts } from "../../base/options.ts";
+import { type OptionDeclarations, type OptionType, texts } from "../../base/options/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { splitHandlers } from "../scripts/handler-list.ts";
 import { clamped } from "./hashicorp-values.ts";

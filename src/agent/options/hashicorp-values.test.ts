@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { addJson, findOption, type OptionSource } from "../../base/options.ts";
+import { addJson, findOption, type OptionSource } from "../../base/options/options.ts";
 import { agentOptions } from "./agent-options.ts";
 
 const hourMs = 3_600_000;

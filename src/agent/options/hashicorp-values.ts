@@ -1,6 +1,6 @@
 /** Numbers outside the range of an option that HashiCorp Serf accepts. Its users' files have them. */
 
-import type { Option, OptionType } from "../../base/options.ts";
+import type { Option, OptionType } from "../../base/options/options.ts";
 
 /** 0 and less mean the default. */
 export function zeroAsDefault({ type, default: usual }: Option<number>): OptionType<number> {

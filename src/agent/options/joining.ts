@@ -8,7 +8,7 @@ import {
   type OptionType,
   text,
   texts,
-} from "../../base/options.ts";
+} from "../../base/options/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
 import { commandPrefix } from "../../memberlist/sync/join-address.ts";
 import { serfOptions } from "../../serf/options.ts";

@@ -1,6 +1,6 @@
 /** Options for the member itself: its name, its tags and when it leaves. */
 
-import { boolean, type OptionDeclarations, type OptionType, pairs, text } from "../../base/options.ts";
+import { boolean, type OptionDeclarations, type OptionType, pairs, text } from "../../base/options/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { textsOrObjects } from "./events.ts";
 

@@ -1,7 +1,7 @@
 /** Options for addresses, timing and encryption. */
 
 import { base64Decode } from "../../base/bytes.ts";
-import { boolean, choice, type OptionDeclarations, type OptionType, text } from "../../base/options.ts";
+import { boolean, choice, type OptionDeclarations, type OptionType, text } from "../../base/options/options.ts";
 import { memberlistOptions } from "../../memberlist/options.ts";
 import { serfOptions } from "../../serf/options.ts";
 import { isKeyLength } from "../../wire/cipher.ts";

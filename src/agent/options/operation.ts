@@ -10,8 +10,8 @@ import {
   type OptionType,
   text,
   texts,
-} from "../../base/options.ts";
-import { orList } from "../../base/or-list.ts";
+} from "../../base/options/options.ts";
+import { orList } from "../../base/text/or-list.ts";
 import { rpcAddressDefault } from "../../rpc/address.ts";
 import { type SyslogFacility, syslogFacilities } from "../log/syslog-facility.ts";
 

@@ -1,8 +1,8 @@
 /** Options that override single settings of the profile. `serf simulate -set` takes the same keys. */
 
-import { formatDuration } from "../../base/duration.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { Option, OptionType, ResolvedOptions } from "../../base/options.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import type { Option, OptionType, ResolvedOptions } from "../../base/options/options.ts";
 import {
   type MemberlistOptions,
   type MemberlistProfile,

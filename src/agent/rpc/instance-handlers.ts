@@ -2,7 +2,7 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { type RequestOf, rpcErrors } from "../../rpc/commands.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { instanceKey } from "../../services/instances.ts";

@@ -3,12 +3,12 @@
  * fields.
  */
 
+import type { KeyOperation, KeyReport } from "../../base/cluster/key-report.ts";
+import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
+import { maintenanceOf, maintenanceTag } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
-import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
-import { compileMemberFilter } from "../../base/member-filter.ts";
-import { maintenanceOf, maintenanceTag } from "../../base/services.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
 import { joinErrorText, respondTo } from "../messages.ts";

@@ -1,7 +1,7 @@
 /** Encodes members, keys and events for the RPC protocol. The keys have the order that HashiCorp Serf uses. */
 
+import type { KeyReport } from "../../base/cluster/key-report.ts";
 import { unreachable } from "../../base/errors.ts";
-import type { KeyReport } from "../../base/key-report.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { Body } from "../../rpc/commands.ts";

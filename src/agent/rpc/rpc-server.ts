@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import { createServer, type Server, type Socket } from "node:net";
 import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import type { Logger, LogLevel, Metrics } from "../../base/host.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { nodeClock } from "../../host/node-clock.ts";
 import { admitsOnlyOwner, whyNotOwner } from "./client-identity.ts";
 import { listenForClients } from "./rpc-listener.ts";

@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import { assert } from "../../base/errors.ts";
 import type { Logger, Metrics } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import {
   type Body,
   type CommandName,

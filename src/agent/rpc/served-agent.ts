@@ -1,7 +1,7 @@
 /** The part of an agent that its RPC server uses. Rejections have the messages of HashiCorp Serf. */
 
-import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
-import type { MemberFailure } from "../../base/member-failure.ts";
+import type { KeyOperation, KeyReport } from "../../base/cluster/key-report.ts";
+import type { MemberFailure } from "../../base/cluster/member-failure.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";

@@ -1,6 +1,6 @@
 /** Whether a run may use a handler on this node. Pure. */
 
-import { nearestWord } from "../../base/nearest-word.ts";
+import { nearestWord } from "../../base/text/nearest-word.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { type EventScript, hasCommand } from "../scripts/event-handler.ts";

@@ -1,6 +1,6 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import type { Logger } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { isLoopback } from "../../host/network/advertised-address.ts";
 import type { NodeHost } from "../../host/node-host.ts";
 import { startAsRun } from "../../host/processes/process-origin.ts";

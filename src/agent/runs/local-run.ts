@@ -5,8 +5,8 @@
  *     running ──► restarting ──► checking ──► done
  */
 
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
 import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
 import type { Drains } from "../../services/own/drains.ts";

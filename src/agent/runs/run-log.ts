@@ -1,7 +1,7 @@
 /** The lines that a target logs about its runs. */
 
 import type { Logger, LogLevel } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { describeCaller } from "../../rpc/runs.ts";
 import type { Order, Refusal } from "./answers.ts";
 import type { StoredRun } from "./run-records.ts";

@@ -1,9 +1,9 @@
 /** The script of one run: starts it or adopts it from the former process, keeps its output, and limits its time. */
 
 import { utf8Encode } from "../../base/bytes.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import { OutputTail } from "../../base/output-tail.ts";
+import { OutputTail } from "../../base/limits/output-tail.ts";
 import { bootIdentity, describeSession } from "../../host/processes/processes.ts";
 import { type RunStatus, runReasons } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";

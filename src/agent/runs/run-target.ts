@@ -7,8 +7,8 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
 import { scopeOfRun } from "../../services/own/drains.ts";
 import type { EventScript } from "../scripts/event-handler.ts";

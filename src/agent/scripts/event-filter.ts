@@ -10,8 +10,8 @@
  * Spaces are significant: "user, query" contains the kind " query", which does not exist.
  */
 
-import { nearestWord } from "../../base/nearest-word.ts";
-import { orList } from "../../base/or-list.ts";
+import { nearestWord } from "../../base/text/nearest-word.ts";
+import { orList } from "../../base/text/or-list.ts";
 import { memberEventKinds } from "../../serf/events/events.ts";
 
 const filterKinds: readonly string[] = ["*", ...memberEventKinds, "user", "query"];

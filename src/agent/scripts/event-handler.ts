@@ -8,10 +8,10 @@
  * beginning `{"`. No filter and no useful shell command begins like this.
  */
 
-import { parseDuration } from "../../base/duration.ts";
+import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
 import { messageOf } from "../../base/errors.ts";
-import { compileMemberFilter } from "../../base/member-filter.ts";
-import { nearestWord } from "../../base/nearest-word.ts";
+import { parseDuration } from "../../base/go/duration.ts";
+import { nearestWord } from "../../base/text/nearest-word.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import { adviseEvent, type EventFilter, parseEventFilters } from "./event-filter.ts";
 

@@ -3,8 +3,8 @@
 import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { messageOf } from "../../base/errors.ts";
-import { goSignalNames } from "../../base/go-signals.ts";
-import { OutputTail } from "../../base/output-tail.ts";
+import { goSignalNames } from "../../base/go/signals.ts";
+import { OutputTail } from "../../base/limits/output-tail.ts";
 import { endSession } from "../../host/processes/processes.ts";
 import { system } from "../../host/system.ts";
 import type { SerfMember } from "../../serf/members/member.ts";

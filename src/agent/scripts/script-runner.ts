@@ -1,10 +1,10 @@
 /** Runs event handler scripts. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { Logger, Metrics } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { setTimeLimit } from "../../host/time-limit.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember } from "../../serf/members/member.ts";

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
+import { isCutOff, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
-import { isCutOff, isServing, maintenanceOf } from "../../base/services.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";

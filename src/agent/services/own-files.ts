@@ -1,8 +1,8 @@
 /** Keeps an agent's tags, maintenance and instances over a restart, and knows which changes the disk has refused. */
 
+import { maintenanceOf, maintenanceTag } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { LogLevel } from "../../base/host.ts";
-import { maintenanceOf, maintenanceTag } from "../../base/services.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import type { OwnState } from "../../services/own/own-instances.ts";
 import type { AgentConfig } from "../config/config.ts";

@@ -1,9 +1,9 @@
 /** The changes that clients, plugins and reloads make to an agent's tags and instances. */
 
 import { isDeepStrictEqual } from "node:util";
+import { listTag, maintenanceOf, maintenanceTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host, LogLevel } from "../../base/host.ts";
-import { listTag, maintenanceOf, maintenanceTag, serviceNamesIn } from "../../base/services.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { type Declaration, readServices } from "../../services/own/declaration.ts";

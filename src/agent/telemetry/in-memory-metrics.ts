@@ -1,6 +1,6 @@
 /** Keeps the metrics of the last minute, which SIGUSR1 prints, and the totals since the start. */
 
-import { byName } from "../../base/by-name.ts";
+import { byName } from "../../base/go/by-name.ts";
 import type { Metrics } from "../../base/host.ts";
 import type { AgentMetric, MetricKind } from "../../rpc/views.ts";
 

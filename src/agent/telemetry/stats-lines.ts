@@ -1,6 +1,6 @@
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Logger, Metrics } from "../../base/host.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { nodeClock } from "../../host/node-clock.ts";
 import { splitHostPort } from "../../rpc/address.ts";
 

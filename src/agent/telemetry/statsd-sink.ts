@@ -2,7 +2,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
-import type { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import type { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { CollectorHost, type CollectorHostOptions } from "./collector-host.ts";
 import { createCollectorLog, readCollectorAddress, type StatsSink } from "./stats-lines.ts";
 

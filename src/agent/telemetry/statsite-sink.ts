@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
-import { Backoff } from "../../base/backoff.ts";
 import type { Logger } from "../../base/host.ts";
-import type { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
+import type { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { CollectorHost, type CollectorHostOptions } from "./collector-host.ts";
 import { createCollectorLog, readCollectorAddress, type StatsSink } from "./stats-lines.ts";
 

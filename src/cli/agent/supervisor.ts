@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
-import { goSignalNames } from "../../base/go-signals.ts";
+import { goSignalNames } from "../../base/go/signals.ts";
 
 export type AgentSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 

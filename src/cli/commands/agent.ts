@@ -10,7 +10,7 @@ import { agentOptions, agentOptionThemes } from "../../agent/options/agent-optio
 import { startAgent } from "../../agent/start-agent.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { Option, OptionSource } from "../../base/options.ts";
+import type { Option, OptionSource } from "../../base/options/options.ts";
 import { setOrigin } from "../../host/processes/process-origin.ts";
 import type { PluginServices } from "../../plugin-host/plugin-services.ts";
 import { removeRunVariables } from "../../rpc/run-variables.ts";

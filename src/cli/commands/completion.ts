@@ -1,4 +1,4 @@
-import { orList } from "../../base/or-list.ts";
+import { orList } from "../../base/text/or-list.ts";
 import { defineCommand, misused } from "../command.ts";
 import { bashCompletion } from "../completion/bash.ts";
 import { type CommandCandidate, commandCandidates } from "../completion/candidates.ts";

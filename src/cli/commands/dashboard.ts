@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
-import { boolean, type ResolvedOptions, text } from "../../base/options.ts";
+import { boolean, type ResolvedOptions, text } from "../../base/options/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { DashboardServer } from "../../dashboard/index.ts";
 import { reconnect } from "../../dashboard/limits.ts";

@@ -1,6 +1,6 @@
 import { type Endpoint, parseEndpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options.ts";
+import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { LocalCluster } from "../../local-cluster/local-cluster.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { percentage, split } from "../dev/option-types.ts";

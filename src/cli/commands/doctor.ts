@@ -1,5 +1,5 @@
-import { boolean, choice, integer } from "../../base/options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { boolean, choice, integer } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { diagnose, sampleSizeDefault } from "../../doctor/doctor.ts";
 import type { Diagnosis, Finding } from "../../doctor/finding.ts";
 import { listNames } from "../../doctor/names.ts";

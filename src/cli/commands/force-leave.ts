@@ -1,4 +1,4 @@
-import { boolean } from "../../base/options.ts";
+import { boolean } from "../../base/options/options.ts";
 import { defineCommand, misused } from "../command.ts";
 import { warnIfNotJoined } from "../not-joined.ts";
 import { rpcOptions } from "../rpc-options.ts";

@@ -1,4 +1,4 @@
-import { text } from "../../base/options.ts";
+import { text } from "../../base/options/options.ts";
 import { defineCommand } from "../command.ts";
 import { readRpcAddress } from "../rpc-address-file.ts";
 import { rpcOptions } from "../rpc-options.ts";

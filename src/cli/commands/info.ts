@@ -1,4 +1,4 @@
-import { byName } from "../../base/by-name.ts";
+import { byName } from "../../base/go/by-name.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { defineCommand } from "../command.ts";
 import { formatOption, printReport, type Report } from "../output.ts";

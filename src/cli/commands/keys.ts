@@ -1,10 +1,10 @@
-import { byName } from "../../base/by-name.ts";
+import { type KeyOperation, type KeyReport, KeysError } from "../../base/cluster/key-report.ts";
 import { messageOf } from "../../base/errors.ts";
-import { type KeyOperation, type KeyReport, KeysError } from "../../base/key-report.ts";
-import { boolean, text } from "../../base/options.ts";
-import { plural } from "../../base/plural.ts";
-import { decodeText } from "../../base/text-encoding.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { byName } from "../../base/go/by-name.ts";
+import { boolean, text } from "../../base/options/options.ts";
+import { plural } from "../../base/text/plural.ts";
+import { decodeText } from "../../base/text/text-encoding.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";

@@ -1,7 +1,7 @@
-import { whyNotJoined } from "../../base/join-state.ts";
-import { boolean, choice, text } from "../../base/options.ts";
-import { maintenanceTag } from "../../base/services.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { whyNotJoined } from "../../base/cluster/join-state.ts";
+import { maintenanceTag } from "../../base/cluster/services.ts";
+import { boolean, choice, text } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { AgentStats } from "../../rpc/views.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";

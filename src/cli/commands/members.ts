@@ -1,7 +1,7 @@
 import { formatEndpoint } from "../../base/address.ts";
-import { byName } from "../../base/by-name.ts";
 import { messageOf } from "../../base/errors.ts";
-import { boolean, text, texts } from "../../base/options.ts";
+import { byName } from "../../base/go/by-name.ts";
+import { boolean, text, texts } from "../../base/options/options.ts";
 import type { MemberFilter, SerfClient } from "../../client/client.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { fail } from "../advice.ts";

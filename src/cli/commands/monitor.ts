@@ -1,6 +1,6 @@
 import type { MissedEvents } from "../../async/subscription.ts";
-import { text } from "../../base/options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { text } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { AgentEvent, SerfClient } from "../../client/client.ts";
 import { encodeMember } from "../../rpc/views.ts";
 import { defineCommand, type Terminal, takesColour } from "../command.ts";

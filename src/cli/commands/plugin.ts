@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { SerfError } from "../../base/errors.ts";
-import { nearestWord, suggestWord } from "../../base/nearest-word.ts";
-import { boolean, type ResolvedOptions, resolveOptions, text } from "../../base/options.ts";
+import { boolean, type ResolvedOptions, resolveOptions, text } from "../../base/options/options.ts";
+import { nearestWord, suggestWord } from "../../base/text/nearest-word.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { PluginChange } from "../../rpc/plugin-actions.ts";
 import { defineCommand, type Invocation, misused, type Terminal } from "../command.ts";

@@ -1,8 +1,8 @@
 import type { Subscription } from "../../async/subscription.ts";
-import { byName } from "../../base/by-name.ts";
 import { utf8Decode } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import { boolean, durationMs, integer, texts } from "../../base/options.ts";
+import { byName } from "../../base/go/by-name.ts";
+import { boolean, durationMs, integer, texts } from "../../base/options/options.ts";
 import type { QueryAnswer, SerfClient } from "../../client/client.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, misused, type Terminal } from "../command.ts";

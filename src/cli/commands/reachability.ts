@@ -1,4 +1,4 @@
-import { boolean } from "../../base/options.ts";
+import { boolean } from "../../base/options/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { defineCommand, type Terminal } from "../command.ts";
 import { warnIfNotJoined } from "../not-joined.ts";

@@ -1,5 +1,5 @@
 import { formatEndpoint, isSameEndpoint } from "../../base/address.ts";
-import { choice, pairs, text } from "../../base/options.ts";
+import { choice, pairs, text } from "../../base/options/options.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import { instanceKey, instancesOf, weightMax } from "../../services/instances.ts";

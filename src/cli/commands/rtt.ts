@@ -1,5 +1,5 @@
 import { utf8Encode } from "../../base/bytes.ts";
-import { goQuote } from "../../base/go-quote.ts";
+import { goQuote } from "../../base/go/quote.ts";
 import { type Coordinate, distanceSeconds } from "../../coordinate/coordinate.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, misused } from "../command.ts";

@@ -1,8 +1,8 @@
-import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
-import { suggestWord } from "../../base/nearest-word.ts";
-import { boolean } from "../../base/options.ts";
-import type { ListedInstance, ServiceInstance } from "../../base/service-instance.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { adviseWait, whyNotJoined } from "../../base/cluster/join-state.ts";
+import type { ListedInstance, ServiceInstance } from "../../base/cluster/service-instance.ts";
+import { boolean } from "../../base/options/options.ts";
+import { suggestWord } from "../../base/text/nearest-word.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import {
   announcedBy,
   hasPort,

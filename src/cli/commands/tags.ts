@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
-import { texts } from "../../base/options.ts";
+import { texts } from "../../base/options/options.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { rpcOptions } from "../rpc-options.ts";

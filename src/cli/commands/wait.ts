@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../async/abort.ts";
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { boolean, choice, durationMs, integer, text, texts } from "../../base/options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import { boolean, choice, durationMs, integer, text, texts } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { ConnectOptions } from "../../client/options.ts";
 import { parseRpcAddress, rpcAddressDefault } from "../../rpc/address.ts";

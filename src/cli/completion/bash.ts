@@ -1,4 +1,4 @@
-import type { Suggestion } from "../../base/options.ts";
+import type { Suggestion } from "../../base/options/options.ts";
 import type { CommandCandidate } from "./candidates.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** The commands and flags to complete, in a form that the scripts of all shells use. */
 
-import type { Option, Suggestion } from "../../base/options.ts";
+import type { Option, Suggestion } from "../../base/options/options.ts";
 import type { Command } from "../command.ts";
 
 export interface FlagCandidate {

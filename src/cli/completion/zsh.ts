@@ -1,4 +1,4 @@
-import type { Suggestion } from "../../base/options.ts";
+import type { Suggestion } from "../../base/options/options.ts";
 import type { CommandCandidate, FlagCandidate } from "./candidates.ts";
 
 /** Renders the completion script for zsh. It works as a file `_serf` in `$fpath`, or sourced after `compinit`. */

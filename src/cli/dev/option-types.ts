@@ -1,5 +1,5 @@
-import { parseDuration } from "../../base/duration.ts";
-import type { OptionType } from "../../base/options.ts";
+import { parseDuration } from "../../base/go/duration.ts";
+import type { OptionType } from "../../base/options/options.ts";
 
 /** A percentage such as "5%", as a number from 0 to 1. */
 export function percentage(): OptionType<number> {

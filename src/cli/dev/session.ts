@@ -4,7 +4,7 @@
  */
 
 import { formatEndpoint } from "../../base/address.ts";
-import { plural } from "../../base/plural.ts";
+import { plural } from "../../base/text/plural.ts";
 import { readResidentBytes } from "../../host/processes/process-limits.ts";
 import type { LocalCluster } from "../../local-cluster/local-cluster.ts";
 import type { Split } from "./option-types.ts";

@@ -1,6 +1,6 @@
 /** The output of `serf dev`: lines, JSON, or a live view on a terminal. */
 
-import { plural } from "../../base/plural.ts";
+import { plural } from "../../base/text/plural.ts";
 import type { Screen, Terminal } from "../command.ts";
 
 /** The state of the cluster at one moment. */

@@ -1,6 +1,6 @@
 /** Renders docs/reference/COMMANDS.md from the declarations of the commands. */
 
-import type { Option } from "../../base/options.ts";
+import type { Option } from "../../base/options/options.ts";
 import type { Command } from "../command.ts";
 import { commandLoaders } from "../commands/index.ts";
 import { describeDefault, flagForms, flagText, groupOptions, wrap } from "../help.ts";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { agentOptions } from "../../agent/options/agent-options.ts";
-import type { Option } from "../../base/options.ts";
+import type { Option } from "../../base/options/options.ts";
 import { commandLoaders } from "../commands/index.ts";
 import { renderManPages } from "./man-page.ts";
 

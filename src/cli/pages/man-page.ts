@@ -4,7 +4,7 @@
  */
 
 import { agentOptionThemes } from "../../agent/options/agent-options.ts";
-import { type Option, variableOf } from "../../base/options.ts";
+import { type Option, variableOf } from "../../base/options/options.ts";
 import { version } from "../../base/version.ts";
 import type { Command } from "../command.ts";
 import { commandLoaders } from "../commands/index.ts";

@@ -1,6 +1,6 @@
 /** The output of `serf plugin`, as text and as JSON. */
 
-import { indentedJson } from "../../base/go-json.ts";
+import { indentedJson } from "../../base/go/json.ts";
 import type { PluginFound, PluginInfo, PluginInstanceView, PluginOptionView } from "../../rpc/plugin-actions.ts";
 import { columnize, type Report } from "../output.ts";
 

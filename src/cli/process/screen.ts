@@ -1,5 +1,5 @@
 import { fstatSync } from "node:fs";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { Screen } from "../command.ts";
 import type { Output } from "./standard-output.ts";
 

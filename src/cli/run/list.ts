@@ -1,6 +1,6 @@
 /** The output of `serf run -list`. */
 
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { ListedRun, RunList } from "../../client/runs/types.ts";
 import { describeCaller } from "../../rpc/runs.ts";

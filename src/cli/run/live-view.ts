@@ -1,7 +1,7 @@
 /** Shows a run while it lasts: the output of the members, and on a terminal a line of progress below it. */
 
-import { plural } from "../../base/plural.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { plural } from "../../base/text/plural.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunNotice, RunProgress, RunResult } from "../../client/runs/types.ts";
 import type { Terminal } from "../command.ts";
 import { LabelledOutput } from "./output-lines.ts";

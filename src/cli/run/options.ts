@@ -1,6 +1,6 @@
 /** The flags of `serf run` and `serf deploy`, and which go together. */
 
-import { boolean, durationMs, integer, text, texts } from "../../base/options.ts";
+import { boolean, durationMs, integer, text, texts } from "../../base/options/options.ts";
 import { deployDrainMsDefault, runWaitMsMax } from "../../rpc/runs.ts";
 import type { Invocation } from "../command.ts";
 import { formatOption } from "../output.ts";

@@ -1,6 +1,6 @@
 /** Prints the output of scripts. It escapes control characters also in a pipe, because that often ends at a terminal. */
 
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { type Terminal, takesColour } from "../command.ts";
 
 const esc = "\x1b";

@@ -1,7 +1,7 @@
 /** What `serf run` and `serf deploy` share: targets, progress and the report. */
 
 import { messageOf } from "../../base/errors.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { runReportJson } from "../../client/runs/report.ts";
 import type { RunOptions, RunReport, RunTargets } from "../../client/runs/types.ts";

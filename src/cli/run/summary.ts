@@ -1,8 +1,8 @@
 /** The text at the end of a run. */
 
-import { formatDuration } from "../../base/duration.ts";
-import type { OptionDeclarations, OptionSource } from "../../base/options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import type { OptionDeclarations, OptionSource } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { RunResult } from "../../client/runs/types.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
 import { runStatuses } from "../../rpc/runs.ts";

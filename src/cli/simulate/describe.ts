@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { ForecastOptions, ForecastReport } from "../../simulator/forecast.ts";
 import type { Observations } from "../../simulator/observations.ts";
 import type { RunReport } from "../../simulator/scenario-runner.ts";

@@ -7,7 +7,7 @@ import {
   pairs,
   type ResolvedOptions,
   text,
-} from "../../base/options.ts";
+} from "../../base/options/options.ts";
 
 const minuteMs = 60_000;
 

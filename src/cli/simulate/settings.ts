@@ -1,7 +1,7 @@
 import { timingOptions } from "../../agent/options/timing.ts";
 import { SerfError } from "../../base/errors.ts";
-import { suggestWord } from "../../base/nearest-word.ts";
-import { addText, findOption, type Option } from "../../base/options.ts";
+import { addText, findOption, type Option } from "../../base/options/options.ts";
+import { suggestWord } from "../../base/text/nearest-word.ts";
 import { type MemberlistOptions, memberlistOptions } from "../../memberlist/options.ts";
 import type { ForecastOptions } from "../../simulator/forecast.ts";
 import type { SimulateOptions } from "./options.ts";

@@ -1,7 +1,7 @@
 /** Runs `serf simulate`. Only this command loads it, because it includes the simulator and the charts. */
 
 import { SerfError } from "../../base/errors.ts";
-import { indentedJson } from "../../base/go-json.ts";
+import { indentedJson } from "../../base/go/json.ts";
 import { explainFileFailure } from "../../host/files/file-failure.ts";
 import { readJsonFile } from "../../host/files/json-file.ts";
 import { allCheckers } from "../../simulator/checkers/index.ts";

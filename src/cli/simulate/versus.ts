@@ -1,8 +1,8 @@
 /** Runs `serf simulate -versus`: compares two settings, each with several seeds. */
 
 import { SerfError } from "../../base/errors.ts";
-import { indentedJson } from "../../base/go-json.ts";
-import type { ResolvedOptions } from "../../base/options.ts";
+import { indentedJson } from "../../base/go/json.ts";
+import type { ResolvedOptions } from "../../base/options/options.ts";
 import { compareReports, type Difference, type MeasurementName, type Spread } from "../../simulator/comparison.ts";
 import { Forecast, type ForecastReport } from "../../simulator/forecast.ts";
 import type { Observations } from "../../simulator/observations.ts";

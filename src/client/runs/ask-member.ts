@@ -1,7 +1,7 @@
 /** Sends the RPC command `run` for one member, and turns its records into output and a result. */
 
 import { StringDecoder } from "node:string_decoder";
-import { OutputTail } from "../../base/output-tail.ts";
+import { OutputTail } from "../../base/limits/output-tail.ts";
 import { phaseOf } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, resultRecord, runStatuses } from "../../rpc/runs.ts";
 import type { AgentLink } from "../connection.ts";

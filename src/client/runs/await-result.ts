@@ -1,4 +1,4 @@
-import { formatDuration } from "../../base/duration.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import { kindOfReply, stepFields } from "../../rpc/run-replies.ts";
 import type { RunRecord, RunRequest } from "../../rpc/runs.ts";
 import type { SideLink } from "./side-link.ts";

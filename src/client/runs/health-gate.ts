@@ -1,7 +1,7 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { healthTag, isServiceName, maintenanceOf } from "../../base/services.ts";
+import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { ServiceProvider } from "../../services/instances.ts";
 import { forEachTarget } from "./for-each-target.ts";

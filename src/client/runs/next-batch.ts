@@ -1,6 +1,6 @@
 /** Which targets of a rolling run can go next without taking a service down. Pure. */
 
-import { healthTag, isServing, maintenanceOf } from "../../base/services.ts";
+import { healthTag, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";

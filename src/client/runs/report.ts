@@ -1,4 +1,4 @@
-import { isVersion } from "../../base/services.ts";
+import { isVersion } from "../../base/cluster/services.ts";
 import type { RunRequest } from "../../rpc/runs.ts";
 import type { RunReport, RunResult, RunState } from "./types.ts";
 

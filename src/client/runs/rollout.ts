@@ -1,6 +1,6 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
-import { plural } from "../../base/plural.ts";
+import { plural } from "../../base/text/plural.ts";
 import type { RunStatus } from "../../rpc/runs.ts";
 import { type DrainSteps, drainBatch } from "./drain.ts";
 import { forEachTarget } from "./for-each-target.ts";

@@ -2,9 +2,9 @@
 
 import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../async/arguments.ts";
 import { warnOfWrongTypes } from "../../async/wrong-types.ts";
+import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
-import { orList } from "../../base/or-list.ts";
-import { isServiceName, isVersion } from "../../base/services.ts";
+import { orList } from "../../base/text/or-list.ts";
 import { runPayloadBytesMax, runPayloadTooLarge, runWaitMsMax } from "../../rpc/runs.ts";
 import type { DeployOptions, RunOptions, RunTargets } from "./types.ts";
 

@@ -1,9 +1,9 @@
 /** Finds the targets of a run. */
 
+import { adviseWait, whyNotJoined } from "../../base/cluster/join-state.ts";
+import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
+import { asWhole } from "../../base/cluster/whole-expression.ts";
 import { SerfError } from "../../base/errors.ts";
-import { adviseWait, whyNotJoined } from "../../base/join-state.ts";
-import { listTag, serviceNamesIn } from "../../base/services.ts";
-import { asWhole } from "../../base/whole-expression.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
 import type { AgentLink } from "../connection.ts";
 import { membersWithInstances } from "../instances.ts";

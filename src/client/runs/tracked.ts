@@ -3,8 +3,8 @@
  * check ends "down". These functions are pure.
  */
 
-import type { ListedInstance } from "../../base/service-instance.ts";
-import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/services.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/cluster/services.ts";
 import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
 import { versionsIn } from "../../services/own/deployed.ts";

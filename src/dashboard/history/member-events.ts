@@ -1,5 +1,5 @@
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { listTag, serviceNamesIn } from "../../base/services.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import { isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey } from "../../services/instances.ts";
 import type { AppliedChange } from "../member-map.ts";

@@ -1,7 +1,7 @@
 /** Keeps clients to the limits on requests, streams and time. */
 
 import type { ServerResponse } from "node:http";
-import { TokenBucket } from "../../base/token-bucket.ts";
+import { TokenBucket } from "../../base/limits/token-bucket.ts";
 import type { Limits } from "../limits.ts";
 import { Problem } from "../problem.ts";
 

@@ -1,4 +1,4 @@
-import type { MemberFailure } from "../../base/member-failure.ts";
+import type { MemberFailure } from "../../base/cluster/member-failure.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { Member } from "./member.ts";
 import type { Run } from "./run.ts";

@@ -1,6 +1,6 @@
 /** The `serf` command lines that do the same as the page. */
 
-import { shellQuote } from "../../base/shell-quote.ts";
+import { shellQuote } from "../../base/text/shell-quote.ts";
 
 const rpcAddressDefault = "127.0.0.1:7373";
 

@@ -1,5 +1,5 @@
-import { disturbing } from "../../base/shell-quote.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { disturbing } from "../../base/text/shell-quote.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 
 /** Shows control and direction characters as the agent's log does, such as `\x1b` and `\u202e`. */
 export function escapeDisturbing(text: string): string {

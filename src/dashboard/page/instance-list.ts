@@ -1,5 +1,5 @@
-import type { KnownInstances } from "../../base/service-instance.ts";
-import { instancesInTags, isRestarting, listTag } from "../../base/services.ts";
+import type { KnownInstances } from "../../base/cluster/service-instance.ts";
+import { instancesInTags, isRestarting, listTag } from "../../base/cluster/services.ts";
 import type { Member } from "./member.ts";
 
 /** The agent's view of a member's instances. It is kept apart from the member, so that events and history stay small. */

@@ -1,4 +1,4 @@
-import { isCutOff, isServing, listTag, maintenanceOf } from "../../base/services.ts";
+import { isCutOff, isServing, listTag, maintenanceOf } from "../../base/cluster/services.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../../services/instances.ts";
 

@@ -1,4 +1,4 @@
-import type { ListedInstance, ServiceHealth } from "../../base/service-instance.ts";
+import type { ListedInstance, ServiceHealth } from "../../base/cluster/service-instance.ts";
 import { isAvailable, listServices, servicesOf } from "../../services/instances.ts";
 import type { Member, MemberState } from "./member.ts";
 

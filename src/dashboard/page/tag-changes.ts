@@ -1,6 +1,6 @@
 /** What a change of tags means: services, checks and maintenance travel in tags. */
 
-import type { ServiceInstance } from "../../base/service-instance.ts";
+import type { ServiceInstance } from "../../base/cluster/service-instance.ts";
 import {
   hasFailedCheck,
   healthTag,
@@ -11,7 +11,7 @@ import {
   restartTag,
   serviceNamesIn,
   unreachableTag,
-} from "../../base/services.ts";
+} from "../../base/cluster/services.ts";
 import { servicesOf } from "../../services/instances.ts";
 import type { Member } from "./member.ts";
 

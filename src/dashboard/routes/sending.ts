@@ -1,6 +1,6 @@
 import * as v from "valibot";
 import type { QueryAnswer } from "../../async/answers.ts";
-import { isLooking, notJoinedText } from "../../base/join-state.ts";
+import { isLooking, notJoinedText } from "../../base/cluster/join-state.ts";
 import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
 import { payloadJson, toJson } from "../json.ts";
 import type { Member } from "../page/member.ts";

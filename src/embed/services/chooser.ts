@@ -1,5 +1,5 @@
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import type { Random } from "../../base/host.ts";
-import type { ListedInstance } from "../../base/service-instance.ts";
 import { ownersOf } from "../owners.ts";
 
 export interface Target {

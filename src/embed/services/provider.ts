@@ -1,7 +1,7 @@
 import { expectRecord } from "../../async/arguments.ts";
 import { isRecord } from "../../async/wrong-types.ts";
+import { listTag, serviceTag } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { listTag, serviceTag } from "../../base/services.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { instanceKey } from "../../services/instances.ts";

@@ -4,8 +4,8 @@ import { expectFunction, expectRecord, expectText } from "../../async/arguments.
 import type { Payload } from "../../async/payload.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { isBytes } from "../../base/bytes.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { ListedInstance } from "../../base/service-instance.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
 import type { CallOptions } from "../calls/types.ts";
 import { Chooser, type Target, toTarget } from "./chooser.ts";

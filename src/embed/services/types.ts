@@ -1,5 +1,5 @@
 import type { Payload } from "../../async/payload.ts";
-import type { ListedInstance, ServiceOptions } from "../../base/service-instance.ts";
+import type { ListedInstance, ServiceOptions } from "../../base/cluster/service-instance.ts";
 import type { CallOptions } from "../calls/types.ts";
 
 /** An instance that a program provides. */

@@ -1,4 +1,4 @@
-import { parseJson } from "../../base/json-problem.ts";
+import { parseJson } from "../../base/text/json-problem.ts";
 import { readTextFile } from "./read-file.ts";
 
 /**

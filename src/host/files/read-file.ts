@@ -1,7 +1,7 @@
 /** Reads files without trusting their size, because a path can refer to a device that never ends. */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { type DecodedText, decodeText } from "../../base/text-encoding.ts";
+import { type DecodedText, decodeText } from "../../base/text/text-encoding.ts";
 
 /** Far larger than any configuration. */
 const textBytesMax = 16 * 1024 * 1024;

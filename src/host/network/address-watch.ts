@@ -1,7 +1,7 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import {
   type Candidate,
   type Choice,

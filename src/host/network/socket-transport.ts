@@ -2,7 +2,7 @@ import type { Socket as UdpSocket } from "node:dgram";
 import { connect, isIP, type LookupFunction, type Server, Socket } from "node:net";
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { viewBytes } from "../../base/bytes.ts";
-import { dialTimeoutText } from "../../base/dial-failure.ts";
+import { dialTimeoutText } from "../../base/go/dial-failure.ts";
 import type {
   Clock,
   Logger,
@@ -13,7 +13,7 @@ import type {
   TransportFailure,
   TransportReceiver,
 } from "../../base/host.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import type { BoundSockets } from "./bind-sockets.ts";
 import { PacketGate } from "./packet-gate.ts";
 import { sendAgainIfRefused } from "./send-again.ts";

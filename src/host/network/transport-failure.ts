@@ -1,5 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
-import { dialFailureText } from "../../base/dial-failure.ts";
+import { dialFailureText } from "../../base/go/dial-failure.ts";
 import type { TransportFailure } from "../../base/host.ts";
 
 /** An error with the fields that Node adds for `connect`. */

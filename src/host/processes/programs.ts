@@ -6,7 +6,7 @@
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { OutputTail } from "../../base/output-tail.ts";
+import { OutputTail } from "../../base/limits/output-tail.ts";
 import type { ProcessResult, RunOptions, StartOptions } from "../../base/program-options.ts";
 import { system } from "../system.ts";
 import { setTimeLimit } from "../time-limit.ts";

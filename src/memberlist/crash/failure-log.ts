@@ -1,5 +1,5 @@
-import type { MemberFailure } from "../../base/member-failure.ts";
-import { setNewest } from "../../base/oldest.ts";
+import type { MemberFailure } from "../../base/cluster/member-failure.ts";
+import { setNewest } from "../../base/limits/oldest.ts";
 import type { Deps } from "../deps.ts";
 import type { Member } from "../members/member.ts";
 import type { Accuser } from "../probe/suspicion.ts";

@@ -1,4 +1,4 @@
-import { boolean, durationMs, integer, option } from "../../base/options.ts";
+import { boolean, durationMs, integer, option } from "../../base/options/options.ts";
 
 const minuteMs = 60_000;
 

@@ -1,6 +1,6 @@
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
-import { Backoff } from "../../base/backoff.ts";
 import type { Timer } from "../../base/host.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import type { Deps } from "../deps.ts";
 import type { Member } from "../members/member.ts";
 import { encodePing, streamSequence } from "../probe/pings.ts";

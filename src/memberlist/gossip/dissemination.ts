@@ -1,6 +1,6 @@
 import type { Timer } from "../../base/host.ts";
-import { Ticker } from "../../base/ticker.ts";
-import { TokenBucket } from "../../base/token-bucket.ts";
+import { Ticker } from "../../base/limits/ticker.ts";
+import { TokenBucket } from "../../base/limits/token-bucket.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import { messageTypes } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";

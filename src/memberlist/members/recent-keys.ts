@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/host.ts";
-import { setNewest } from "../../base/oldest.ts";
+import { setNewest } from "../../base/limits/oldest.ts";
 
 /** The oldest key is dropped above this number. It needs 100 KB. */
 const keysMax = 1_024;

@@ -1,6 +1,6 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Timer } from "../../base/host.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { ChannelPeer } from "../channels/channel.ts";
 import type { Deps } from "../deps.ts";
 import { isSlow } from "../sync/stream-client.ts";

@@ -1,6 +1,6 @@
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
+import { TokenBucket } from "../../base/limits/token-bucket.ts";
 import { mark } from "../../base/marks.ts";
-import { TokenBucket } from "../../base/token-bucket.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { Ack } from "../../wire/messages.ts";
 import { sealPacket } from "../../wire/packet-envelope.ts";

@@ -1,6 +1,6 @@
 import type { Endpoint } from "../../base/address.ts";
 import type { Timer, Timers } from "../../base/host.ts";
-import { dropOldest } from "../../base/oldest.ts";
+import { dropOldest } from "../../base/limits/oldest.ts";
 import type { Ack, Nack } from "../../wire/messages.ts";
 
 /** The number of unanswered pings whose acks are still recognized as late. */

@@ -1,7 +1,7 @@
 import { type Endpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Timer, TransportFailure } from "../../base/host.ts";
+import { Ticker } from "../../base/limits/ticker.ts";
 import { mark } from "../../base/marks.ts";
-import { Ticker } from "../../base/ticker.ts";
 import { encodeMessage } from "../../wire/codecs.ts";
 import type { StreamMessage } from "../../wire/messages.ts";
 import { understandsNack, understandsStreamPing } from "../../wire/versions.ts";

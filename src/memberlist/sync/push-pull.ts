@@ -1,6 +1,6 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { bytesEqual, emptyBytes } from "../../base/bytes.ts";
-import { Ticker } from "../../base/ticker.ts";
+import { Ticker } from "../../base/limits/ticker.ts";
 import { type NodeStateRecord, nodeStates, type StateExchange, type StreamMessage } from "../../wire/messages.ts";
 import { encodeStateExchange } from "../../wire/state-exchange.ts";
 import { understandsStreamPing, unknownVersions } from "../../wire/versions.ts";

@@ -1,7 +1,7 @@
 /** Decides when a load balancer is updated, lets its servers drain, and shows its status. */
 
-import { Backoff } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { KnownMembers } from "../shared/known-members.ts";
 import { forgetRefusal } from "./blocked-binds.ts";

@@ -2,7 +2,7 @@
 
 import { realpath } from "node:fs/promises";
 import { resolve } from "node:path";
-import { readByKeys } from "../../base/keyed-options.ts";
+import { readByKeys } from "../../base/options/keyed-options.ts";
 import type { PluginContext } from "../plugin.ts";
 import { poolsOf } from "./pools.ts";
 import type { BalancerKind, CommonOptions } from "./program.ts";

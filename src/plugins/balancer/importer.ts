@@ -4,7 +4,7 @@
  */
 
 import * as v from "valibot";
-import type { OptionDeclarations } from "../../base/options.ts";
+import type { OptionDeclarations } from "../../base/options/options.ts";
 import { digestOf, type KnownMembers } from "../shared/known-members.ts";
 import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 import type { Inputs } from "./next-step.ts";

@@ -1,7 +1,7 @@
 /** The one note about what a load balancer has loaded. It describes the program, and so outlasts the instance. */
 
 import * as v from "valibot";
-import { type OptionDeclarations, resolveOptions } from "../../base/options.ts";
+import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
 import { digestOf } from "../shared/known-members.ts";
 import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 import type { State } from "./reconciler.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import type { PluginMember } from "../plugin.ts";
 import { type PoolChoice, poolOptions, serverName, serversOf } from "./pools.ts";
 

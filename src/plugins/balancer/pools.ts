@@ -5,8 +5,8 @@
 
 import { createHash } from "node:crypto";
 import { formatEndpoint } from "../../base/address.ts";
-import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { isServing } from "../../base/services.ts";
+import { isServing } from "../../base/cluster/services.ts";
+import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest, serviceOption } from "../shared/member-choice.ts";

@@ -1,6 +1,6 @@
 /** What the common code of load balancers needs of HAProxy and nginx. */
 
-import type { OptionDeclarations } from "../../base/options.ts";
+import type { OptionDeclarations } from "../../base/options/options.ts";
 import type { PluginMember } from "../plugin.ts";
 import type { Pace } from "../shared/file-keeper.ts";
 import type { FurtherServers, PoolsModel, PoolsOptions } from "./pools.ts";

@@ -1,6 +1,6 @@
 /** The options by which pools share an address. Their values are plain words in both programs' configurations. */
 
-import { boolean, type OptionType, option, type ResolvedOptions } from "../../base/options.ts";
+import { boolean, type OptionType, option, type ResolvedOptions } from "../../base/options/options.ts";
 
 const wordsMax = 64;
 const hostForm = /^(?=.{1,253}$)(\*\.)?([\w-]+\.)*[\w-]+\.?$/;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import { type Site, siteOptions } from "./site-options.ts";
 import { addressKey, frontendsOf, httpsPortOf, ownBinds, sitesProblem } from "./sites.ts";
 

@@ -1,7 +1,7 @@
 /** One update of a load balancer: it collects the inputs, runs the reconciler, and judges the result. */
 
 import { messageOf } from "../../base/errors.ts";
-import { plural } from "../../base/plural.ts";
+import { plural } from "../../base/text/plural.ts";
 import type { PluginContext, Serving, StartCause } from "../plugin.ts";
 import type { KnownMembers } from "../shared/known-members.ts";
 import type { NoteFolder } from "../shared/notes.ts";

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import { describeTarget } from "../../checks/probe-choice.ts";
 import type { PluginContext, ProcessResult } from "../plugin.ts";
 import { createPluginBench, type PluginBench } from "../runtime/bench.ts";

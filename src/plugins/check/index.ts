@@ -1,7 +1,7 @@
 /** Checks services on this node, and shows their health to the cluster in a tag. */
 
+import { healthTag, isCutOff, maintenanceOf } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { healthTag, isCutOff, maintenanceOf } from "../../base/services.ts";
 import { CheckLoop } from "../../checks/check-loop.ts";
 import { explainResult, HealthCheck } from "../../checks/health-check.ts";
 import { describeTarget, probeOf } from "../../checks/probe-choice.ts";

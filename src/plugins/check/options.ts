@@ -1,6 +1,6 @@
-import { records } from "../../base/option-types.ts";
-import { type ResolvedOptions, text } from "../../base/options.ts";
-import { healthTag } from "../../base/services.ts";
+import { healthTag } from "../../base/cluster/services.ts";
+import { records } from "../../base/options/option-types.ts";
+import { type ResolvedOptions, text } from "../../base/options/options.ts";
 import { checkFields, findCheckProblem } from "../../checks/options.ts";
 import { readServiceTag } from "./service-tag.ts";
 

@@ -1,7 +1,7 @@
 /** The output of `serf plugin check status`. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { type CheckStatus, statusOf } from "../../checks/status.ts";
 import { table } from "../shared/table.ts";

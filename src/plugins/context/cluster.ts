@@ -1,6 +1,6 @@
 /** The parts of a plugin's context that read and change the cluster: members, instances, events, queries and tags. */
 
-import type { KnownInstances, ServiceOptions } from "../../base/service-instance.ts";
+import type { KnownInstances, ServiceOptions } from "../../base/cluster/service-instance.ts";
 
 /** A member as this node sees it. */
 export interface PluginMember extends KnownInstances {

@@ -2,8 +2,8 @@
 
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { secret } from "../../base/option-types.ts";
-import { boolean, option, type ResolvedOptions, text } from "../../base/options.ts";
+import { secret } from "../../base/options/option-types.ts";
+import { boolean, option, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { checkExposure, readPublicUrl } from "../../dashboard/exposure.ts";
 import { definePlugin } from "../plugin.ts";
 

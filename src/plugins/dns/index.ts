@@ -2,10 +2,10 @@
 
 import type { Endpoint } from "../../base/address.ts";
 import { formatEndpoint } from "../../base/address.ts";
+import { notJoinedText } from "../../base/cluster/join-state.ts";
+import { instancesInTags, serviceTag } from "../../base/cluster/services.ts";
 import { assert } from "../../base/errors.ts";
-import { notJoinedText } from "../../base/join-state.ts";
-import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { instancesInTags, serviceTag } from "../../base/services.ts";
+import { boolean, durationMs, integer, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { definePlugin, type PluginContext, type PluginEnding, type PluginMember } from "../plugin.ts";
 import { startWaitOption } from "../shared/file-options.ts";

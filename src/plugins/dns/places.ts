@@ -1,7 +1,7 @@
 /** Determines the names of the zone under which a member is found. */
 
 import { ipToBytes } from "../../base/address.ts";
-import { healthTag, isServing, listTag } from "../../base/services.ts";
+import { healthTag, isServing, listTag } from "../../base/cluster/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, labelsFor, reverseName } from "./names.ts";
 import { type MemberOptions, remembered, ZoneMember } from "./zone-member.ts";

@@ -1,5 +1,5 @@
 import { ipToBytes } from "../../base/address.ts";
-import { TokenBucket } from "../../base/token-bucket.ts";
+import { TokenBucket } from "../../base/limits/token-bucket.ts";
 
 /**
  * Networks that are counted separately. Further networks share one allowance, so forging many source addresses gains

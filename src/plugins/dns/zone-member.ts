@@ -1,8 +1,8 @@
 /** A member and its instances as records. They are encoded on demand, and last until the member changes. */
 
 import { ipToBytes } from "../../base/address.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { serviceNamesIn } from "../../base/services.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { serviceNamesIn } from "../../base/cluster/services.ts";
 import { announcedBy, describeInstance, isAvailable } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import type { Labels } from "./names.ts";

@@ -1,7 +1,7 @@
 /** From what the engine reports about one container to its state and its instances. */
 
 import { constants } from "node:os";
-import type { Checked } from "../../base/options.ts";
+import type { Checked } from "../../base/options/options.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import type { PluginServiceOptions } from "../plugin.ts";
 import type { Container } from "./engine.ts";

@@ -3,8 +3,8 @@
 import { isAbsolute } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { formatEndpoint } from "../../base/address.ts";
-import { option, text } from "../../base/options.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { option, text } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { announcedBy } from "../../services/instances.ts";
 import { definePlugin, type PluginContext, type PluginServiceOptions } from "../plugin.ts";
 import { table } from "../shared/table.ts";

@@ -1,6 +1,6 @@
 /** Reads the labels of a container. Images carry labels too, so none can choose a command, a file or another host. */
 
-import type { ServiceOptions } from "../../base/service-instance.ts";
+import type { ServiceOptions } from "../../base/cluster/service-instance.ts";
 import { weightMax } from "../../services/instances.ts";
 import { readService } from "../../services/own/declaration.ts";
 

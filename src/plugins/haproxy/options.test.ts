@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "./index.ts";
 import { haproxyOptions, templatePools } from "./options.ts";

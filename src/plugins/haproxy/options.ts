@@ -1,5 +1,14 @@
-import { records, secret } from "../../base/option-types.ts";
-import { boolean, choice, durationMs, integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { records, secret } from "../../base/options/option-types.ts";
+import {
+  boolean,
+  choice,
+  durationMs,
+  integer,
+  option,
+  type ResolvedOptions,
+  text,
+  texts,
+} from "../../base/options/options.ts";
 import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { quoteForHaproxy } from "../balancer/quote.ts";

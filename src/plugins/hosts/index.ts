@@ -1,7 +1,7 @@
 /** Writes the members' names and addresses into a marked block of a hosts file. */
 
 import { readFile } from "node:fs/promises";
-import { boolean, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { boolean, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
 import { paceOptions } from "../shared/file-options.ts";

@@ -1,7 +1,7 @@
 /** Writes the members as targets for Prometheus and as hosts for Nagios. */
 
-import { records } from "../../base/option-types.ts";
-import { integer, option, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { records } from "../../base/options/option-types.ts";
+import { integer, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { announcedBy } from "../../services/instances.ts";
 import { labelName } from "../../services/prometheus-labels.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";

@@ -4,7 +4,7 @@
  */
 
 import { isIP } from "node:net";
-import type { ListedInstance } from "../../base/service-instance.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { instancesOf } from "../../services/instances.ts";
 import type { PluginMember } from "../plugin.ts";
 import { memberTest } from "../shared/member-choice.ts";

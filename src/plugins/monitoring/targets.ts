@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import { formatEndpoint } from "../../base/address.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import type { PluginMember } from "../plugin.ts";
 
 /** The ports for metrics. */

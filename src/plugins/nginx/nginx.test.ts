@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import { modelOf } from "../balancer/pools.ts";
 import type { PluginMember } from "../plugin.ts";
 import { createPluginBench } from "../runtime/bench.ts";

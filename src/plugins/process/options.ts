@@ -1,5 +1,5 @@
-import { records } from "../../base/option-types.ts";
-import { choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { records } from "../../base/options/option-types.ts";
+import { choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 
 const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"] as const;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import type { PluginLogger, PluginProcesses } from "../plugin.ts";
 import { BenchTimers } from "../runtime/bench-timers.ts";
 import { Scheduler } from "../runtime/scheduler.ts";

@@ -1,9 +1,9 @@
 /** Runs one program, checks it and restarts it. */
 
 import { closeSync, constants, openSync } from "node:fs";
-import { Backoff } from "../../base/backoff.ts";
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import type { Probe } from "../../checks/probes.ts";
 import type { PluginLogger, PluginProcesses, PluginScheduler, StartedProcess } from "../plugin.ts";
 import { checkOf } from "./checks.ts";

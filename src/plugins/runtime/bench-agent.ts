@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8Decode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { OptionDeclarations } from "../../base/options.ts";
+import type { OptionDeclarations } from "../../base/options/options.ts";
 import { noSources, withPlugin } from "../../services/own/sources.ts";
 import type { PluginMember, PluginQueryOptions, PluginServiceOptions, ProcessResult } from "../plugin.ts";
 import { Programs } from "../shared/system.ts";

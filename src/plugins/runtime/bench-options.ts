@@ -1,8 +1,8 @@
 /** The setup of a test bench for plugins, and its defaults. */
 
 import { SerfError } from "../../base/errors.ts";
-import { readByKeys } from "../../base/keyed-options.ts";
-import { type OptionDeclarations, type ResolvedOptions, resolveOptions } from "../../base/options.ts";
+import { readByKeys } from "../../base/options/keyed-options.ts";
+import { type OptionDeclarations, type ResolvedOptions, resolveOptions } from "../../base/options/options.ts";
 import type {
   Plugin,
   PluginApi,

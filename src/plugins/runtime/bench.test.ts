@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { durationMs, integer, text } from "../../base/options.ts";
+import { durationMs, integer, text } from "../../base/options/options.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { createPluginBench } from "./bench.ts";
 

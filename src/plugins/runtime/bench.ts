@@ -5,7 +5,7 @@
 
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
-import type { OptionDeclarations } from "../../base/options.ts";
+import type { OptionDeclarations } from "../../base/options/options.ts";
 import { Restarts } from "../../services/view/restarts.ts";
 import type {
   Plugin,

@@ -1,8 +1,8 @@
 /** Checks whether a module exports a plugin. The module may be plain JavaScript, so its types are unknown. */
 
 import { SerfError } from "../../base/errors.ts";
-import { keyOf } from "../../base/keyed-options.ts";
-import type { OptionDeclarations } from "../../base/options.ts";
+import { keyOf } from "../../base/options/keyed-options.ts";
+import type { OptionDeclarations } from "../../base/options/options.ts";
 import type { Plugin } from "../plugin.ts";
 
 const namePattern = /^[a-z][a-z0-9-]{0,31}$/;

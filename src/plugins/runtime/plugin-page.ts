@@ -1,8 +1,8 @@
 /** Renders docs/plugins/NAME.md from the declaration of a plugin. */
 
-import { formatDuration } from "../../base/duration.ts";
-import { keyOf } from "../../base/keyed-options.ts";
-import type { Option, OptionDeclarations } from "../../base/options.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import { keyOf } from "../../base/options/keyed-options.ts";
+import type { Option, OptionDeclarations } from "../../base/options/options.ts";
 import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { poolOptions } from "../balancer/pools.ts";
 import type { Plugin } from "../plugin.ts";

@@ -2,7 +2,7 @@
 
 import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
+import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import type {
   Plugin,
   PluginContext,

@@ -6,7 +6,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { plural } from "../../base/plural.ts";
+import { plural } from "../../base/text/plural.ts";
 import type { SilentMembers } from "../../services/view/silent-members.ts";
 import type { PluginContext } from "../plugin.ts";
 import { type FileOutcome, writeFileChecked } from "./checked-file.ts";

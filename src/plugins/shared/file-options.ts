@@ -1,6 +1,6 @@
 /** Options of files that plugins write. All plugins use the same names. */
 
-import { durationMs, type OptionType, option, text } from "../../base/options.ts";
+import { durationMs, type OptionType, option, text } from "../../base/options/options.ts";
 
 /** The options of one file. */
 export const fileOptions = {

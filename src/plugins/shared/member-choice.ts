@@ -1,7 +1,7 @@
 /** Selects members by status, name and tags, as operators write them in options. */
 
-import { type Option, type OptionType, option, text } from "../../base/options.ts";
-import { isServiceName } from "../../base/services.ts";
+import { isServiceName } from "../../base/cluster/services.ts";
+import { type Option, type OptionType, option, text } from "../../base/options/options.ts";
 import { fitsGlob } from "./glob.ts";
 
 /** The properties of a member that a choice needs. */

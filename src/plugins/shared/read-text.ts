@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { decodeText } from "../../base/text-encoding.ts";
+import { decodeText } from "../../base/text/text-encoding.ts";
 
 const bytesMax = 16 * 1024 * 1024;
 

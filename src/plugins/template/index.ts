@@ -1,10 +1,10 @@
 /** Keeps text files up to date from templates about the members. Other plugins can use it, see api.ts. */
 
 import { isAbsolute } from "node:path";
+import { isServiceName } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { records } from "../../base/option-types.ts";
-import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options.ts";
-import { isServiceName } from "../../base/services.ts";
+import { records } from "../../base/options/option-types.ts";
+import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options/options.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../shared/file-keeper.ts";

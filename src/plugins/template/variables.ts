@@ -1,8 +1,8 @@
 /** The variables of templates. They are plain data, and unknown names cause an error instead of an empty text. */
 
 import { formatEndpoint } from "../../base/address.ts";
-import { nearestWord } from "../../base/nearest-word.ts";
-import type { ListedInstance } from "../../base/service-instance.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { nearestWord } from "../../base/text/nearest-word.ts";
 import { type ServiceProvider, servicesOf } from "../../services/instances.ts";
 import type { PluginMember, PluginMembers } from "../plugin.ts";
 

@@ -1,7 +1,7 @@
 /** The messages between a plugin's thread and its agent. An answer carries the id of its request. */
 
 import { isErrorCode, messageOf, SerfError } from "../../base/errors.ts";
-import type { KeyedOptions, OptionView } from "../../base/keyed-options.ts";
+import type { KeyedOptions, OptionView } from "../../base/options/keyed-options.ts";
 import type { PluginAction, PluginEnding, PluginMember, PluginQuery, StartCause } from "../plugin.ts";
 import type { PluginNotice, PluginUpdate, RequestInput, RequestName } from "../runtime/link.ts";
 

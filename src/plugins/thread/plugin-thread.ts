@@ -1,6 +1,6 @@
 import { SerfError, unreachable } from "../../base/errors.ts";
-import { readByKeys, viewOptions, withTexts } from "../../base/keyed-options.ts";
-import type { OptionDeclarations, ResolvedOptions } from "../../base/options.ts";
+import { readByKeys, viewOptions, withTexts } from "../../base/options/keyed-options.ts";
+import type { OptionDeclarations, ResolvedOptions } from "../../base/options/options.ts";
 import type { Plugin, PluginEnding } from "../plugin.ts";
 import { PluginRuntime } from "../runtime/runtime.ts";
 import type { TimerSource } from "../runtime/scheduler.ts";

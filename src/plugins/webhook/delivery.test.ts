@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import { BenchTimers } from "../runtime/bench-timers.ts";
 import { Scheduler } from "../runtime/scheduler.ts";
 import { Delivery } from "./delivery.ts";

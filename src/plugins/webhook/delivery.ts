@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { backoffMs } from "../../base/backoff.ts";
 import { messageOf } from "../../base/errors.ts";
+import { backoffMs } from "../../base/limits/backoff.ts";
 import type { PluginScheduler } from "../plugin.ts";
 import { chats, renderMessage } from "./chat-message.ts";
 import type { TargetOptions } from "./options.ts";

@@ -1,7 +1,7 @@
 /** Posts events of the cluster to URLs, and accepts events and queries over HTTP. */
 
-import { compileMemberFilter } from "../../base/member-filter.ts";
-import { plural } from "../../base/plural.ts";
+import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
+import { plural } from "../../base/text/plural.ts";
 import { definePlugin, type PluginContext, type PluginQueryResult } from "../plugin.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { Delivery, type DeliveryDeps } from "./delivery.ts";

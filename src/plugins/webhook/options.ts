@@ -1,9 +1,18 @@
 /** The options of the webhook plugin and their checks. */
 
 import { isAbsolute } from "node:path";
-import { compileMemberFilter } from "../../base/member-filter.ts";
-import { records, secret } from "../../base/option-types.ts";
-import { boolean, choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
+import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
+import { records, secret } from "../../base/options/option-types.ts";
+import {
+  boolean,
+  choice,
+  durationMs,
+  integer,
+  pairs,
+  type ResolvedOptions,
+  text,
+  texts,
+} from "../../base/options/options.ts";
 import { readEndpoint } from "../shared/endpoint.ts";
 import { chatFormats } from "./chat-message.ts";
 import { readChoices } from "./event-choice.ts";

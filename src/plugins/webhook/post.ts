@@ -1,7 +1,7 @@
 /** Sends one post over HTTP. */
 
 import type { IncomingHttpHeaders } from "node:http";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { requestHttp } from "../shared/system.ts";
 
 const retryAfterMsMax = 86_400_000;

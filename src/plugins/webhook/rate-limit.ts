@@ -1,5 +1,5 @@
-import { setNewest } from "../../base/oldest.ts";
-import { TokenBucket } from "../../base/token-bucket.ts";
+import { setNewest } from "../../base/limits/oldest.ts";
+import { TokenBucket } from "../../base/limits/token-bucket.ts";
 
 /** The number of addresses to remember. Beyond this limit, the one that was silent longest is removed. */
 const addressesMax = 4096;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { SerfError } from "../../base/errors.ts";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import type { PluginQueryOptions } from "../plugin.ts";
 import { type WebhookOptions, webhookOptions } from "./options.ts";
 import { Receiver, type Reply, type RequestHead } from "./receiver.ts";

@@ -2,9 +2,9 @@
 
 import { createHash, timingSafeEqual } from "node:crypto";
 import { messageOf, SerfError } from "../../base/errors.ts";
-import { readByKeys } from "../../base/keyed-options.ts";
-import { boolean, durationMs, pairs, type ResolvedOptions, text, texts } from "../../base/options.ts";
-import { decodeText } from "../../base/text-encoding.ts";
+import { readByKeys } from "../../base/options/keyed-options.ts";
+import { boolean, durationMs, pairs, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
+import { decodeText } from "../../base/text/text-encoding.ts";
 import type { PluginEvents, PluginQueries, PluginQueryOptions, PluginQueryResult } from "../plugin.ts";
 import { queryJson } from "./notices.ts";
 import type { WebhookOptions } from "./options.ts";

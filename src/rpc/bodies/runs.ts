@@ -1,7 +1,7 @@
 /** The RPC bodies of runs and deploys. */
 
 import * as v from "valibot";
-import { isServiceName, isVersion } from "../../base/services.ts";
+import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { body, bytes, flag, label, natural, number, text, wallTime } from "./fields.ts";
 
 const deployRecord = v.object({

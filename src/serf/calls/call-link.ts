@@ -1,7 +1,7 @@
 import { isSameEndpoint } from "../../base/address.ts";
-import { Backoff } from "../../base/backoff.ts";
 import { emptyBytes, utf8Decode } from "../../base/bytes.ts";
 import type { Timer } from "../../base/host.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import { mark } from "../../base/marks.ts";
 import { isRejected, type Rejected, rejected } from "../../base/rejected.ts";
 import type { Channel, ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";

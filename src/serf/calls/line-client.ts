@@ -1,6 +1,6 @@
-import { Backoff } from "../../base/backoff.ts";
 import { utf8Decode } from "../../base/bytes.ts";
 import type { Timer } from "../../base/host.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Channel, ChannelFailure, ChannelPeer } from "../../memberlist/channels/channel.ts";
 import { decodeCallAnswer, lineService } from "../../wire/call-messages.ts";

@@ -1,5 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
-import { differInSettings, isRestarting } from "../../base/services.ts";
+import { differInSettings, isRestarting } from "../../base/cluster/services.ts";
 import type { SerfMember } from "../members/member.ts";
 import { isHere, type MemberNow, outcomeOf } from "./coalesce-outcome.ts";
 import type { CoalesceRule } from "./coalescer.ts";

@@ -1,7 +1,7 @@
 import { bytesEqual, emptyBytes } from "../../base/bytes.ts";
 import type { Host } from "../../base/host.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { mark } from "../../base/marks.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { LamportBuffer, type LamportSlot } from "../lamport-buffer.ts";
 import { LamportClock } from "../lamport-clock.ts";
 import type { RecentEvent } from "../push-pull-message.ts";

@@ -1,7 +1,7 @@
 import { SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
+import { TokenBucket } from "../../base/limits/token-bucket.ts";
 import { mark } from "../../base/marks.ts";
-import { TokenBucket } from "../../base/token-bucket.ts";
 
 /** The number of events that can leave at once after a pause. They fill a few packets. */
 const atOnceMax = 64;

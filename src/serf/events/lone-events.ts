@@ -1,5 +1,5 @@
+import { heldEventsMs } from "../../base/cluster/join-state.ts";
 import type { Host } from "../../base/host.ts";
-import { heldEventsMs } from "../../base/join-state.ts";
 import { mark } from "../../base/marks.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { UserEventMessage } from "../messages.ts";

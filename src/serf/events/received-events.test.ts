@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
-import { finish, WorkSlice } from "../../base/work-slice.ts";
+import { finish, WorkSlice } from "../../base/limits/work-slice.ts";
 import { SimulatedNetwork } from "../../simulator/index.ts";
 import type { UserEventMessage } from "../messages.ts";
 import type { SerfEvent } from "./events.ts";

@@ -1,7 +1,7 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import { assert } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
-import type { WorkSlice } from "../../base/work-slice.ts";
+import type { WorkSlice } from "../../base/limits/work-slice.ts";
 import type { LamportSlot } from "../lamport-buffer.ts";
 import type { LamportClock } from "../lamport-clock.ts";
 import type { UserEventMessage } from "../messages.ts";

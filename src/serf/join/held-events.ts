@@ -1,10 +1,10 @@
 import { copyBytes } from "../../base/bytes.ts";
-import { formatDuration } from "../../base/duration.ts";
+import { heldEventsMs, notJoinedText } from "../../base/cluster/join-state.ts";
 import { assert, SerfError } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import { heldEventsMs, notJoinedText } from "../../base/join-state.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { mark } from "../../base/marks.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { EventAccepted } from "../events/event-pacer.ts";
 import type { OwnEvent } from "../events/lone-events.ts";

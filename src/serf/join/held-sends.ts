@@ -1,8 +1,8 @@
+import { notJoinedText } from "../../base/cluster/join-state.ts";
+import type { KeyOperation, KeyReport } from "../../base/cluster/key-report.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
-import { notJoinedText } from "../../base/join-state.ts";
-import type { KeyOperation, KeyReport } from "../../base/key-report.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { LeaveIntents } from "../members/leave-intents.ts";
 import { openQueriesMax, type QueryParams, type SentQuery } from "../queries/open-queries.ts";

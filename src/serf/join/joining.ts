@@ -1,7 +1,13 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
+import {
+  isLooking,
+  type JoinFacts,
+  type JoinState,
+  type JoinStatus,
+  judgeJoin,
+} from "../../base/cluster/join-state.ts";
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import { isLooking, type JoinFacts, type JoinState, type JoinStatus, judgeJoin } from "../../base/join-state.ts";
 import { mark } from "../../base/marks.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";

@@ -1,6 +1,6 @@
 /** When a node joins the sender of a ping. That is how a restarted node finds members of which it knows nothing. */
 
-import type { JoinState } from "../../base/join-state.ts";
+import type { JoinState } from "../../base/cluster/join-state.ts";
 import type { Memberlist } from "../../memberlist/memberlist.ts";
 
 /** Seeds that restart together meet each other first. The knocks of their cluster come within this time. */

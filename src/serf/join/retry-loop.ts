@@ -1,5 +1,5 @@
-import { backoffMs } from "../../base/backoff.ts";
 import type { Host, Timer } from "../../base/host.ts";
+import { backoffMs } from "../../base/limits/backoff.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import { describeFailures } from "./join-failures.ts";

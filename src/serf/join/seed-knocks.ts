@@ -1,6 +1,6 @@
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import type { Host } from "../../base/host.ts";
-import { Ticker } from "../../base/ticker.ts";
+import { Ticker } from "../../base/limits/ticker.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import { lookUpJoinAddress, seedPortOf } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";

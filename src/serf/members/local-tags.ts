@@ -1,4 +1,4 @@
-import { healthTag, isCutOff, serviceNamesIn, serviceTag, unreachableTag } from "../../base/services.ts";
+import { healthTag, isCutOff, serviceNamesIn, serviceTag, unreachableTag } from "../../base/cluster/services.ts";
 import type { Tags } from "./member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "./tags.ts";
 

@@ -1,6 +1,6 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { Host, LogLevel } from "../../base/host.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import type { ConflictDelegate } from "../../memberlist/delegates.ts";
 import type { Member } from "../../memberlist/members/member.ts";
 

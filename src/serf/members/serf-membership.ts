@@ -1,8 +1,8 @@
+import { isRestarting } from "../../base/cluster/services.ts";
 import { assert } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import { isRejected } from "../../base/rejected.ts";
-import { isRestarting } from "../../base/services.ts";
 import type { MemberDelegate } from "../../memberlist/delegates.ts";
 import type { Member } from "../../memberlist/members/member.ts";
 import type { MemberEventKind, SerfEvent } from "../events/events.ts";

@@ -1,7 +1,7 @@
 import { base64Encode } from "../../base/bytes.ts";
+import { keyCommands, unsavedMessage } from "../../base/cluster/key-report.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Logger } from "../../base/host.ts";
-import { keyCommands, unsavedMessage } from "../../base/key-report.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Keyring } from "../../memberlist/keyring.ts";
 import type { SerfDeps } from "../deps.ts";

@@ -1,14 +1,14 @@
 import { base64Encode } from "../../base/bytes.ts";
-import { messageOf } from "../../base/errors.ts";
-import { goBase64Decode } from "../../base/go-base64.ts";
-import type { Logger } from "../../base/host.ts";
 import {
   type KeyOperation,
   type KeyReport,
   keyCommands,
   separateUnsaved,
   unsavedMessage,
-} from "../../base/key-report.ts";
+} from "../../base/cluster/key-report.ts";
+import { messageOf } from "../../base/errors.ts";
+import { goBase64Decode } from "../../base/go/base64.ts";
+import type { Logger } from "../../base/host.ts";
 import { isRejected } from "../../base/rejected.ts";
 import { keyIsUnknown } from "../../memberlist/keyring.ts";
 import type { SerfDeps } from "../deps.ts";

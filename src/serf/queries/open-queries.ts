@@ -1,7 +1,7 @@
 import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { mark } from "../../base/marks.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { localEndpoint, type SerfDeps } from "../deps.ts";
 import type { SerfMember } from "../members/member.ts";
 import { encodeSerfMessage } from "../messages.ts";

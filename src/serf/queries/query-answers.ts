@@ -2,7 +2,7 @@ import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/addres
 import { bytesToKeep, utf8Encode } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host } from "../../base/host.ts";
-import { dropOldest } from "../../base/oldest.ts";
+import { dropOldest } from "../../base/limits/oldest.ts";
 import { chooseRows } from "../../memberlist/members/random-choice.ts";
 import { understandsRelay } from "../../wire/versions.ts";
 import { localEndpoint, type SerfDeps } from "../deps.ts";

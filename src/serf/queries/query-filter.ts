@@ -4,7 +4,7 @@
  * total cost of a query's filters is limited here.
  */
 
-import { compileMemberFilter } from "../../base/member-filter.ts";
+import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { Tags } from "../members/member.ts";
 import { expressionCost, expressionCostMax } from "./expression-cost.ts";

@@ -1,6 +1,6 @@
 import type { Host } from "../../base/host.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
 import { mark } from "../../base/marks.ts";
-import { RateLimitedLog } from "../../base/rate-limited-log.ts";
 import { LamportBuffer } from "../lamport-buffer.ts";
 import { LamportClock } from "../lamport-clock.ts";
 import { NamedCounter } from "../named-counter.ts";

@@ -1,6 +1,6 @@
 import { isSameEndpoint } from "../../base/address.ts";
+import { instancesInTags } from "../../base/cluster/services.ts";
 import type { Host, Stream } from "../../base/host.ts";
-import { instancesInTags } from "../../base/services.ts";
 import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";
 import { isSlow } from "../../memberlist/sync/stream-client.ts";
 import type { SerfDeps } from "../deps.ts";

@@ -12,7 +12,7 @@
  */
 
 import { hasStrayBytes, utf8Decode, utf8Length } from "../../base/bytes.ts";
-import { decodeText } from "../../base/text-encoding.ts";
+import { decodeText } from "../../base/text/text-encoding.ts";
 
 /** Where members were last reachable, as "10.0.0.1:7946", by name. */
 type Addresses = Map<string, string>;

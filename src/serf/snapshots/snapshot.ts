@@ -1,8 +1,8 @@
 import { formatEndpoint } from "../../base/address.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host, OpenedFile } from "../../base/host.ts";
-import { Ticker } from "../../base/ticker.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { Ticker } from "../../base/limits/ticker.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfEvent } from "../events/events.ts";
 import type { LamportClock } from "../lamport-clock.ts";
 import type { SerfMember } from "../members/member.ts";

@@ -1,7 +1,6 @@
 /** The tags that other members see: those that were set, with instances and maintenance on top. */
 
-import { SerfError } from "../../base/errors.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import {
   healthTag,
   instancesInTags,
@@ -10,7 +9,8 @@ import {
   maintenanceTag,
   restartTag,
   serviceTag,
-} from "../../base/services.ts";
+} from "../../base/cluster/services.ts";
+import { SerfError } from "../../base/errors.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/tags.ts";
 import { encodeList, hashList } from "../instance-list.ts";

@@ -2,11 +2,11 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { canonicalIp, formatEndpoint } from "../../base/address.ts";
+import type { AnnouncedInstance, ServiceVerdict } from "../../base/cluster/service-instance.ts";
+import { healthTag } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
-import { readByKeys } from "../../base/keyed-options.ts";
-import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../../base/options.ts";
-import type { AnnouncedInstance, ServiceVerdict } from "../../base/service-instance.ts";
-import { healthTag } from "../../base/services.ts";
+import { readByKeys } from "../../base/options/keyed-options.ts";
+import { type Checked, integer, option, pairs, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { type CheckOptions, checkFields, findCheckProblem } from "../../checks/options.ts";
 import { findInstanceProblem, instancesMax } from "../instance-list.ts";
 import { instanceKey, weightMax } from "../instances.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { deployed } from "../../../test/support/fakes/deployed.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { judgedOf, withDeploys } from "./deployed.ts";
 
 const shop: AnnouncedInstance = { service: "shop", id: "blue", port: 80, verdict: "up" };

@@ -1,7 +1,7 @@
 /** What deploys have done to a node's services, and how its instances show that. Pure. */
 
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { unknownVersion, versionTag } from "../../base/services.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isInOwnMaintenance, markInstance } from "../drain-marks.ts";
 
 export interface Deployed {

@@ -1,9 +1,9 @@
 /** A check that is a function of the program. */
 
-import { formatDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { formatDuration } from "../../base/go/duration.ts";
 import type { Timers } from "../../base/host.ts";
-import { resolveOptions } from "../../base/options.ts";
+import { resolveOptions } from "../../base/options/options.ts";
 import { checkFields } from "../../checks/options.ts";
 import type { Finding } from "../../checks/probes.ts";
 import { toInstanceCheck } from "./declaration.ts";

@@ -1,6 +1,6 @@
 /** The checks of all instances of this node, and the one rule for when they begin anew. */
 
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { instanceKey } from "../instances.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { AnnouncedInstance, ServiceVerdict } from "../../base/service-instance.ts";
+import type { AnnouncedInstance, ServiceVerdict } from "../../base/cluster/service-instance.ts";
 import { CheckLoop } from "../../checks/check-loop.ts";
 import { HealthCheck } from "../../checks/health-check.ts";
 import type { Finding } from "../../checks/probes.ts";

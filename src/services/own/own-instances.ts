@@ -1,9 +1,9 @@
 /** The one writer of a node's instances. It has their sources, checks and drains, and announces them in tags and a list. */
 
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { restartTag } from "../../base/cluster/services.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
-import { restartTag } from "../../base/services.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { explainResult, type HealthCheck } from "../../checks/health-check.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, sameTags } from "../../serf/members/tags.ts";

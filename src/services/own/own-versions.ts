@@ -1,6 +1,6 @@
 /** The versions of this node's services, as deploys read and set them. */
 
-import { serviceNamesIn, unknownVersion } from "../../base/services.ts";
+import { serviceNamesIn, unknownVersion } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";
 import { type Deployed, judgedOf, versionsIn } from "./deployed.ts";
 import type { OwnInstances } from "./own-instances.ts";

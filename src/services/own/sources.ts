@@ -1,8 +1,8 @@
 /** Where a node's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
 
 import { SerfError } from "../../base/errors.ts";
-import { suggestWord } from "../../base/nearest-word.ts";
-import type { Checked } from "../../base/options.ts";
+import type { Checked } from "../../base/options/options.ts";
+import { suggestWord } from "../../base/text/nearest-word.ts";
 import { instancesMax, reasonLengthMax } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
 import { type Declaration, expectFewInstances, readService, serviceToJson } from "./declaration.ts";

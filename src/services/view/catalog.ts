@@ -1,8 +1,8 @@
 /** A node's one view of the instances in its cluster. It fetches lists only while somebody reads them. */
 
 import { formatEndpoint } from "../../base/address.ts";
+import type { AnnouncedInstance, KnownInstances } from "../../base/cluster/service-instance.ts";
 import type { Host } from "../../base/host.ts";
-import type { AnnouncedInstance, KnownInstances } from "../../base/service-instance.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { announcedBy, describeInstance, instanceKey, isAvailable, servicesOf } from "../instances.ts";

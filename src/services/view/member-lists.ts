@@ -1,11 +1,11 @@
 /** The lists of other members. A new hash in a member's tags makes its list due, and nothing else does. */
 
-import { Backoff } from "../../base/backoff.ts";
+import type { KnownInstances } from "../../base/cluster/service-instance.ts";
+import { listTag } from "../../base/cluster/services.ts";
 import type { Host, Timer } from "../../base/host.ts";
-import type { Checked } from "../../base/options.ts";
-import type { KnownInstances } from "../../base/service-instance.ts";
-import { listTag } from "../../base/services.ts";
-import { escapeUnprintable } from "../../base/unprintable.ts";
+import { Backoff } from "../../base/limits/backoff.ts";
+import type { Checked } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { FetchedList } from "../list-channel.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import type { PluginMember, PluginScheduler } from "../../plugins/plugin.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import { servicesOf } from "../instances.ts";

@@ -1,7 +1,7 @@
 /** Shows a member whose agent restarts as it was before. Its services run meanwhile, although it fails for a moment. */
 
-import type { ListedInstance } from "../../base/service-instance.ts";
-import { hasFailedCheck, healthTag, isRestarting, serviceTag } from "../../base/services.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { hasFailedCheck, healthTag, isRestarting, serviceTag } from "../../base/cluster/services.ts";
 import {
   announcedBy,
   describeInstance,

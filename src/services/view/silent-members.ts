@@ -1,9 +1,9 @@
 /** Collects the facts for `judgePool`: which members of a pool have failed, and whether their services still answer. */
 
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
-import { boolean, option } from "../../base/options.ts";
-import { plural } from "../../base/plural.ts";
-import type { AnnouncedInstance } from "../../base/service-instance.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { boolean, option } from "../../base/options/options.ts";
+import { plural } from "../../base/text/plural.ts";
 import { announcedBy, isAvailable, type ServiceProvider, servicesOf } from "../instances.ts";
 import { judgePool } from "./keep-rule.ts";
 import type { Scheduler } from "./restarts.ts";

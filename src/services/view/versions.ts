@@ -1,8 +1,8 @@
 /** Which versions of a service run. A version is the tag `version` of an instance, never that of its member. */
 
-import { plural } from "../../base/plural.ts";
-import type { ListedInstance } from "../../base/service-instance.ts";
-import { lacksList } from "../../base/services.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { lacksList } from "../../base/cluster/services.ts";
+import { plural } from "../../base/text/plural.ts";
 import { listServices, type ServiceProvider } from "../instances.ts";
 
 /** The most common version comes first. Instances without one have "". */

@@ -1,6 +1,6 @@
 /** The only reasons for which a node may lack a user event at the end of a scenario. */
 
-import { heldEventsMs } from "../../base/join-state.ts";
+import { heldEventsMs } from "../../base/cluster/join-state.ts";
 import type { SimulatedNode } from "../simulated-node.ts";
 import type { EventTimes } from "./event-times.ts";
 

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { LogBuffer } from "../../../src/agent/log/log-buffer.ts";
 import type { ServedAgent } from "../../../src/agent/rpc/served-agent.ts";
-import type { KeyOperation, KeyReport } from "../../../src/base/key-report.ts";
+import type { KeyOperation, KeyReport } from "../../../src/base/cluster/key-report.ts";
 import type { Coordinate } from "../../../src/coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../../src/memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../../src/memberlist/sync/joiner.ts";

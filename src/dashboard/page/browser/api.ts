@@ -1,6 +1,6 @@
 /** Requests to the server that the page came from. */
 
-import type { MemberFailure } from "../../../base/member-failure.ts";
+import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
 import type { LogEntry } from "../cluster-event.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";

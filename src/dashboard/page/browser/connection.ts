@@ -1,4 +1,4 @@
-import { whyNotJoined } from "../../../base/join-state.ts";
+import { whyNotJoined } from "../../../base/cluster/join-state.ts";
 import type { ClusterEvent } from "../cluster-event.ts";
 import { ClusterView } from "../cluster-view.ts";
 import type { ListChanges } from "../instance-list.ts";

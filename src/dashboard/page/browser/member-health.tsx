@@ -1,8 +1,8 @@
 /** Why a member is not well. */
 
 import type { JSX } from "preact";
-import type { MemberFailure } from "../../../base/member-failure.ts";
-import { healthTag, maintenanceOf } from "../../../base/services.ts";
+import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
+import { healthTag, maintenanceOf } from "../../../base/cluster/services.ts";
 import type { CheckView } from "../../../rpc/checks.ts";
 import { instanceKey, servicesOf } from "../../../services/instances.ts";
 import type { Member, MemberState } from "../member.ts";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { listTag } from "../../../base/services.ts";
+import { listTag } from "../../../base/cluster/services.ts";
 import { count } from "../format.ts";
 import { countStates, type Member, memberStates, stateOf, troubleStates } from "../member.ts";
 import { sortMembers, writeFilter } from "../member-filter.ts";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import type { ListedInstance } from "../../../base/service-instance.ts";
+import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
 import { instanceKey, showAddress } from "../../../services/instances.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import type { Member } from "../member.ts";

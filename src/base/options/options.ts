@@ -4,10 +4,10 @@
  * `--help` and the entry in the reference page.
  */
 
-import { utf8Length } from "./bytes.ts";
-import { durationMsMax, formatDuration, parseDuration } from "./duration.ts";
-import { SerfError } from "./errors.ts";
-import { orList } from "./or-list.ts";
+import { utf8Length } from "../bytes.ts";
+import { SerfError } from "../errors.ts";
+import { durationMsMax, formatDuration, parseDuration } from "../go/duration.ts";
+import { orList } from "../text/or-list.ts";
 
 /** One option. `T` is its type once resolved. */
 export interface Option<T> {

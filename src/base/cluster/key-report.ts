@@ -1,4 +1,4 @@
-import { SerfError } from "./errors.ts";
+import { SerfError } from "../errors.ts";
 
 /** The operations on the encryption keys of a cluster, with the names of their queries and RPC commands. */
 export const keyCommands = {

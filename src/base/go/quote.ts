@@ -1,7 +1,7 @@
 /** Quotes strings in log lines as Go's `%#v` does, because users search for these lines. */
 
-import { utf8Decode } from "./bytes.ts";
-import { escapeUnprintable } from "./unprintable.ts";
+import { utf8Decode } from "../bytes.ts";
+import { escapeUnprintable } from "../text/unprintable.ts";
 
 /** Bytes that are not UTF-8 become `\xNN`. Unprintable characters become escapes. */
 export function goQuote(bytes: Uint8Array): string {

@@ -1,8 +1,8 @@
 /** Converts a plugin's options between their declaration and the keys in files, commands and lists. */
 
-import { formatDuration } from "./duration.ts";
-import { SerfError } from "./errors.ts";
-import { nearestWord } from "./nearest-word.ts";
+import { SerfError } from "../errors.ts";
+import { formatDuration } from "../go/duration.ts";
+import { nearestWord } from "../text/nearest-word.ts";
 import {
   addJson,
   addText,

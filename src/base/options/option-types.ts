@@ -1,6 +1,6 @@
 /** Option types for plugins, in addition to those of the agent. */
 
-import { messageOf } from "./errors.ts";
+import { messageOf } from "../errors.ts";
 import { readByKeys } from "./keyed-options.ts";
 import {
   type Checked,

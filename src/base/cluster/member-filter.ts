@@ -4,7 +4,7 @@
  */
 
 import { RE2JS } from "re2js";
-import { messageOf } from "./errors.ts";
+import { messageOf } from "../errors.ts";
 import { asWhole } from "./whole-expression.ts";
 
 const modes = {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { utf8Encode } from "./bytes.ts";
+import { utf8Encode } from "../bytes.ts";
 import { decodeText } from "./text-encoding.ts";
 
 const sample = '{"node_name": "München 水 🐟"}\r\n';

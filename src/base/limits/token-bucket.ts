@@ -1,4 +1,4 @@
-import type { Clock } from "./host.ts";
+import type { Clock } from "../host.ts";
 
 /**
  * Limits a rate but allows bursts. Tokens are added at a steady rate up to a limit. A caller can take more tokens than

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nearestWord } from "./nearest-word.ts";
+import { nearestWord } from "../text/nearest-word.ts";
 import {
   addJson,
   addText,

@@ -1,6 +1,6 @@
 /** Decodes text files in the encodings that common editors use. */
 
-import { strayByte, utf8Decode } from "./bytes.ts";
+import { strayByte, utf8Decode } from "../bytes.ts";
 
 /** The text without its byte-order mark, or the reason why the bytes cannot be decoded, with the next step. */
 export type DecodedText = { readonly text: string } | { readonly problem: string };

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { concatBytes } from "./bytes.ts";
+import { concatBytes } from "../bytes.ts";
 import { OutputTail } from "./output-tail.ts";
 
 test("the output tail keeps the last bytes of any sequence of chunks", () => {

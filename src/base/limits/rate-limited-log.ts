@@ -1,4 +1,4 @@
-import type { Clock, Host, Logger, LogLevel } from "./host.ts";
+import type { Clock, Host, Logger, LogLevel } from "../host.ts";
 
 export interface RateLimitedLogOptions {
   readonly logger: Logger;

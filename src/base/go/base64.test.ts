@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { goBase64Decode } from "./go-base64.ts";
+import { goBase64Decode } from "./base64.ts";
 
 test.each([
   ["", ""],

@@ -9,8 +9,8 @@
  */
 
 import { hostname } from "node:os";
-import { expectList } from "./async/arguments.ts";
-import { warnOfWrongTypes } from "./async/wrong-types.ts";
+import { expectList } from "./api/arguments.ts";
+import { warnOfWrongTypes } from "./api/wrong-types.ts";
 import { type Endpoint, memberPortDefault, parseEndpoint } from "./base/address.ts";
 import { SerfError } from "./base/errors.ts";
 import type { Host, Logger, Metrics } from "./base/host.ts";
@@ -26,9 +26,9 @@ import type { SerfOptions } from "./serf/options.ts";
 import type { Serf } from "./serf/serf.ts";
 import { addressFormFor } from "./wire/messages.ts";
 
-export type { QueryAnswer, ReceivedAnswer } from "./async/answers.ts";
-export type { Payload } from "./async/payload.ts";
-export type { MissedEvents, Subscription } from "./async/subscription.ts";
+export type { QueryAnswer, ReceivedAnswer } from "./api/answers.ts";
+export type { Payload } from "./api/payload.ts";
+export type { MissedEvents, Subscription } from "./api/subscription.ts";
 export type { Endpoint } from "./base/address.ts";
 export type { JoinState, JoinStatus } from "./base/cluster/join-state.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "./base/cluster/key-report.ts";

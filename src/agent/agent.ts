@@ -1,6 +1,6 @@
-import { expectFunction, expectList, expectText, expectTexts, payloadBytes } from "../async/arguments.ts";
-import { completed } from "../async/completed.ts";
-import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import { expectFunction, expectList, expectText, expectTexts, payloadBytes } from "../api/arguments.ts";
+import { completed } from "../api/completed.ts";
+import { warnOfWrongTypes } from "../api/wrong-types.ts";
 import type { Endpoint } from "../base/address.ts";
 import type { KeyOperation, KeyReport } from "../base/cluster/key-report.ts";
 import { messageOf, SerfError } from "../base/errors.ts";

@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import { warnOfWrongTypes } from "../api/wrong-types.ts";
 import type { ServiceOptions } from "../base/cluster/service-instance.ts";
 import { SerfError } from "../base/errors.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";

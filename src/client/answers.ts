@@ -1,6 +1,6 @@
-import type { ReceivedAnswer } from "../async/answers.ts";
-import { toBuffer } from "../async/payload.ts";
-import type { Subscription } from "../async/subscription.ts";
+import type { ReceivedAnswer } from "../api/answers.ts";
+import { toBuffer } from "../api/payload.ts";
+import type { Subscription } from "../api/subscription.ts";
 import type { RecordOf } from "../rpc/commands.ts";
 
 /**

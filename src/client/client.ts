@@ -1,10 +1,10 @@
 /** The RPC client: every command of a running agent as a typed call. */
 
-import { untilAborted } from "../async/abort.ts";
-import type { QueryAnswer, ReceivedAnswer } from "../async/answers.ts";
-import { expectList, expectNumber, expectText, expectTexts, keyText, payloadBytes } from "../async/arguments.ts";
-import type { MissedEvents, Subscription } from "../async/subscription.ts";
-import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import { untilAborted } from "../api/abort.ts";
+import type { QueryAnswer, ReceivedAnswer } from "../api/answers.ts";
+import { expectList, expectNumber, expectText, expectTexts, keyText, payloadBytes } from "../api/arguments.ts";
+import type { MissedEvents, Subscription } from "../api/subscription.ts";
+import { warnOfWrongTypes } from "../api/wrong-types.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport, keyCommands } from "../base/cluster/key-report.ts";
 import type { MemberFailure } from "../base/cluster/member-failure.ts";
 import { SerfError } from "../base/errors.ts";
@@ -40,7 +40,7 @@ import type { Connect } from "./runs/side-link.ts";
 import type { DeployOptions, RunList, RunOptions, RunReport, RunTargets } from "./runs/types.ts";
 import { subscribe } from "./subscribe.ts";
 
-export type { QueryAnswer } from "../async/answers.ts";
+export type { QueryAnswer } from "../api/answers.ts";
 export type { AgentEvent } from "./events.ts";
 export type { MemberFilter } from "./options.ts";
 

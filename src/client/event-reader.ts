@@ -1,7 +1,7 @@
-import { untilAborted } from "../async/abort.ts";
-import { expectText } from "../async/arguments.ts";
-import { Listeners } from "../async/listeners.ts";
-import type { MissedEvents, Subscription } from "../async/subscription.ts";
+import { untilAborted } from "../api/abort.ts";
+import { expectText } from "../api/arguments.ts";
+import { Listeners } from "../api/listeners.ts";
+import type { MissedEvents, Subscription } from "../api/subscription.ts";
 import { type AgentLink, connectionClosed } from "./connection.ts";
 import { type AgentEvent, type ClientEvent, type ClientEventOf, toEvent } from "./events.ts";
 import { type EventsOptions, type StreamOptions, streamBounds } from "./options.ts";

@@ -1,6 +1,6 @@
 /** Opens a usable connection: dials, performs the handshake and authenticates. */
 
-import { onAbort, untilAborted } from "../async/abort.ts";
+import { onAbort, untilAborted } from "../api/abort.ts";
 import { SerfError } from "../base/errors.ts";
 import type { Timers } from "../base/host.ts";
 import { rpcAddressDefault } from "../rpc/address.ts";

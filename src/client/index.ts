@@ -1,8 +1,8 @@
 /** `serf-ts/client`: controls a running agent of serf-ts or HashiCorp Serf. */
 
-export type { QueryAnswer, ReceivedAnswer } from "../async/answers.ts";
-export type { Payload } from "../async/payload.ts";
-export type { MissedEvents, Subscription } from "../async/subscription.ts";
+export type { QueryAnswer, ReceivedAnswer } from "../api/answers.ts";
+export type { Payload } from "../api/payload.ts";
+export type { MissedEvents, Subscription } from "../api/subscription.ts";
 export { type KeyOperation, type KeyReport, KeysError } from "../base/cluster/key-report.ts";
 export type {
   InstanceStanding,

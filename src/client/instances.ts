@@ -1,6 +1,6 @@
 /** The calls of a client that read and change instances of services. */
 
-import { expectRecord, expectText } from "../async/arguments.ts";
+import { expectRecord, expectText } from "../api/arguments.ts";
 import type { ListedInstance, ServiceOptions } from "../base/cluster/service-instance.ts";
 import { SerfError } from "../base/errors.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";

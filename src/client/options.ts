@@ -1,6 +1,6 @@
 /** Options of the client and its calls. */
 
-import { expectCount, expectNumber } from "../async/arguments.ts";
+import { expectCount, expectNumber } from "../api/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 
 /** The agent to connect to, and its key. */

@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import type { Subscription } from "../async/subscription.ts";
+import type { Subscription } from "../api/subscription.ts";
 import type { LogLevel } from "../base/host.ts";
 import { isAtLeast, parseLogLevel } from "../base/log-level.ts";
 import type { Cluster } from "./cluster.ts";

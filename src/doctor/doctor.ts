@@ -1,6 +1,6 @@
 /** Collects the facts for `serf doctor` over an agent's RPC. */
 
-import { untilAborted } from "../async/abort.ts";
+import { untilAborted } from "../api/abort.ts";
 import { KeysError } from "../base/cluster/key-report.ts";
 import { lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";

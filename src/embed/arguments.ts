@@ -3,8 +3,8 @@
  * is an error at the call.
  */
 
-import { expectList } from "../async/arguments.ts";
-import { warnUnlessRecord } from "../async/wrong-types.ts";
+import { expectList } from "../api/arguments.ts";
+import { warnUnlessRecord } from "../api/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import { pairs } from "../base/options/options.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";

@@ -1,8 +1,8 @@
-import { untilAborted } from "../async/abort.ts";
-import { expectCount, expectList, expectText, keyText, payloadBytes } from "../async/arguments.ts";
-import { completed } from "../async/completed.ts";
-import { type MissedEvents, Subscription } from "../async/subscription.ts";
-import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import { untilAborted } from "../api/abort.ts";
+import { expectCount, expectList, expectText, keyText, payloadBytes } from "../api/arguments.ts";
+import { completed } from "../api/completed.ts";
+import { type MissedEvents, Subscription } from "../api/subscription.ts";
+import { warnOfWrongTypes } from "../api/wrong-types.ts";
 import type { JoinStatus } from "../base/cluster/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/cluster/key-report.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
-import { onAbort, untilAborted } from "../async/abort.ts";
-import { captureContext } from "../async/own-context.ts";
-import { warnOfWrongTypes } from "../async/wrong-types.ts";
+import { onAbort, untilAborted } from "../api/abort.ts";
+import { captureContext } from "../api/own-context.ts";
+import { warnOfWrongTypes } from "../api/wrong-types.ts";
 import { SerfError } from "../base/errors.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
 import type { EventOf, NodeEnd, NodeEnded, NodeEvent } from "./node-events.ts";

@@ -1,8 +1,8 @@
 /** The events of a node in this process, and the reason why it ended. */
 
-import { payloadBytes } from "../async/arguments.ts";
-import type { OfKind } from "../async/listeners.ts";
-import { type Payload, toBuffer } from "../async/payload.ts";
+import { payloadBytes } from "../api/arguments.ts";
+import type { OfKind } from "../api/listeners.ts";
+import { type Payload, toBuffer } from "../api/payload.ts";
 import { copyBytes } from "../base/bytes.ts";
 import { messageOf, SerfError } from "../base/errors.ts";
 import type { Logger } from "../base/host.ts";

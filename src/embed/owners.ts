@@ -1,7 +1,7 @@
 /** Rendezvous hashing. The scores must never change: nodes of different versions have to find the same owners. */
 
 import { createHash } from "node:crypto";
-import { expectText } from "../async/arguments.ts";
+import { expectText } from "../api/arguments.ts";
 import { SerfError } from "../base/errors.ts";
 
 /** The first 64 bits of SHA-256. */

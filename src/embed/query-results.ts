@@ -1,6 +1,6 @@
-import type { ReceivedAnswer } from "../async/answers.ts";
-import { toBuffer } from "../async/payload.ts";
-import { Subscription } from "../async/subscription.ts";
+import type { ReceivedAnswer } from "../api/answers.ts";
+import { toBuffer } from "../api/payload.ts";
+import { Subscription } from "../api/subscription.ts";
 import type { Logger } from "../base/host.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryEnd, QueryListener } from "../serf/queries/open-query.ts";

@@ -32,15 +32,15 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   serf: ["base", "wire", "memberlist", "coordinate"],
   host: ["base"],
   /** Streams with a bound and signals, for both kinds of public face. */
-  async: ["base"],
+  api: ["base"],
   /** Health checks, for the services of an agent and for plugins. */
   checks: ["base", "host"],
   /** A node's own instances, and its view of the cluster's. Of `host`, the programs of checks. */
   services: ["base", "memberlist", "serf", "checks", "host"],
   rpc: ["base", "coordinate"],
-  client: ["base", "services", "coordinate", "rpc", "async"],
+  client: ["base", "services", "coordinate", "rpc", "api"],
   /** Of `embed`, the events and queries that an agent in a program has in common with a node. */
-  agent: ["base", "services", "async", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "checks"],
+  agent: ["base", "services", "api", "wire", "memberlist", "coordinate", "serf", "host", "rpc", "embed", "checks"],
   /** Many agents in one process. */
   "local-cluster": ["base", "memberlist", "serf", "host", "agent"],
   /** What plugins are made of, and what runs in their threads. The plugin `dashboard` starts the command's server. */
@@ -49,12 +49,12 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "plugin-host": ["base", "services", "host", "rpc", "serf", "agent", "plugins"],
   simulator: ["base", "wire", "memberlist", "coordinate", "serf"],
   /** Finds what is wrong with a cluster, over an agent's RPC. */
-  doctor: ["base", "services", "async", "rpc", "client"],
+  doctor: ["base", "services", "api", "rpc", "client"],
   /** A page, an HTTP API and metrics for any agent. Of `serf`, the filters of queries; of `host`, files. */
-  dashboard: ["base", "services", "host", "serf", "async", "coordinate", "rpc", "client", "doctor"],
+  dashboard: ["base", "services", "host", "serf", "api", "coordinate", "rpc", "client", "doctor"],
   cli: [
     "base",
-    "async",
+    "api",
     "wire",
     "memberlist",
     "coordinate",
@@ -72,9 +72,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "services",
   ],
   /** A node for whoever embeds one: the protocol with promises. */
-  embed: ["base", "services", "async", "wire", "memberlist", "coordinate", "serf", "host"],
+  embed: ["base", "services", "api", "wire", "memberlist", "coordinate", "serf", "host"],
   /** src/index.ts, what the library exports. */
-  "index.ts": ["embed", "async", "base", "wire", "memberlist", "coordinate", "serf", "host"],
+  "index.ts": ["embed", "api", "base", "wire", "memberlist", "coordinate", "serf", "host"],
   /** Clusters in memory and made-up nodes, for tests of what is built on the library. */
   testing: ["base", "memberlist", "serf", "host", "embed", "index.ts", "simulator"],
 };

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { untilAborted } from "../../async/abort.ts";
+import { untilAborted } from "../../api/abort.ts";
 import { isCutOff, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";

@@ -1,4 +1,4 @@
-import type { MissedEvents } from "../../async/subscription.ts";
+import type { MissedEvents } from "../../api/subscription.ts";
 import { text } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { AgentEvent, SerfClient } from "../../client/client.ts";

@@ -1,4 +1,4 @@
-import type { Subscription } from "../../async/subscription.ts";
+import type { Subscription } from "../../api/subscription.ts";
 import { utf8Decode } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { byName } from "../../base/go/by-name.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { untilAborted } from "../../async/abort.ts";
+import { untilAborted } from "../../api/abort.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { boolean, choice, durationMs, integer, text, texts } from "../../base/options/options.ts";

@@ -1,6 +1,6 @@
 /** The commands that an operator needs after a failure. They select by name, because a script can change tags. */
 
-import { untilAborted } from "../../async/abort.ts";
+import { untilAborted } from "../../api/abort.ts";
 import type { SerfClient } from "../../client/client.ts";
 import type { RunReport, RunResult } from "../../client/runs/types.ts";
 import { isBelowMinimum, kindOfResult } from "../../rpc/run-replies.ts";

@@ -1,7 +1,7 @@
 /** Checks the arguments of a run. All functions throw INVALID_OPTION. */
 
-import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../async/arguments.ts";
-import { warnOfWrongTypes } from "../../async/wrong-types.ts";
+import { expectFunction, expectList, expectNumber, expectText, payloadBytes } from "../../api/arguments.ts";
+import { warnOfWrongTypes } from "../../api/wrong-types.ts";
 import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import { orList } from "../../base/text/or-list.ts";

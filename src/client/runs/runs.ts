@@ -3,8 +3,8 @@
  * agent without runs closes it.
  */
 
-import { onAbort } from "../../async/abort.ts";
-import { expectRecord } from "../../async/arguments.ts";
+import { onAbort } from "../../api/abort.ts";
+import { expectRecord } from "../../api/arguments.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import type { QueryAnswer } from "../../async/answers.ts";
+import type { QueryAnswer } from "../../api/answers.ts";
 import { isLooking, notJoinedText } from "../../base/cluster/join-state.ts";
 import { encodeFilters, FilterCompiler, type QueryFilter, selectAddressed } from "../../serf/queries/query-filter.ts";
 import { payloadJson, toJson } from "../json.ts";

@@ -1,5 +1,5 @@
-import { completed } from "../../async/completed.ts";
-import type { Payload } from "../../async/payload.ts";
+import { completed } from "../../api/completed.ts";
+import type { Payload } from "../../api/payload.ts";
 import type { Host, Logger } from "../../base/host.ts";
 import type { Gate } from "../../serf/calls/dispatcher.ts";
 import type { Serf } from "../../serf/serf.ts";

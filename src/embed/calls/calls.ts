@@ -1,8 +1,8 @@
-import { onAbort, untilAborted } from "../../async/abort.ts";
-import { expectFunction, expectText, viewOfPayload } from "../../async/arguments.ts";
-import { captureContext } from "../../async/own-context.ts";
-import { type Payload, toOwnBuffer } from "../../async/payload.ts";
-import { warnOfWrongTypes } from "../../async/wrong-types.ts";
+import { onAbort, untilAborted } from "../../api/abort.ts";
+import { expectFunction, expectText, viewOfPayload } from "../../api/arguments.ts";
+import { captureContext } from "../../api/own-context.ts";
+import { type Payload, toOwnBuffer } from "../../api/payload.ts";
+import { warnOfWrongTypes } from "../../api/wrong-types.ts";
 import { utf8Length } from "../../base/bytes.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Channel } from "../../memberlist/channels/channel.ts";

@@ -1,5 +1,5 @@
-import type { Context } from "../../async/own-context.ts";
-import { toBuffer } from "../../async/payload.ts";
+import type { Context } from "../../api/own-context.ts";
+import { toBuffer } from "../../api/payload.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import type { Timer } from "../../base/host.ts";
 import type { Channel, ChannelFailure, ChannelHandler } from "../../memberlist/channels/channel.ts";

@@ -1,4 +1,4 @@
-import type { Context } from "../../async/own-context.ts";
+import type { Context } from "../../api/own-context.ts";
 import type { Logger } from "../../base/host.ts";
 import type { CallDeps } from "../../serf/calls/deps.ts";
 import type { LogHandlerError } from "../handler-errors.ts";

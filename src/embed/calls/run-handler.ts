@@ -1,7 +1,7 @@
 /** Runs the handler of a call, which may return a promise or throw. */
 
-import { viewOfPayload } from "../../async/arguments.ts";
-import { toOwnBuffer } from "../../async/payload.ts";
+import { viewOfPayload } from "../../api/arguments.ts";
+import { toOwnBuffer } from "../../api/payload.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Dispatcher, Job } from "../../serf/calls/dispatcher.ts";
 import type { HandlerError } from "../../wire/call-records.ts";

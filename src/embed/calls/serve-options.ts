@@ -1,5 +1,5 @@
-import { expectCount } from "../../async/arguments.ts";
-import { warnOfWrongTypes } from "../../async/wrong-types.ts";
+import { expectCount } from "../../api/arguments.ts";
+import { warnOfWrongTypes } from "../../api/wrong-types.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Gate } from "../../serf/calls/dispatcher.ts";
 import type { ServeOptions } from "./types.ts";

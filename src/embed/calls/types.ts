@@ -1,4 +1,4 @@
-import type { Payload } from "../../async/payload.ts";
+import type { Payload } from "../../api/payload.ts";
 
 /** A call that a member has made to this node. */
 export interface ReceivedCall {

@@ -1,4 +1,4 @@
-import type { Context } from "../../async/own-context.ts";
+import type { Context } from "../../api/own-context.ts";
 import type { Host } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";

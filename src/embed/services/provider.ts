@@ -1,5 +1,5 @@
-import { expectRecord } from "../../async/arguments.ts";
-import { isRecord } from "../../async/wrong-types.ts";
+import { expectRecord } from "../../api/arguments.ts";
+import { isRecord } from "../../api/wrong-types.ts";
 import { listTag, serviceTag } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { untilAborted } from "../../async/abort.ts";
-import { expectFunction, expectRecord, expectText } from "../../async/arguments.ts";
-import type { Payload } from "../../async/payload.ts";
+import { untilAborted } from "../../api/abort.ts";
+import { expectFunction, expectRecord, expectText } from "../../api/arguments.ts";
+import type { Payload } from "../../api/payload.ts";
 import { formatEndpoint } from "../../base/address.ts";
 import { isBytes } from "../../base/bytes.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";

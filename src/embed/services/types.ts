@@ -1,4 +1,4 @@
-import type { Payload } from "../../async/payload.ts";
+import type { Payload } from "../../api/payload.ts";
 import type { ListedInstance, ServiceOptions } from "../../base/cluster/service-instance.ts";
 import type { CallOptions } from "../calls/types.ts";
 

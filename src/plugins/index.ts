@@ -59,7 +59,7 @@ export type {
   RpcAccess,
   StartedProcess,
 } from "./context/machine.ts";
+export { type CheckedFile, type FileOutcome, writeFileChecked } from "./files/checked-file.ts";
 export { definePlugin, type Plugin, type PluginAction, type PluginEnding, type RunningPlugin } from "./plugin.ts";
 export { createPluginBench, type PluginBench } from "./runtime/bench.ts";
 export type { BenchMember, PluginBenchOptions } from "./runtime/bench-options.ts";
-export { type CheckedFile, type FileOutcome, writeFileChecked } from "./shared/checked-file.ts";

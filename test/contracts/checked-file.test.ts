@@ -4,7 +4,7 @@ import { chmod, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { writeFileChecked } from "../../src/plugins/shared/checked-file.ts";
+import { writeFileChecked } from "../../src/plugins/files/checked-file.ts";
 
 const folders: string[] = [];
 afterEach(async () => {

@@ -126,7 +126,7 @@ describe("source code conventions", () => {
     const wrong: string[] = [];
     for (const source of production) {
       for (const imported of importsOf(source)) {
-        if (!imported.startsWith(".") || source.path === "src/plugins/shared/system.ts") continue;
+        if (!imported.startsWith(".") || source.path === "src/plugins/system.ts") continue;
         const room = roomOf(relative(root, join(root, dirname(source.path), imported)));
         if (room !== source.room && !mayImport[source.room]?.includes(room))
           wrong.push(`${source.path} imports ${imported}`);

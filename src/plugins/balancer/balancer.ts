@@ -2,8 +2,8 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
+import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
-import { KnownMembers } from "../shared/known-members.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
 import { ownerOf, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures } from "./program.ts";

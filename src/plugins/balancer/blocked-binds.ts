@@ -10,7 +10,7 @@
 import { connect, createServer } from "node:net";
 import * as v from "valibot";
 import { opened } from "../../checks/probes.ts";
-import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
+import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
 
 const connectMsMax = 1_000;
 const noteName = "blocked.json";

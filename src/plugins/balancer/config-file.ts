@@ -1,7 +1,7 @@
 /** The configuration file of a load balancer. It never gets a text that the program's check refuses. */
 
 import { readFile } from "node:fs/promises";
-import { type CheckedFile, writeFileChecked } from "../shared/checked-file.ts";
+import { type CheckedFile, writeFileChecked } from "../files/checked-file.ts";
 import type { BalancerKind, Verdict } from "./program.ts";
 
 type ConfigFile = Pick<BalancerKind<never>, "program" | "config" | "mode">;

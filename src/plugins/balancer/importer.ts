@@ -5,8 +5,8 @@
 
 import * as v from "valibot";
 import type { OptionDeclarations } from "../../base/options/options.ts";
-import { digestOf, type KnownMembers } from "../shared/known-members.ts";
-import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
+import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { digestOf, type KnownMembers } from "../members/known-members.ts";
 import type { Inputs } from "./next-step.ts";
 import { type Note, noteName, savedOptions, saveOwnNote } from "./note.ts";
 import { type PoolsModel, type PoolsOptions, poolsOf } from "./pools.ts";

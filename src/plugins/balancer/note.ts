@@ -2,8 +2,8 @@
 
 import * as v from "valibot";
 import { type OptionDeclarations, resolveOptions } from "../../base/options/options.ts";
-import { digestOf } from "../shared/known-members.ts";
-import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
+import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { digestOf } from "../members/known-members.ts";
 import type { State } from "./reconciler.ts";
 
 /** After a downgrade, 0.4.0 replaces a note of this name, so that it cannot be out of date at the next upgrade. */

@@ -8,8 +8,8 @@ import { formatEndpoint } from "../../base/address.ts";
 import { isServing } from "../../base/cluster/services.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
+import { memberTest, serviceOption } from "../members/member-choice.ts";
 import type { PluginMember } from "../plugin.ts";
-import { memberTest, serviceOption } from "../shared/member-choice.ts";
 import { isSite, siteOptions } from "./site-options.ts";
 import { sitesProblem } from "./sites.ts";
 

@@ -1,8 +1,8 @@
 /** What the common code of load balancers needs of HAProxy and nginx. */
 
 import type { OptionDeclarations } from "../../base/options/options.ts";
+import type { Pace } from "../files/file-keeper.ts";
 import type { PluginMember } from "../plugin.ts";
-import type { Pace } from "../shared/file-keeper.ts";
 import type { FurtherServers, PoolsModel, PoolsOptions } from "./pools.ts";
 
 /** The program keeps its old configuration, although the check accepted the new one. Perhaps a port is in use. */

@@ -3,9 +3,9 @@
 import { stat } from "node:fs/promises";
 import { messageOf } from "../../base/errors.ts";
 import { SilentMembers } from "../../services/view/silent-members.ts";
+import { readText } from "../files/read-text.ts";
+import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
-import type { KnownMembers } from "../shared/known-members.ts";
-import { readText } from "../shared/read-text.ts";
 import type { TemplateApi } from "../template/api.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";

@@ -2,9 +2,9 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";
+import type { NoteFolder } from "../files/notes.ts";
+import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, Serving, StartCause } from "../plugin.ts";
-import type { KnownMembers } from "../shared/known-members.ts";
-import type { NoteFolder } from "../shared/notes.ts";
 import { findPoolsClash, findRivalClash } from "./clashes.ts";
 import { readConfigFile, writeConfigFile } from "./config-file.ts";
 import { guessInputs, importNotes, type Source } from "./importer.ts";

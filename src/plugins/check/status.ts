@@ -4,7 +4,7 @@ import { formatDuration } from "../../base/go/duration.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { HealthCheck } from "../../checks/health-check.ts";
 import { type CheckStatus, statusOf } from "../../checks/status.ts";
-import { table } from "../shared/table.ts";
+import { table } from "../text/table.ts";
 import type { TaggedCheckOptions } from "./options.ts";
 import type { ServiceTag } from "./service-tag.ts";
 

@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { canonicalIp, type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address.ts";
-import { system } from "../shared/system.ts";
+import { system } from "../system.ts";
 
 export const dnsPort = 53;
 const resolverFile = "/etc/resolv.conf";

@@ -3,7 +3,7 @@
 import { get, type IncomingMessage } from "node:http";
 import * as v from "valibot";
 import { messageOf } from "../../base/errors.ts";
-import { setTimeLimit } from "../shared/system.ts";
+import { setTimeLimit } from "../system.ts";
 
 const answerMsMax = 5_000;
 const answerLengthMax = 32 * 1024 * 1024;

@@ -7,7 +7,7 @@ import { option, text } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { announcedBy } from "../../services/instances.ts";
 import { definePlugin, type PluginContext, type PluginServiceOptions } from "../plugin.ts";
-import { table } from "../shared/table.ts";
+import { table } from "../text/table.ts";
 import { instancesIn } from "./container.ts";
 import { ContainerWatch } from "./container-watch.ts";
 import { Engine } from "./engine.ts";

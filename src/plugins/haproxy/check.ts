@@ -4,8 +4,8 @@ import { access, constants, mkdtemp, readdir, readFile, rm, stat, writeFile } fr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Verdict } from "../balancer/program.ts";
+import { describeFailure } from "../files/file-commands.ts";
 import type { PluginContext } from "../plugin.ts";
-import { describeFailure } from "../shared/file-commands.ts";
 import { explain } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 

@@ -2,8 +2,8 @@
 
 import * as v from "valibot";
 import { ChildProgram, commandOf } from "../balancer/child-program.ts";
+import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
 import type { PluginContext } from "../plugin.ts";
-import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { askMaster, explain, hasWorker, reloadMaster } from "./master.ts";
 

@@ -5,8 +5,8 @@ import { basename, dirname, join } from "node:path";
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { forgeableHeaders, type Site } from "../balancer/site-options.ts";
 import { type Frontend, frontendsOf, httpsPortOf, ownBinds, type Route } from "../balancer/sites.ts";
-import { writeFileChecked } from "../shared/checked-file.ts";
-import { digestOf } from "../shared/known-members.ts";
+import { writeFileChecked } from "../files/checked-file.ts";
+import { digestOf } from "../members/known-members.ts";
 
 /** A line of HAProxy has at most 64 words. */
 const certificatesInLineMax = 16;

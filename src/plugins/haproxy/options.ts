@@ -13,7 +13,7 @@ import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { isForwarded, isSite } from "../balancer/site-options.ts";
-import { paceOptions } from "../shared/file-options.ts";
+import { paceOptions } from "../files/file-options.ts";
 
 const poolFields = {
   ...poolOptions,

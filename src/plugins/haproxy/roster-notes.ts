@@ -1,7 +1,7 @@
 /** Keeps the notes of the roster for the next process of the plugin. Without a data folder, there are none. */
 
 import * as v from "valibot";
-import { type NoteFolder, readNote, saveNote } from "../shared/notes.ts";
+import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
 import type { Roster, RosterNotes } from "./roster.ts";
 
 const fileName = "roster.json";

@@ -1,7 +1,7 @@
 /** Sends commands to the sockets of HAProxy's workers and master process. Each command has its own connection. */
 
 import { connect } from "node:net";
-import { setTimeLimit } from "../shared/system.ts";
+import { setTimeLimit } from "../system.ts";
 
 const answerMsMax = 5_000;
 const answerBytesMax = 16 * 1024 * 1024;

@@ -2,8 +2,8 @@
 
 import { until } from "../balancer/child-program.ts";
 import { NotApplied } from "../balancer/program.ts";
+import { runOn, signalPidFile } from "../files/file-commands.ts";
 import type { PluginContext } from "../plugin.ts";
-import { runOn, signalPidFile } from "../shared/file-commands.ts";
 import type { HaproxyProcess } from "./haproxy.ts";
 import { loadMsMax, noReason, reloadMaster } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";

@@ -2,14 +2,14 @@
 
 import { readFile } from "node:fs/promises";
 import { boolean, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
+import { FileKeeper, fileProblem, type KeptFile } from "../files/file-keeper.ts";
+import { paceOptions } from "../files/file-options.ts";
+import { previewAction } from "../files/file-preview.ts";
+import { OmissionWarnings } from "../files/omission-warnings.ts";
+import { KnownMembers } from "../members/known-members.ts";
+import { memberTest, statusOption, tagOption } from "../members/member-choice.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
-import { FileKeeper, fileProblem, type KeptFile } from "../shared/file-keeper.ts";
-import { paceOptions } from "../shared/file-options.ts";
-import { previewAction } from "../shared/file-preview.ts";
-import { KnownMembers } from "../shared/known-members.ts";
-import { memberTest, statusOption, tagOption } from "../shared/member-choice.ts";
-import { OmissionWarnings } from "../shared/omission-warnings.ts";
-import { system } from "../shared/system.ts";
+import { system } from "../system.ts";
 import { blockOf, outsideBlock, withBlock } from "./block.ts";
 import { hostLines } from "./names.ts";
 

@@ -6,9 +6,9 @@
 import { isIP } from "node:net";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { instancesOf } from "../../services/instances.ts";
+import { memberTest } from "../members/member-choice.ts";
 import type { PluginMember } from "../plugin.ts";
-import { memberTest } from "../shared/member-choice.ts";
-import { plainWord } from "../shared/plain-text.ts";
+import { plainWord } from "../text/plain-text.ts";
 import { groupByTag, withTagsOf } from "./targets.ts";
 
 /** A service that every host with the given tag has. */

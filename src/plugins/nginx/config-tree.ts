@@ -2,7 +2,7 @@
 
 import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
-import { fitsGlob } from "../shared/glob.ts";
+import { fitsGlob } from "../text/glob.ts";
 import { includesIn } from "./config-text.ts";
 
 /** Beyond this number of files, it stays unknown what a configuration includes. */

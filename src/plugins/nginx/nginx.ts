@@ -2,9 +2,9 @@
 
 import { findBlocked, noteRefusal } from "../balancer/blocked-binds.ts";
 import { type BalancerProcess, type BalancerProgram, NotApplied, type Verdict } from "../balancer/program.ts";
+import { describeFailure } from "../files/file-commands.ts";
+import type { NoteFolder } from "../files/notes.ts";
 import type { PluginContext } from "../plugin.ts";
-import { describeFailure } from "../shared/file-commands.ts";
-import type { NoteFolder } from "../shared/notes.ts";
 import type { Test } from "./check.ts";
 import { listensOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";

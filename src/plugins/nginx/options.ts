@@ -2,7 +2,7 @@ import { records } from "../../base/options/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
-import { paceOptions } from "../shared/file-options.ts";
+import { paceOptions } from "../files/file-options.ts";
 
 const poolFields = {
   ...poolOptions,

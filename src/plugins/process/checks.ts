@@ -1,6 +1,6 @@
 import { failingOnError, type Probe, probeCommand, probeHttp, probeTcp } from "../../checks/probes.ts";
 import type { PluginProcesses } from "../plugin.ts";
-import { readEndpoint } from "../shared/endpoint.ts";
+import { readEndpoint } from "../text/endpoint.ts";
 import type { ProgramOptions } from "./options.ts";
 
 /** Returns the health check of a program, or undefined if it has none. */

@@ -1,6 +1,6 @@
 import { records } from "../../base/options/option-types.ts";
 import { choice, durationMs, integer, pairs, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
-import { readEndpoint } from "../shared/endpoint.ts";
+import { readEndpoint } from "../text/endpoint.ts";
 
 const signalNames = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"] as const;
 /** The signals that plugins receive. SIGTERM and SIGINT end the agent, which then stops the programs. */

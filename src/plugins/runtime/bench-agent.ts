@@ -8,7 +8,7 @@ import { SerfError } from "../../base/errors.ts";
 import type { OptionDeclarations } from "../../base/options/options.ts";
 import { noSources, withPlugin } from "../../services/own/sources.ts";
 import type { PluginMember, PluginQueryOptions, PluginServiceOptions, ProcessResult } from "../plugin.ts";
-import { Programs } from "../shared/system.ts";
+import { Programs } from "../system.ts";
 import type { BenchMember, PluginBenchOptions } from "./bench-options.ts";
 import type { PluginLink, PluginNotice, RequestInput, RequestName, RequestOutput } from "./link.ts";
 import type { PluginRuntime } from "./runtime.ts";

@@ -1,5 +1,5 @@
 import type { PluginProcesses, ProcessResult, RunOptions, StartedProcess } from "../plugin.ts";
-import { system } from "../shared/system.ts";
+import { system } from "../system.ts";
 import type { PluginLink } from "./link.ts";
 
 type Ending = Awaited<StartedProcess["ended"]>;

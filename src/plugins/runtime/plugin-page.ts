@@ -5,9 +5,9 @@ import { keyOf } from "../../base/options/keyed-options.ts";
 import type { Option, OptionDeclarations } from "../../base/options/options.ts";
 import { keepSilentOption } from "../../services/view/silent-members.ts";
 import { poolOptions } from "../balancer/pools.ts";
+import { paceOptions } from "../files/file-options.ts";
+import { tagOption } from "../members/member-choice.ts";
 import type { Plugin } from "../plugin.ts";
-import { paceOptions } from "../shared/file-options.ts";
-import { tagOption } from "../shared/member-choice.ts";
 
 /** Options that several plugins have, by the plugin whose page describes them. */
 const sharedOptions: Readonly<Record<string, OptionDeclarations>> = {

@@ -1,7 +1,7 @@
 /** The functions for plugins that need this one. The names are those of the options in camel case. */
 
+import type { FileReport } from "../files/file-keeper.ts";
 import type { PluginMember } from "../plugin.ts";
-import type { FileReport } from "../shared/file-keeper.ts";
 
 /** A template, given as either `source` or `text`. */
 export interface TemplateText {

@@ -5,7 +5,7 @@
 
 import Handlebars from "handlebars";
 import { messageOf } from "../../base/errors.ts";
-import { oneLine } from "../shared/plain-text.ts";
+import { oneLine } from "../text/plain-text.ts";
 import { helpers, type Named, textOf, Verbatim } from "./helpers.ts";
 import { UnknownName } from "./variables.ts";
 

@@ -4,8 +4,8 @@
  */
 
 import { instancesOf, isAvailable, type ServiceProvider } from "../../services/instances.ts";
-import { memberTest } from "../shared/member-choice.ts";
-import { plainWord } from "../shared/plain-text.ts";
+import { memberTest } from "../members/member-choice.ts";
+import { plainWord } from "../text/plain-text.ts";
 import { keptOfList, originOf, seenInstance } from "./variables.ts";
 
 /** Named arguments such as `status="alive"`. */

@@ -4,7 +4,7 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { builtInPlugins } from "../built-in.ts";
 import type { Plugin } from "../plugin.ts";
 import { checkDeclaration } from "../runtime/declaration.ts";
-import { system } from "../shared/system.ts";
+import { system } from "../system.ts";
 import type { PluginSource } from "./messages.ts";
 import { offerPluginModule } from "./offer-module.ts";
 

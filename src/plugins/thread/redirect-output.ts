@@ -1,4 +1,4 @@
-import { LineReader } from "../shared/system.ts";
+import { LineReader } from "../system.ts";
 
 /** Turns everything that a plugin prints into log lines. The agent's own output must contain nothing else. */
 export function redirectOutput(log: (line: string) => void): void {

@@ -3,7 +3,7 @@
 import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
 import { plural } from "../../base/text/plural.ts";
 import { definePlugin, type PluginContext, type PluginQueryResult } from "../plugin.ts";
-import { readEndpoint } from "../shared/endpoint.ts";
+import { readEndpoint } from "../text/endpoint.ts";
 import { Delivery, type DeliveryDeps } from "./delivery.ts";
 import { readChoices } from "./event-choice.ts";
 import { type HttpListener, listenByHttp } from "./listener.ts";

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { formatEndpoint } from "../../base/address.ts";
-import type { Endpoint } from "../shared/endpoint.ts";
+import type { Endpoint } from "../text/endpoint.ts";
 import type { WebhookOptions } from "./options.ts";
 import { failure, type Receiver, type Reply } from "./receiver.ts";
 

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import type { PluginMember, PluginMemberEvent, PluginQueryResult, PluginUserEvent } from "../plugin.ts";
-import { oneLine } from "../shared/plain-text.ts";
+import { oneLine } from "../text/plain-text.ts";
 
 /** An event of the cluster. */
 export type Notice =

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { createPluginBench } from "../runtime/bench.ts";
-import { readEndpoint } from "../shared/endpoint.ts";
+import { readEndpoint } from "../text/endpoint.ts";
 import { plugin } from "./index.ts";
 
 const url = "https://hooks.example/x";

@@ -13,7 +13,7 @@ import {
   text,
   texts,
 } from "../../base/options/options.ts";
-import { readEndpoint } from "../shared/endpoint.ts";
+import { readEndpoint } from "../text/endpoint.ts";
 import { chatFormats } from "./chat-message.ts";
 import { readChoices } from "./event-choice.ts";
 

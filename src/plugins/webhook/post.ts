@@ -2,7 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { requestHttp } from "../shared/system.ts";
+import { requestHttp } from "../system.ts";
 
 const retryAfterMsMax = 86_400_000;
 const reasonLengthMax = 200;

@@ -8,7 +8,7 @@ import { type FileHandle, mkdtemp, open, readFile, rm, stat, writeFile } from "n
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { replaceFile } from "./system.ts";
+import { replaceFile } from "../system.ts";
 
 interface FileOwner {
   readonly uid: number;

@@ -8,14 +8,14 @@ import { isAbsolute } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";
 import type { SilentMembers } from "../../services/view/silent-members.ts";
+import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext } from "../plugin.ts";
+import { system } from "../system.ts";
 import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
-import type { KnownMembers } from "./known-members.ts";
 import { OwedReloads } from "./owed-reloads.ts";
-import { system } from "./system.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
 export interface KeptFile {

@@ -16,8 +16,8 @@ import { messageOf } from "../../base/errors.ts";
 import { readList } from "../../services/instance-list.ts";
 import { announcedBy } from "../../services/instances.ts";
 import { Restarts, restartMsMax } from "../../services/view/restarts.ts";
+import { writeFileChecked } from "../files/checked-file.ts";
 import type { PluginContext, PluginEnding, PluginMember } from "../plugin.ts";
-import { writeFileChecked } from "./checked-file.ts";
 
 type Surroundings = Pick<PluginContext, "members" | "scheduler" | "logger" | "dataDirectory" | "pools">;
 

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { constants } from "node:os";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginProcesses, ProcessResult } from "../plugin.ts";
-import { system } from "./system.ts";
+import { system } from "../system.ts";
 
 const commandTimeoutMs = 25_000;
 /** The number of characters of a command's output to show. The reason of a failure is usually at the end. */

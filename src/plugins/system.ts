@@ -1,0 +1,8 @@
+/** The only imports of plugins from `src/host`. */
+
+export { replaceFile } from "../host/files/replace-file.ts";
+export { requestHttp } from "../host/network/http-request.ts";
+export { LineReader } from "../host/processes/line-reader.ts";
+export { Programs } from "../host/processes/programs.ts";
+export { system } from "../host/system.ts";
+export { setTimeLimit } from "../host/time-limit.ts";

@@ -40,7 +40,9 @@ export class Catalog {
     this.host = host;
     this.restarts = new Restarts({ after }, changed);
     this.lists = new MemberLists({
-      ...{ timers, logger, changed },
+      timers,
+      logger,
+      changed,
       fetch: (owner, done) => fetchList(serf, timers, owner, done),
       isWanted: () => this.readers > 0,
     });

@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "./builds.ts";
+import { isAtLeast, root } from "./builds.ts";
 
 /** The file is below `test`. No change may drop an assertion. */
 type Change = readonly [file: string, released: string | RegExp, mended: string];
@@ -102,7 +102,9 @@ const races: readonly Change[] = [
   ],
 ];
 
-export function mendRaces(folder: string): void {
+export function mendRaces(folder: string, version: string): void {
+  // The tests of later releases have these changes already.
+  if (isAtLeast(version, "0.5.0")) return;
   for (const [file, released, mended] of [...secondTries, ...races]) {
     // Before 0.4.0, some of the tests with real processes were in `e2e`.
     const path = [file, file.replace(/^interop/, "e2e")].map((name) => join(folder, "test", name)).find(existsSync);

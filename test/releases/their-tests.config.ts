@@ -105,6 +105,8 @@ export default defineConfig({
     exclude: [
       `test/{e2e,interop}/{${ofTheRepository}}.test.ts`,
       ...(isAtLeast(version, "0.4.0") ? [] : ["test/e2e/dashboard-page.test.ts"]),
+      // Its agents run on a copy of this system, where they cannot note that they are today's build.
+      "test/interop/docker-plugin.test.ts",
       // The pages use the default ports.
       ...(canOpenShellSession() ? [] : ["test/interop/runnable-pages.test.ts"]),
     ],
@@ -113,6 +115,8 @@ export default defineConfig({
     reporters: [new ResultsReporter()],
     sequence: { sequencer: LongestFirst },
     silent: true,
+    restoreMocks: isAtLeast(version, "0.5.0"),
+    unstubEnvs: isAtLeast(version, "0.5.0"),
     server: { deps: { external: [/\/dist\//] } },
     testTimeout: 120_000,
     hookTimeout: 120_000,

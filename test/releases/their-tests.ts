@@ -19,7 +19,7 @@ const missedMember = /4\/5 nodes reported success|expected \[ 'n\d' \] to deeply
 export function runTheirTests(release: Release, words: readonly string[]): readonly string[] {
   const folder = realpathSync(unpack(release));
   try {
-    mendRaces(folder);
+    mendRaces(folder, release.version);
     const redirection = redirect(folder);
     const missing = findMissingNames(buildRelease(release), folder);
     let results = runTests(folder, release, words);

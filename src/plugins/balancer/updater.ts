@@ -48,7 +48,14 @@ export class Updater<O extends CommonOptions> {
     const directory = context.dataDirectory();
     const folder = { dataDirectory: () => directory };
     const parts: Parts<O> = {
-      ...{ kind, context, known, renderer, folder, config, declarations, instance: context.instance },
+      kind,
+      context,
+      known,
+      renderer,
+      folder,
+      config,
+      declarations,
+      instance: context.instance,
       render: (inputs) => renderer.render(inputs),
       liveModel: (options) => kind.model(known.live(), options),
     };

@@ -2,11 +2,13 @@
 
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
+import type { Reader } from "../../services/readers/routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
 import { ownerOf, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures } from "./program.ts";
+import { endpointsIn, routesOf, routesReport, withReachability } from "./routes.ts";
 import { type Report, Updater } from "./updater.ts";
 
 /** How often to look for what others have done to the program and its certificates. */
@@ -68,7 +70,8 @@ export class Balancer<O extends CommonOptions> {
     renderer.silent.onChange(follow);
     scheduler.every(watchMs, () => this.inTurn(() => this.watch()));
     const render = async () => renderer.render(await renderer.readInputs(), undefined, true);
-    return { actions: { render, template: () => this.kind.template }, stop: (ending) => this.stop(ending) };
+    const routes = (words: readonly string[]) => this.findRoutes(words).then(routesReport);
+    return { actions: { render, routes, template: () => this.kind.template }, stop: (ending) => this.stop(ending) };
   }
 
   /** Reports the problem and plans the next attempt. */
@@ -130,6 +133,25 @@ export class Balancer<O extends CommonOptions> {
     this.sweepLater();
   }
 
+  private async findRoutes(words: readonly string[]): Promise<Omit<Reader, "name">> {
+    const { kind, known, context } = this;
+    const { reconciler, renderer } = this.updater;
+    const inputs = () => reconciler.state.applied?.options ?? context.options;
+    const endpoints = endpointsIn(words, known.list(), (member) => kind.model([member], inputs()));
+    // An update under way may have been rendered from an earlier member list, and could still add a server.
+    const found = await this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running));
+    if (found === undefined) throw new Error("the plugin is stopping");
+    if (found.kind === "blind") return { state: "blind", problem: found.why, routes: [] };
+    if (found.kind === "stopped") return { state: "known", problem: `${kind.program.title} does not run`, routes: [] };
+    const routes = routesOf(endpoints, found.servers, renderer.model(inputs()), inputs().template !== "");
+    const problem = this.report.failure ?? "";
+    return {
+      state: "known",
+      problem,
+      routes: words.includes("-test") ? await withReachability(routes, context) : routes,
+    };
+  }
+
   private async watch(): Promise<void> {
     const { program } = this.kind;
     const { reconciler, renderer } = this.updater;
@@ -184,7 +206,7 @@ export class Balancer<O extends CommonOptions> {
   }
 
   /** Runs `work` after earlier work, unless the plugin has to stop. */
-  private inTurn(work: () => Promise<void>): Promise<void> {
+  private inTurn<T>(work: () => Promise<T>): Promise<T | undefined> {
     const done = this.turn.then(() => (this.context.signal.aborted ? undefined : work()));
     this.turn = done.catch(() => undefined);
     return done;

@@ -4,9 +4,10 @@
  */
 
 import { createHash } from "node:crypto";
-import { formatEndpoint } from "../../base/address.ts";
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
 import { isServing } from "../../base/cluster/services.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
+import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
 import { memberTest, serviceOption } from "../members/member-choice.ts";
 import type { PluginMember } from "../plugin.ts";
@@ -193,7 +194,8 @@ function serversOfMember(
   if (pool.service === "" && fits(member)) {
     const [address, port] = [member.address, readTag(member, pool.portTag, 1, portMax) ?? pool.port];
     if (port === "wrong") problems.push(`${member.name} is left out: its tag ${pool.portTag} is no port`);
-    else servers.push({ name, address, port, endpoint: formatEndpoint({ address, port }), weight, member });
+    else if (!isOutOfService(member, { address, port }))
+      servers.push({ name, address, port, endpoint: formatEndpoint({ address, port }), weight, member });
   }
   for (const one of pool.service === "" ? [] : instancesOf(member, pool.service, weight).filter(isAvailable)) {
     const { id, address, port, tags } = one;
@@ -204,6 +206,18 @@ function serversOfMember(
   if (tagged === "wrong" && servers.length > 0)
     problems.push(`${member.name} counts ${weight}: its tag ${pool.weightTag} is no weight from 0 to ${weightMax}`);
   return servers;
+}
+
+/**
+ * Whether a pool by tag must leave out an endpoint because of the instances there. A deploy may restart their common
+ * program. But an operator's maintenance of one service must not take out the others that share the port.
+ */
+function isOutOfService(member: PluginMember, endpoint: Endpoint): boolean {
+  const there = (member.instances ?? []).filter(({ address = member.address, port }) =>
+    isSameEndpoint({ address, port }, endpoint),
+  );
+  const isDrained = there.some(({ maintenance }) => isServiceDrain(maintenance));
+  return isDrained || (there.length > 0 && there.every(isInOwnMaintenance));
 }
 
 /** Returns the member of a server. `members` has them by `serverName`. */

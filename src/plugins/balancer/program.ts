@@ -60,6 +60,26 @@ export interface Departures {
   mayBeBack(server: string): Promise<boolean>;
 }
 
+/** A server of the plugin's file in the running program. It counts all workers together, also old ones. */
+export interface RunningServer {
+  /** The name of its backend or upstream. */
+  readonly pool: string;
+  /** As `formatEndpoint` writes it. */
+  readonly endpoint: string;
+  /** See `RouteState`. A server that the program's own check has taken down is still "routed", as it can return. */
+  readonly state: "routed" | "doubtful" | "out";
+  /** Set if the program's own check of the server fails. */
+  readonly isDown?: boolean;
+  /** The requests, WebSockets and TCP connections under way, without idle ones. Absent if they cannot be counted. */
+  readonly requests?: number;
+}
+
+/** "blind": the plugin has no way to see the running program. `why` says what the operator can set. */
+export type RunningServers =
+  | { readonly kind: "known"; readonly servers: readonly RunningServer[] }
+  | { readonly kind: "blind"; readonly why: string }
+  | { readonly kind: "stopped" };
+
 /** HAProxy or nginx, run by the plugin or as a service. */
 export interface BalancerProgram {
   /** The name in messages, such as "HAProxy". */
@@ -84,6 +104,11 @@ export interface BalancerProgram {
   whyBlocked(text: string, running: string): Promise<string | undefined>;
   /** Returns undefined unless the program is known not to serve the text. Never rejects. */
   whyNotServing(running: string): Promise<string | undefined>;
+  /**
+   * Asks the running program what it does with these endpoints. `running` is the text that the plugin believes it to
+   * serve, which is no proof. Rejects if the program runs, but does not answer.
+   */
+  findServers?(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers>;
   /** Returns a number that changes with each reload, or undefined. Never rejects. */
   findWorker?(): Promise<number | undefined>;
   /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */

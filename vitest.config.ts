@@ -4,7 +4,7 @@ import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 
 /** `npm test` leaves out the projects with "-slow" in their names. These two lists draw the line. */
 const slowSimulations =
-  "test/simulation/{bursts,coordinates,dissemination,experiments,mutants,overload,scenarios}.test.ts";
+  "test/simulation/{bursts,coordinates,dissemination,drains,experiments,mutants,overload,scenarios}.test.ts";
 const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
 
 /** CI runs these as an ordinary user, so none of their tests may need root. */

@@ -19,6 +19,8 @@ import { internalQueryPrefix, isInternalQuery, pingQueryName } from "../serf/que
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
+import { askForRoutes, serveRoutes } from "../services/readers/route-channel.ts";
+import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { FormerCluster } from "./data-dir/former-cluster.ts";
@@ -39,6 +41,7 @@ import { createSerfOptions } from "./serf-options.ts";
 import { AgentHealth } from "./services/health.ts";
 import { measureHealth } from "./services/health-gauges.ts";
 import { OwnTags } from "./services/own-tags.ts";
+import { findPluginReaders } from "./services/plugin-readers.ts";
 import { checkTagsSource, type RestoredState } from "./state-files.ts";
 import { collectAgentStats } from "./stats.ts";
 import type { Telemetry } from "./telemetry/telemetry.ts";
@@ -97,6 +100,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
     this.health = new AgentHealth(this, this.ownTags.instances, host.timers);
+    serveRoutes(this.serf, { catalog: () => this.catalog, find: (asked) => findPluginReaders(this.plugins, asked) });
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
@@ -280,6 +284,11 @@ export class Agent extends ClusterNode implements ServedAgent {
     return () => {
       this.receivers.delete(listener);
     };
+  }
+
+  /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. */
+  askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]> {
+    return askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
   }
 
   /** Returns the statistics for `serf info`. */

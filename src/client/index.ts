@@ -44,6 +44,8 @@ export type {
 } from "./options.ts";
 export type {
   DeployOptions,
+  DrainReader,
+  DrainReport,
   ListedRun,
   RunList,
   RunNotice,

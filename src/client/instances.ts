@@ -7,6 +7,7 @@ import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
 import { listServices } from "../services/instances.ts";
 import { serviceToText } from "../services/own/service-text.ts";
+import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentLink } from "./connection.ts";
 
 /** The result of a change of instances. */
@@ -57,6 +58,18 @@ export class InstanceCalls {
     const request = { Enable: enable, ID: checkId(id), Reason: reason, Service: service };
     return { saved: (await this.link.call("maintenance", request)).Saved };
   }
+
+  /** @internal For `serf doctor`. */
+  routes(question: RouteQuestion, members: readonly string[]): Promise<readonly MemberRoutes[]> {
+    return askForRoutes(this.link, question, members);
+  }
+}
+
+/** @internal Asks members what they do with some endpoints. Without `Nodes`, the agent asks all. */
+export async function askForRoutes(link: AgentLink, question: RouteQuestion, Nodes: readonly string[] = []) {
+  const { draining, endpoints, services } = question;
+  const request = { Draining: [...draining], Endpoints: [...endpoints], Nodes: [...Nodes], Services: [...services] };
+  return JSON.parse((await link.call("routes", request)).Output) as readonly MemberRoutes[];
 }
 
 /** An empty ID is usually an unset variable, and must not select other instances. */

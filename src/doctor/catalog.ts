@@ -121,6 +121,10 @@ export const catalog = {
     "The instances of a member cannot be fetched, so pools and DNS may be outdated",
     "Open its gossip port for TCP, and read its log.",
   ),
+  "instance-unreachable": problem(
+    "A load balancer cannot reach an instance that passes its check",
+    "Open the instance's port for the balancer's machine, and check the route between them. Deploys do not count this instance.",
+  ),
   "pool-kept": problem(
     "Failed members stay in pools, because their services answer",
     "Open the gossip port between these machines, for UDP and TCP. To remove one now, run serf force-leave NAME there.",

@@ -1,11 +1,14 @@
 /** Collects the facts for `serf doctor` over an agent's RPC. */
 
 import { untilAborted } from "../api/abort.ts";
+import { formatEndpoint } from "../base/address.ts";
 import { KeysError } from "../base/cluster/key-report.ts";
 import { lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
+import { hasPort, servicesOf } from "../services/instances.ts";
+import { endpointsMax } from "../services/readers/routes.ts";
 import type { Facts } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";
@@ -58,9 +61,24 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
+    routes: await askBalancers(client, agent, members, examinations),
     plugins: canExamine && members.some(lacksList) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),
   };
+}
+
+/** Asks only members that have just answered, and that know the question. */
+async function askBalancers(
+  client: SerfClient,
+  agent: string,
+  members: readonly AgentMember[],
+  examinations: readonly Examination[],
+) {
+  const asked = examinations.flatMap(({ name, report }) => (report && !/^0\.[0-5]\./.test(report.version) ? name : []));
+  const serving = members.flatMap(servicesOf).filter((one) => one.serving && hasPort(one));
+  const endpoints = [...new Set(serving.map(formatEndpoint))].slice(0, endpointsMax);
+  if (!asked.includes(agent) || endpoints.length === 0) return [];
+  return client.routes({ endpoints, services: [], draining: [] }, asked);
 }
 
 async function listPlugins(client: SerfClient): Promise<Facts["plugins"]> {

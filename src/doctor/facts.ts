@@ -1,5 +1,6 @@
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
+import type { MemberRoutes } from "../services/readers/routes.ts";
 
 /** Everything that the doctor has collected. Findings are pure functions of it. */
 export interface Facts {
@@ -18,6 +19,8 @@ export interface Facts {
   readonly silent: readonly string[];
   /** Only if some members cannot report their keys: how many members have each key, of those that answered. */
   readonly keyCounts: { readonly answered: number; readonly holders: readonly number[] } | undefined;
+  /** What the balancers among the examined members say about the instances that should get requests. */
+  readonly routes?: readonly MemberRoutes[];
   /** Only if the agent lacks a list of instances: the names of its enabled plugins. */
   readonly plugins?: readonly string[] | undefined;
 }

@@ -32,6 +32,20 @@ test("the doctor reports a service whose available instances all have the weight
   expect(evidenceOf("weight-zero", { tags: { "svc.shop": "1", weight: "0", "serf.maint": "" } })).toBeUndefined();
 });
 
+test("the doctor names an instance that a balancer cannot reach, but not one that it reaches or is about to add", () => {
+  const b = { name: "b", address: "10.0.0.2", port: 1, status: "alive", tags, versions: {} } as unknown as AgentMember;
+  const members = [{ ...b, instances: [blue, green, { ...blue, id: "new", port: 3 }] }];
+  const routes = [{ isReachable: true }, { isReachable: false }, { state: "missing" as const }].map((found, at) => {
+    return { pool: "shop", service: "shop", endpoint: `10.0.0.2:${at + 1}`, state: "routed" as const, ...found };
+  });
+  const readers = [{ name: "nginx", state: "known" as const, problem: "", routes }];
+  const facts = { agent: "b", stats: {}, members, examinations: [], silent: [], keyCounts: undefined };
+  const { findings } = judge({ ...facts, routes: [{ member: "lb", isBehind: false, readers }] });
+  expect(findings.find(({ id }) => id === "instance-unreachable")?.evidence).toEqual([
+    "b: nginx on lb cannot reach 10.0.0.2:2 of shop/green",
+  ]);
+});
+
 test("the doctor reports a list that cannot be fetched, but not one that is being replaced", () => {
   expect(evidenceOf("instances-unfetched", { outdated: "refused" })).toBe("b: a cannot fetch its list: refused");
   expect(evidenceOf("instances-unexamined", { outdated: "" })).toContain("has not arrived");

@@ -8,6 +8,7 @@ import type { AgentMember } from "../rpc/agent-member.ts";
 import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { missingId } from "../services/own/deployed.ts";
+import { describeNote, findUnserved } from "../services/readers/readers.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
@@ -19,6 +20,7 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
   const alive = facts.members.filter(({ status }) => status === "alive");
   return [
     ...alive.flatMap((one) => unfetched(one, facts.agent)),
+    ...unreachable(facts, alive),
     ...resting(alive),
     ...vanished(alive),
     ...mixedVersions(alive),
@@ -31,6 +33,16 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
 function unfetched({ instances, name, outdated }: AgentMember, agent: string): Symptom[] {
   if (outdated) return grouped("instances-unfetched", [[`${agent} cannot fetch its list: ${outdated}`, name]]);
   return outdated === "" && !instances ? grouped("instances-unexamined", [["its list has not arrived yet", name]]) : [];
+}
+
+/** A server that a balancer merely lacks may be on its way, and a plugin that cannot add it has its own finding. */
+function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Symptom[] {
+  const owners = new Map(alive.flatMap(servicesOf).map((one) => [formatEndpoint(one), one]));
+  const pairs = findUnserved(routes).flatMap((note) => {
+    const owner = owners.get(note.endpoint);
+    return owner && !note.isMissing ? [[`${describeNote(note)} of ${instanceKey(owner)}`, owner.node] as const] : [];
+  });
+  return grouped("instance-unreachable", pairs);
 }
 
 function resting(alive: readonly AgentMember[]): Symptom[] {

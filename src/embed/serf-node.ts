@@ -11,11 +11,13 @@ import { describeFailures } from "../serf/join/join-failures.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import { Serf, type SerfState } from "../serf/serf.ts";
+import { serveRoutes } from "../services/readers/route-channel.ts";
 import { toTags } from "./arguments.ts";
 import { ClusterNode, type JoinOptions } from "./cluster-node.ts";
 import type { NodeEnd, NodeEnded } from "./node-events.ts";
 import type { QueryOptions, QueryResults } from "./query-results.ts";
 import type { ServiceDeps } from "./services/deps.ts";
+import { findProgramReader } from "./services/program-reader.ts";
 import { Provider } from "./services/provider.ts";
 import { ServiceClient } from "./services/service-client.ts";
 import type { ProvidedInstance, ProvideOptions, Service } from "./services/types.ts";
@@ -75,6 +77,10 @@ export class SerfNode extends ClusterNode {
     }) as NodeEnded;
     this.serf = new Serf(options, host, (event) => this.deliver(event));
     this.serf.onShutdown(() => this.release());
+    serveRoutes(this.serf, {
+      catalog: () => this.catalog,
+      find: (question) => findProgramReader(this.serviceClients, question),
+    });
     this.serf.start();
     try {
       for (const service of services) this.addInstance(service);

@@ -112,6 +112,11 @@ export const commands = {
   register,
   respond: { request: body(v.object({ ID: unsigned, Payload: bytes })) },
   "remove-key": keyChange,
+  /** Only serf-ts has this command. `Output` is JSON: see `services/readers/routes`. */
+  routes: {
+    request: body(v.object({ Draining: textList, Endpoints: textList, Nodes: textList, Services: textList })),
+    response: body(v.object({ Output: text })),
+  },
   /** Only serf-ts has `run` and `run-payload`. */
   run,
   "run-payload": runPayload,

@@ -13,6 +13,7 @@ export const runVersion = 3;
 /** The first versions with holds, and with deploys, `stop` and channels that serve several renewals. */
 export const runVersions = { holds: 2, deploys: 3 } as const;
 export const deployDrainMsDefault = 10_000;
+export const drainTimeoutMsDefault = 30_000;
 /** A target keeps a handler for a rolling run this long after the caller's last request. */
 export const runHoldMs = 25_000;
 /** A drain lapses sooner than a hold, because it can empty a pool. A caller with many targets needs longer to renew all. */

@@ -1,5 +1,6 @@
-/** Asks one member one question over a channel. The name of the channel is the question, and one message is the answer. */
+/** Asks one member one question over a channel. The channel's name is the question, and one message the answer. */
 
+import { emptyBytes } from "../base/bytes.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Timers } from "../base/host.ts";
 import type { Channel, ChannelPeer } from "../memberlist/channels/channel.ts";
@@ -9,6 +10,8 @@ export interface Question {
   readonly name: string;
   /** The most members that are answered at once. */
   readonly channelsMax: number;
+  /** Set if one message with details follows the name. */
+  readonly detailsBytesMax?: number;
   readonly answerBytesMax: number;
   readonly answerMsMax: number;
 }
@@ -19,23 +22,35 @@ export interface Question {
  */
 export type Reply = { readonly answer: Uint8Array } | { readonly problem: string; readonly isUnknown: boolean };
 
-export function answerQuestion(serf: Serf, question: Question, answer: () => Uint8Array | Promise<Uint8Array>): void {
-  const respond = (channel: Channel): void => {
+export function answerQuestion(
+  serf: Serf,
+  question: Question,
+  answer: (details: Uint8Array) => Uint8Array | Promise<Uint8Array>,
+): void {
+  const { channelsMax, detailsBytesMax, name } = question;
+  const respond = (channel: Channel, details: Uint8Array): void => {
     const send = (bytes: Uint8Array): void => {
       channel.send(bytes);
       channel.end();
     };
-    const answered = answer();
+    const answered = answer(details);
     if (answered instanceof Uint8Array) send(answered);
     else answered.then(send, (error: unknown) => channel.abort(messageOf(error)));
   };
-  serf.memberlist.channels.serve(question.name, {
-    channelsMax: question.channelsMax,
-    accept: (channel) => ({
-      received: () => channel.abort(),
-      ended: () => respond(channel),
-      closed: () => undefined,
-    }),
+  serf.memberlist.channels.serve(name, {
+    channelsMax,
+    accept: (channel) => {
+      let details: Uint8Array | undefined;
+      return {
+        ...(detailsBytesMax !== undefined && { messageBytesMax: detailsBytesMax }),
+        received: (message) => {
+          if (detailsBytesMax === undefined || details !== undefined) channel.abort();
+          details = message;
+        },
+        ended: () => respond(channel, details ?? emptyBytes),
+        closed: () => undefined,
+      };
+    },
   });
 }
 
@@ -45,6 +60,7 @@ export function askQuestion(
   peer: ChannelPeer,
   question: Question,
   done: (reply: Reply) => void,
+  details?: Uint8Array,
 ): void {
   let answer: Uint8Array | undefined;
   const timer = timers.after(question.answerMsMax, () => {
@@ -62,5 +78,6 @@ export function askQuestion(
       done(answer ? { answer } : { problem: failure?.detail ?? "", isUnknown });
     },
   });
+  if (details !== undefined) channel.send(details);
   channel.end();
 }

@@ -10,6 +10,7 @@ import { assert } from "../../src/base/errors.ts";
 import type { Channel, ChannelHandler } from "../../src/memberlist/channels/channel.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
+import { decodeQuestion, decodeAnswer as decodeRouteAnswer } from "../../src/services/readers/routes.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { serfMember } from "../support/fakes/members.ts";
 import { runServer } from "../support/fakes/run-server.ts";
@@ -25,6 +26,7 @@ const server = runServer({
   startScript: () => assert(false, "a request alone starts no script") as never,
 });
 const report = { version: "1", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };
+const route = { pool: "p", service: "", endpoint: "10.0.0.2:80", state: "out", isReachable: true, requests: 1 };
 const surroundings = {
   outsideSeeds: [],
   hasMemberSeed: true,
@@ -52,6 +54,16 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: call,
     isRefusal: (reason) => /invalid record|no result/.test(String(reason)),
     resultBytesMax: (bytes) => 1000 + 4 * bytes,
+  },
+  "route-message": {
+    inputBytesMax: 4_096,
+    seeds: [
+      { endpoints: ["10.0.0.2:80", "[fd00::2]:80"], services: ["shop"], draining: ["web"] },
+      { isBehind: false, readers: [{ name: "haproxy", state: "known", problem: "", routes: [route] }] },
+    ].map((it) => utf8Encode(JSON.stringify(it))),
+    decode: (input) => [decodeQuestion(input), decodeRouteAnswer(input)],
+    isRefusal: (results) => (results as unknown[]).every((result) => result === undefined),
+    resultBytesMax: (bytes) => 2000 + 100 * bytes,
   },
   "script-notes": {
     inputBytesMax: 1_024,

@@ -73,6 +73,34 @@ describe("providing", () => {
     expect(await Promise.all(calls.map(outcome))).toEqual(["b", "a", "n2"]);
   });
 
+  test.each([
+    [0, 3, []],
+    [8, 8, []],
+    [99, 30, ["serf: the drain ends, although program on a still routes to ENDPOINT"]],
+  ])("if a reader routes to an instance for %i s, its drain takes %i s", async (routedS, takesS, warnings) => {
+    const lines: string[] = [];
+    const { cluster, a, b } = await setUp(2, { logger: createLogger("WARN", (_level, line) => lines.push(line)) });
+    const provided = await b.provide({ name: "users", port: 9000 });
+    await a.service("users").ready();
+    const endpoint = `${b.localMember.address}:9000`;
+    const beganMs = cluster.network.nowMs;
+    const seconds = () => (cluster.network.nowMs - beganMs) / 1_000;
+    // Requests under way do not count, because the program finishes them itself.
+    const route = () => ({
+      pool: "users",
+      service: "users",
+      endpoint,
+      state: seconds() < routedS ? "routed" : "out",
+      requests: 1,
+    });
+    Object.assign(a.service("users"), { routesTo: () => [route()] });
+    await provided.drain();
+    expect([Math.floor(seconds()), lines]).toEqual([
+      takesS,
+      warnings.map((line) => line.replace("ENDPOINT", endpoint)),
+    ]);
+  });
+
   test("a drained instance can be provided again, and its former handle does not remove it", async () => {
     const { b, users, provided } = await setUpUsers({});
     await provided[0]!.drain();

@@ -11,6 +11,7 @@ import type { Logger } from "../../base/host.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
+import { endpointsMax, readQuestion } from "../../services/readers/routes.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
 import { parseEventFilters } from "../scripts/event-filter.ts";
 import { describeMaintenance, instanceHandlers, logChange } from "./instance-handlers.ts";
@@ -208,6 +209,15 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
 
   "remove-key"({ agent }, { Key }) {
     return requestKeys(agent, "remove", Key);
+  },
+
+  async routes({ agent }, { Draining, Endpoints, Nodes, Services }) {
+    if (agent.askForRoutes === undefined) return { error: rpcErrors.unsupportedCommand };
+    const question = readQuestion({ draining: Draining, endpoints: Endpoints, services: Services });
+    if (question === undefined)
+      return { error: `Give at most ${endpointsMax} endpoints, such as 10.0.0.2:8000`, body: { Output: "null" } };
+    const answers = await agent.askForRoutes(question, Nodes.length > 0 ? [...new Set(Nodes)] : undefined);
+    return { error: "", body: { Output: JSON.stringify(answers) } };
   },
 
   run(client, request, sequence) {

@@ -11,6 +11,7 @@ import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember, Tags } from "../../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../../serf/queries/open-queries.ts";
 import type { QueryListener } from "../../serf/queries/open-query.ts";
+import type { MemberRoutes, RouteQuestion } from "../../services/readers/routes.ts";
 import type { Catalog } from "../../services/view/catalog.ts";
 import type { LogBuffer } from "../log/log-buffer.ts";
 import type { AgentRuns } from "../runs/run-caller.ts";
@@ -67,6 +68,8 @@ export interface ServedAgent {
   readonly runs?: AgentRuns;
   /** @internal */
   readonly examiner?: AgentExaminer;
+  /** @internal */
+  askForRoutes?(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]>;
   /** Also resolves if no address was reached. Then `joined` is 0. */
   join(addresses: readonly string[], replay: boolean): Promise<JoinResult>;
   /** Leaves the cluster. After it resolves, the agent closes the RPC server and exits with code 0. */

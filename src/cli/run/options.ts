@@ -1,7 +1,7 @@
 /** The flags of `serf run` and `serf deploy`, and which go together. */
 
 import { boolean, durationMs, integer, text, texts } from "../../base/options/options.ts";
-import { deployDrainMsDefault, runWaitMsMax } from "../../rpc/runs.ts";
+import { deployDrainMsDefault, drainTimeoutMsDefault, runWaitMsMax } from "../../rpc/runs.ts";
 import type { Invocation } from "../command.ts";
 import { formatOption } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
@@ -86,8 +86,15 @@ export const runOptions = {
   drainMs: {
     type: durationMs(0, runWaitMsMax),
     default: 0,
-    doc: "Take each member out of its pools for this time before the script, and until its checks pass. The batch is then 1 by default.",
+    doc: "Take each member out of its pools before the script, and until its checks pass. The script starts after this time at the earliest, and when the load balancers have let go. The batch is then 1 by default.",
     flag: "drain",
+    refusesEmpty: true,
+  },
+  drainTimeoutMs: {
+    type: durationMs(0, runWaitMsMax),
+    default: drainTimeoutMsDefault,
+    doc: "The longest wait of a drain for requests under way. If you give -drain, that time is the default.",
+    flag: "drain-timeout",
     refusesEmpty: true,
   },
   waitRestart: {
@@ -158,7 +165,7 @@ export const deployOptions = {
   drainMs: {
     ...runOptions.drainMs,
     default: deployDrainMsDefault,
-    doc: "Time for running requests before each script. Without this flag, a service on one member is not drained.",
+    doc: "The least time out of the pools before each script. With 0, no load balancer is asked. Without this flag, a service on one member is not drained.",
   },
   restartTimeoutMs: { ...runOptions.restartTimeoutMs, default: 60_000, doc: "The longest wait for a silent member." },
   handler: {
@@ -195,6 +202,7 @@ function findMistakeOfRun({ options, given, args }: RunInvocation): string | und
   if (args.length > 2) return "Too many arguments. Put a payload with spaces into quotes.";
   const hasBatches = "batch" in given || options.drainMs > 0;
   if ("pauseMs" in given && !hasBatches) return "-pause needs -batch.";
+  if ("drainTimeoutMs" in given && options.drainMs === 0) return "-drain-timeout needs -drain.";
   if ("healthTimeoutMs" in given && !options.waitHealthy && options.drainMs === 0)
     return "-health-timeout needs -wait-healthy or -drain.";
   if ("minAvailable" in given && !(hasBatches && (options.waitHealthy || options.drainMs > 0)))

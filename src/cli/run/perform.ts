@@ -66,6 +66,7 @@ export async function follow(
       restartTimeoutMs: "restartTimeoutMs" in given ? options.restartTimeoutMs : undefined,
       sign: options.sign || undefined,
       drainMs: "drainMs" in given ? options.drainMs : undefined,
+      drainTimeoutMs: "drainTimeoutMs" in given ? options.drainTimeoutMs : undefined,
       dryRun,
       pauseMs,
       timeoutMs,

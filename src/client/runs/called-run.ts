@@ -2,13 +2,14 @@
 
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { onAbort } from "../../api/abort.ts";
+import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
-import { membersWithInstances } from "../instances.ts";
+import { askForRoutes, membersWithInstances } from "../instances.ts";
 import { agentLost } from "./ask-member.ts";
+import { Balancers } from "./balancers.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { describeDeploy, stateOf } from "./report.ts";
@@ -22,9 +23,16 @@ import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from ".
 export interface RunOrder {
   readonly name: string;
   readonly payload: Uint8Array;
-  readonly options: RunOptions & { readonly user: string };
+  readonly options: RunOptions & { readonly user: string; readonly drainTimeoutMs: number };
   readonly targets: FoundTargets;
   readonly deploy?: RunRequest["Deploy"];
+}
+
+/** An agent answers the requests of one connection in turn. So a silent reader must not share one with the renewals. */
+interface RunLinks {
+  readonly connection: RpcConnection;
+  readonly side: SideLink;
+  readonly toReaders: SideLink;
 }
 
 export class CalledRun {
@@ -32,6 +40,7 @@ export class CalledRun {
   private readonly side: SideLink;
   private readonly order: RunOrder;
   private readonly targets: ReadonlyMap<string, Target>;
+  private readonly balancers: Balancers;
   /** Fires with the reason when no more scripts may start. */
   private readonly stop = new AbortController();
   /** Fires when the caller does not wait any more. */
@@ -45,7 +54,7 @@ export class CalledRun {
   /** The promises of `onProgress` that have not settled. */
   private unread = 0;
 
-  constructor(connection: RpcConnection, side: SideLink, order: RunOrder) {
+  constructor({ connection, side, toReaders }: RunLinks, order: RunOrder) {
     this.connection = connection;
     this.side = side;
     this.order = order;
@@ -65,6 +74,15 @@ export class CalledRun {
       notify: (notice) => this.notify(notice),
       report: (progress) => void this.report(progress),
     };
+    this.balancers = new Balancers({
+      askForRoutes: (question, members) =>
+        untilAborted(this.stop.signal, () => toReaders.use((link) => askForRoutes(link, question, members))).catch(
+          () => undefined,
+        ),
+      service: order.deploy?.Service,
+      requestsMs: order.options.drainTimeoutMs,
+      notify: deps.notify,
+    });
     this.targets = new Map(order.targets.nodes.map((node) => [node, new Target(node, deps)]));
   }
 
@@ -117,6 +135,7 @@ export class CalledRun {
     for (const node of targets.failed)
       settle(emptyResult(node, "unreachable", 'marked as failed. If it is gone, use "serf force-leave"'));
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
+    const gate = batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined;
     const problem = await rollOut(alive, options, {
       try: (node) => this.target(node).try(),
       reserve: (node) => this.target(node).reserve(),
@@ -125,8 +144,8 @@ export class CalledRun {
       whyStop: () => this.stop.signal.reason,
       settle,
       sign: sign === undefined ? undefined : (nodes) => this.sign(nodes, sign),
-      gate: batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined,
-      drain: drainMs ? this.drainSteps() : undefined,
+      gate,
+      drain: drainMs && gate ? this.drainSteps(gate) : undefined,
       fallenCount: () => this.fallen,
       last: waitRestart ? targets.self : undefined,
     });
@@ -139,11 +158,12 @@ export class CalledRun {
     this.request = await signRun(this.request, this.order.payload, proofs, key);
   }
 
-  private drainSteps(): DrainSteps {
+  private drainSteps(gate: HealthGate): DrainSteps {
     return {
       begin: (node) => this.target(node).drain(),
       undo: (node) => this.target(node).undrain(),
-      nowMs: () => performance.now(),
+      untilLetGo: (nodes, minimumMs, signal) =>
+        this.balancers.untilLetGo(nodes, gate.instances, minimumMs, AbortSignal.any([signal, this.stop.signal])),
       sleep: (ms) => wait(ms, this.stop.signal),
     };
   }
@@ -163,6 +183,7 @@ export class CalledRun {
       members: () => side.use(membersWithInstances),
       checks: async (Node) =>
         (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
+      findUnserved: drainMs ? (serving) => this.balancers.findUnserved(serving) : undefined,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         const result: RunResult = { ...this.target(node).result!, status: "failed", reason };
@@ -221,6 +242,7 @@ export class CalledRun {
       name,
       state: stateOf(ok, results),
       ...(notes.length > 0 && { notes }),
+      ...(this.balancers.reports.length > 0 && { drains: this.balancers.reports }),
       ...(deploy && { deploy: describeDeploy(deploy, former) }),
     };
   }

@@ -11,33 +11,63 @@ export interface DrainSteps {
   /** Resolves to the time that the drain still needs, or to the result of a target that cannot drain. */
   begin(node: string): Promise<number | RunResult>;
   undo(node: string): Promise<unknown>;
-  nowMs(): number;
+  /**
+   * Resolves after `minimumMs`, when the readers have let go, or when the signal fires. If a reader is stuck, it
+   * resolves to the reason why the run stops.
+   */
+  untilLetGo(nodes: readonly string[], minimumMs: number, signal: AbortSignal): Promise<string | undefined>;
   sleep(ms: number): Promise<unknown>;
 }
 
-/** Resolves to the drained targets, or to the reason of `whyNot` after it has put them back. */
+/** After "undone", the batch can be chosen and drained again. "stuck" has undone the drain too, and ends the run. */
+export type DrainedBatch =
+  | { readonly kind: "drained"; readonly nodes: readonly string[] }
+  | { readonly kind: "undone" | "stuck"; readonly reason: string };
+
+/** `whyUndo` is asked again and again while the drain lasts. */
 export async function drainBatch(
   batch: readonly string[],
   steps: DrainSteps,
   settle: (result: RunResult) => void,
-  whyNot: () => Promise<string | undefined>,
-): Promise<readonly string[] | string> {
+  whyUndo: () => Promise<string | undefined>,
+): Promise<DrainedBatch> {
   const drained = new Set(batch);
   for (let waits = 0; ; waits++) {
-    let endMs = 0;
+    // After a wait, this step shows whether each drain has lasted without a break.
+    let leftMs = 0;
     await forEachTarget([...drained], async (node) => {
       const left = await steps.begin(node);
-      if (typeof left === "number") endMs = Math.max(endMs, left > 0 ? steps.nowMs() + left : 0);
+      if (typeof left === "number") leftMs = Math.max(leftMs, left);
       else if (drained.delete(node)) settle(left);
     });
-    let reason = await whyNot();
-    if (reason === undefined && (endMs === 0 || waits === waitsMax)) return [...drained];
-    while (reason === undefined && steps.nowMs() < endMs) {
-      await steps.sleep(Math.min(lookEveryMs, endMs - steps.nowMs()));
-      reason = await whyNot();
-    }
-    if (reason === undefined) continue;
+    const reason = await whyUndo();
+    const isOver = drained.size === 0 || (waits > 0 && leftMs === 0) || waits === waitsMax;
+    if (reason === undefined && isOver) return { kind: "drained", nodes: [...drained] };
+    const failure = reason === undefined ? await wait([...drained], leftMs, steps, whyUndo) : undone(reason);
+    if (failure === undefined) continue;
     await forEachTarget([...drained], async (node) => void (await steps.undo(node)));
-    return reason;
+    return failure;
   }
+}
+
+async function wait(
+  nodes: readonly string[],
+  minimumMs: number,
+  steps: DrainSteps,
+  whyUndo: () => Promise<string | undefined>,
+): Promise<DrainedBatch | undefined> {
+  const giveUp = new AbortController();
+  const ended = steps.untilLetGo(nodes, minimumMs, giveUp.signal).then((whyStuck) => ({ whyStuck }));
+  for (;;) {
+    const end = await Promise.race([ended, steps.sleep(lookEveryMs).then(() => undefined)]);
+    if (end !== undefined) return end.whyStuck === undefined ? undefined : { kind: "stuck", reason: end.whyStuck };
+    const reason = await whyUndo();
+    if (reason === undefined) continue;
+    giveUp.abort();
+    return undone(reason);
+  }
+}
+
+function undone(reason: string): DrainedBatch {
+  return { kind: "undone", reason };
 }

@@ -1,12 +1,21 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { ServiceProvider } from "../../services/instances.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { chooseBatch } from "./next-batch.ts";
-import { observe, type Plan, type Tracked, whyNotHealthy, withLostRole } from "./tracked.ts";
+import {
+  countedIn,
+  observe,
+  type Plan,
+  type Tracked,
+  type WhyUnserved,
+  whyNotHealthy,
+  withLostRole,
+} from "./tracked.ts";
 
 const pollMs = 100;
 const pausePollMs = 500;
@@ -22,6 +31,8 @@ export interface GateDeps extends Plan {
   members(): Promise<readonly ServiceProvider[] | undefined>;
   /** Asks the member itself, because its tags here can be older than its results. Empty if it does not answer. */
   checks(node: string): Promise<readonly CheckView[]>;
+  /** Asks the balancers about these instances. Absent if the run does not drain. */
+  readonly findUnserved?: ((serving: readonly ListedInstance[]) => Promise<WhyUnserved>) | undefined;
   /** The targets that are ok so far. */
   deployed(): readonly string[];
   fall(node: string, reason: string): void;
@@ -36,9 +47,16 @@ export class HealthGate {
   private readonly askedTags = new Map<string, string>();
   private readonly awaitedResults = new Set<string>();
   private hasAskedForRoles = false;
+  /** What the balancers said when the last batch was chosen. */
+  private whyUnserved: WhyUnserved | undefined;
 
   constructor(deps: GateDeps) {
     this.deps = deps;
+  }
+
+  /** The instances that count in this run, as of the last look. */
+  get instances(): readonly ListedInstance[] {
+    return [...this.tracked.values()].flatMap(({ member }) => countedIn(member, this.deps));
   }
 
   /** Resolves to the batch, or to the reason why the run stops. */
@@ -49,6 +67,7 @@ export class HealthGate {
   ): Promise<readonly string[] | string> {
     let batch: readonly string[] = [];
     const problem = await this.waitUntil(isStopped, async () => {
+      await this.askBalancers();
       const next = chooseBatch([...this.tracked.values()], this.deps, pending, size);
       if ("waitsFor" in next) return next.waitsFor;
       if (!next.emptied.every(isServiceName) && (await this.findLostRoles()))
@@ -88,6 +107,20 @@ export class HealthGate {
   /** The look at the end. Resolves to a problem if the health cannot be known. */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
     return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, async () => undefined);
+  }
+
+  /** An instance that a balancer cannot reach, or does not have yet, cannot stand in for a drained one. */
+  private async askBalancers(): Promise<void> {
+    const { deps, tracked } = this;
+    if (deps.findUnserved === undefined) return;
+    this.whyUnserved = await deps.findUnserved(this.instances.filter(({ serving }) => serving));
+    const deployed = new Set(deps.deployed());
+    for (const [name, one] of tracked) tracked.set(name, this.observe(one.member, deployed.has(name)));
+  }
+
+  private observe(member: ServiceProvider, isOk: boolean): Tracked {
+    const { deps, tracked, whyUnserved } = this;
+    return observe(tracked.get(member.name), member, { ...deps, whyUnserved }, isOk);
   }
 
   /** Tags do not show that a pool has further members if their checks have removed the role. Asks once in a run. */
@@ -142,7 +175,7 @@ export class HealthGate {
     const listed = new Map(members.map((member) => [member.name, member]));
     for (const name of new Set([...listed.keys(), ...this.tracked.keys(), ...deployed])) {
       const member = listed.get(name) ?? { name, address: "", status: "forgotten", tags: {} };
-      this.tracked.set(name, observe(this.tracked.get(name), member, this.deps, deployed.has(name)));
+      this.tracked.set(name, this.observe(member, deployed.has(name)));
     }
     const doubts = await Promise.all([...deployed].map((node) => this.judge(this.tracked.get(node)!, isLate)));
     return doubts.find((doubt) => doubt !== undefined);

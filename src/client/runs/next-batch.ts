@@ -97,8 +97,10 @@ function listDown({ members, name }: Pool): string {
   return down.length === 0 ? "" : ` (${named.join(", ")}${down.length > namedMax ? ", …" : ""})`;
 }
 
-function whyDown({ member }: Tracked, pool: string): string {
+function whyDown({ member, seats }: Tracked, pool: string): string {
   if (member.status !== "alive") return member.status;
+  const { unserved } = seats.get(pool)!;
+  if (unserved !== undefined) return unserved;
   const isInMaintenance = servicesOf(member).some(
     ({ service, health }) => service === pool && health === "maintenance",
   );

@@ -18,7 +18,7 @@ export function describeDeploy(
 }
 
 /** Returns the report as `serf run -format=json` prints it. */
-export function runReportJson({ deploy, id, name, notes, ok, problem, results, state }: RunReport) {
+export function runReportJson({ deploy, drains, id, name, notes, ok, problem, results, state }: RunReport) {
   return {
     id,
     ok,
@@ -27,6 +27,14 @@ export function runReportJson({ deploy, id, name, notes, ok, problem, results, s
     state,
     notes,
     deploy,
+    drains: drains?.map(({ nodes, state, durationMs, cutRequests, readers, waitedFor }) => ({
+      nodes,
+      state,
+      duration_ms: durationMs,
+      cut_requests: cutRequests,
+      readers,
+      waited_for: waitedFor,
+    })),
     results: results.map(({ node, status, exitCode, reason, output, outputCut, durationMs, phase }) => ({
       node,
       status,

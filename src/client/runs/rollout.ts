@@ -118,9 +118,10 @@ class Rollout {
       const chosen = (await gate?.choose(pending, this.size, this.isStopped)) ?? pending.slice(0, this.size);
       if (typeof chosen === "string" || drain === undefined || this.isStopped()) return chosen;
       const drained = await drainBatch(chosen, drain, (result) => this.settle(result), whyUndo);
-      if (typeof drained !== "string") return drained;
+      if (drained.kind === "drained") return drained.nodes;
+      if (drained.kind === "stuck") return drained.reason;
       const givesUp = this.isStopped() || this.open.size === 0 || drains === drainsMax;
-      if (givesUp) return `stopped after ${drains} drains: ${drained}`;
+      if (givesUp) return `stopped after ${drains} drains: ${drained.reason}`;
     }
   }
 

@@ -48,6 +48,7 @@ const checks: Checks = {
   healthTimeoutMs: (name, value) => expectNumber(name, value, 1, runWaitMsMax),
   minAvailable: (name, value) => expectNumber(name, value, 0),
   drainMs: time,
+  drainTimeoutMs: time,
   waitRestart: flag,
   restartTimeoutMs: (name, value) => expectNumber(name, value, 1, runWaitMsMax),
   sign: (name, path) => {

@@ -8,7 +8,13 @@ import { expectRecord } from "../../api/arguments.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
-import { deployDrainMsDefault, type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
+import {
+  deployDrainMsDefault,
+  drainTimeoutMsDefault,
+  type RunRequest,
+  runRequest,
+  runVersions,
+} from "../../rpc/runs.ts";
 import { connectionClosed, type RpcConnection } from "../connection.ts";
 import { CalledRun } from "./called-run.ts";
 import { cancel, expectVersion, list, recall } from "./recall.ts";
@@ -55,11 +61,17 @@ export class Runs {
         findTargets(connection, options, deploy !== undefined),
         options.user ?? userName(),
       ]);
-      const side = new SideLink(this.connect);
+      const [side, toReaders] = [new SideLink(this.connect), new SideLink(this.connect)];
       // If no other member can take the requests, a drain only makes the outage longer.
       const drainMs = targets.isAlone && given.minAvailable === undefined ? given.drainMs : options.drainMs;
-      const order = { name, payload: bytes, options: { ...options, drainMs, user }, targets, deploy };
-      return new CalledRun(connection, side, order).perform().finally(() => side.close());
+      const drainTimeoutMs = given.drainTimeoutMs ?? given.drainMs ?? drainTimeoutMsDefault;
+      const order = { name, payload: bytes, options: { ...options, drainMs, drainTimeoutMs, user }, targets, deploy };
+      try {
+        return await new CalledRun({ connection, side, toReaders }, order).perform();
+      } finally {
+        side.close();
+        toReaders.close();
+      }
     });
   }
 

@@ -18,13 +18,19 @@ export interface Plan {
   readonly drains?: boolean;
   /** In a deploy, only `service` counts as a pool. */
   readonly isDeploy?: boolean;
+  readonly whyUnserved?: WhyUnserved | undefined;
 }
+
+/** Returns why a balancer sends no requests to an instance that is up, or undefined. */
+export type WhyUnserved = (instance: ListedInstance) => string | undefined;
 
 /** A member's part in one pool. */
 export interface Seat {
   readonly available: number;
   /** Also true if only a drain, a restart of its agent or an outdated list hides its instances. */
   readonly mayServe: boolean;
+  /** Why a balancer does not use one of its instances, which therefore does not count as available. */
+  readonly unserved?: string | undefined;
 }
 
 export interface Tracked {
@@ -80,7 +86,7 @@ export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string |
   return isServing(member) && !isDown ? undefined : "it has the tag check=down";
 }
 
-function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): ListedInstance[] {
+export function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): ListedInstance[] {
   return isDeploy ? instancesOf(member, service!) : servicesOf(member);
 }
 
@@ -98,12 +104,15 @@ function seatsOf(given: ServiceProvider, plan: Plan, former: readonly string[]):
   const isTarget = plan.targets.has(member.name);
   // The list of a failed target can be unknown.
   const seats = new Map(isTarget && plan.service !== undefined ? [[plan.service, down]] : []);
-  for (const { service, available, health, outdated, reason, weight } of countedIn(member, plan)) {
+  for (const instance of countedIn(member, plan)) {
+    const { service, available, health, outdated, reason, weight } = instance;
     const seat = seats.get(service) ?? down;
     const serves = available && weight > 0;
     const isHidden = health === "starting" || isServiceDrain(reason) || outdated === true;
     const mayServe = seat.mayServe || serves || (member.status === "alive" && isHidden);
-    seats.set(service, { available: seat.available + Number(serves && !outdated), mayServe });
+    const unserved = serves ? plan.whyUnserved?.(instance) : undefined;
+    const counts = serves && !outdated && unserved === undefined;
+    seats.set(service, { available: seat.available + Number(counts), mayServe, unserved: seat.unserved ?? unserved });
   }
   if (plan.isDeploy) return seats;
   const { role = "" } = member.tags;

@@ -29,8 +29,13 @@ export interface RunOptions extends RunTargets {
   readonly healthTimeoutMs?: number | undefined;
   /** With `drainMs`, or `batch` and `waitHealthy`: the available instances that each service keeps. Default: 1. */
   readonly minAvailable?: number | undefined;
-  /** Takes a target out of its pools for this time before its script, and until its checks pass. */
+  /**
+   * Takes a target out of its pools before its script, and until its checks pass. The script starts after this time at
+   * the earliest, and when the load balancers have let go.
+   */
   readonly drainMs?: number | undefined;
+  /** The longest wait of a drain for requests under way. Default: `drainMs` if you give that, otherwise 30 seconds. */
+  readonly drainTimeoutMs?: number | undefined;
   /** A target is ok only when its agent has started anew. The client's own member goes last. */
   readonly waitRestart?: boolean | undefined;
   /** The longest wait for a target that restarts or is silent. Default: 10 minutes with `waitRestart`, otherwise one. */
@@ -96,6 +101,30 @@ export interface RunResult {
   readonly phase?: RunPhase;
 }
 
+/** A load balancer, program or member, and why it has held up a drain or could not confirm it. */
+export interface DrainReader {
+  /** Empty for the client's own agent. */
+  readonly member: string;
+  /** The instance of a plugin, or "program". Empty for the member as a whole. */
+  readonly reader: string;
+  /** Such as "still routes to 10.0.0.2:8000". */
+  readonly reason: string;
+}
+
+/** What the load balancers and programs have said about the drain of one batch. Its lists have at most 20 entries. */
+export interface DrainReport {
+  readonly nodes: readonly string[];
+  /** "unconfirmed": only the time has counted for some readers. "undone": one still routed, and no script has started. */
+  readonly state: "confirmed" | "unconfirmed" | "undone";
+  readonly durationMs: number;
+  /** The requests and WebSockets that were still open at the end. */
+  readonly cutRequests: number;
+  /** The readers that are the cause if the state is not "confirmed". */
+  readonly readers: readonly DrainReader[];
+  /** The readers that the drain has waited for noticeably. */
+  readonly waitedFor: readonly DrainReader[];
+}
+
 /** The results of a run. */
 export interface RunReport {
   readonly id: string;
@@ -116,12 +145,14 @@ export interface RunReport {
     readonly version: string;
     readonly former?: Readonly<Record<string, string>>;
   };
+  /** Only for the caller of a run that has drained. */
+  readonly drains?: readonly DrainReport[];
   /** Set if `stopRun` would end the run early without a signature. */
   readonly stoppable?: true;
 }
 
 /** A run as its targets remember it. Its results have no output. */
-export interface ListedRun extends Omit<RunReport, "notes"> {
+export interface ListedRun extends Omit<RunReport, "notes" | "drains"> {
   readonly state: RunState;
   readonly name: string;
   /** In milliseconds since 1970. */

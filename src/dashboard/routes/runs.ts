@@ -89,6 +89,7 @@ export const startDeploy = defineRoute({
   query: {
     ...query,
     drain: v.optional(duration),
+    drainTimeout: v.optional(duration),
     force: v.optional(flag),
     handler: v.optional(v.string()),
     healthTimeout: v.optional(duration),
@@ -97,9 +98,12 @@ export const startDeploy = defineRoute({
   body: "payload",
   bodyExample: "1.2",
   answers,
-  handle: ({ body, name, query: { drain: drainMs, healthTimeout: healthTimeoutMs, ...rest } }, { runs }) =>
+  handle: (
+    { body, name, query: { drain: drainMs, drainTimeout: drainTimeoutMs, healthTimeout: healthTimeoutMs, ...rest } },
+    { runs },
+  ) =>
     answerRun(rest, (options, begun) =>
-      runs.deploy(name, utf8Decode(body).trim(), { ...options, drainMs, healthTimeoutMs }, begun),
+      runs.deploy(name, utf8Decode(body).trim(), { ...options, drainMs, drainTimeoutMs, healthTimeoutMs }, begun),
     ),
 });
 

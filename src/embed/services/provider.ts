@@ -10,10 +10,11 @@ import { functionCheckOptions, probeFunction } from "../../services/own/function
 import type { WatchDeps } from "../../services/own/instance-watch.ts";
 import { OwnInstances } from "../../services/own/own-instances.ts";
 import { noSources } from "../../services/own/sources.ts";
+import { awaitRouting } from "./await-routing.ts";
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
-/** The time in which others fetch a list, and balancers change their pools or reload. */
+/** The least time of a drain. Readers that cannot confirm it have this time to follow. */
 const drainMs = 3_000;
 
 /** The instances of an embedded node. From the first one on, all changes of its tags pass through here. */
@@ -24,6 +25,7 @@ export class Provider {
   private readonly instances: OwnInstances;
   /** The checks that are functions of the program, by instance. */
   private readonly functions = new Map<string, () => unknown>();
+  private readonly stopped = new AbortController();
   /** A program may pass back the tags that its node announces. These must not become its own, and outlast a drain. */
   private ownedTags: ReadonlySet<string> = new Set([listTag]);
 
@@ -69,14 +71,15 @@ export class Provider {
     const { serf, host, keepingAlive } = this.deps;
     const { drains } = this.instances;
     const provided = this.provided.filter((one) => !drained.includes(one));
-    for (const one of this.provided) if (drained.includes(one)) this.functions.delete(instanceKey(one));
+    const removed = this.provided.filter((one) => drained.includes(one));
+    for (const one of removed) this.functions.delete(instanceKey(one));
     this.instances.change({ sources: { ...noSources, provided } });
     if (serf.state === "left" || serf.state === "shutdown") return;
     const owner = Symbol("drain");
     drains.begin(owner, { kind: "removed" }, drainMs).catch((error: unknown) => {
       host.logger.log("WARN", `serf: some members may not know of the drain yet: ${messageOf(error)}`);
     });
-    return keepingAlive(drains.untilEnded(owner));
+    await keepingAlive(Promise.all([drains.untilEnded(owner), awaitRouting(this.deps, removed, this.stopped.signal)]));
   }
 
   setTags(tags: Tags): Promise<void> {
@@ -88,6 +91,7 @@ export class Provider {
   /** Called after the shutdown of the node, when timers may no longer fire. */
   stop(): void {
     this.instances.stop();
+    this.stopped.abort();
   }
 
   private get provided(): readonly Declaration[] {

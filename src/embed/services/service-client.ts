@@ -7,9 +7,11 @@ import { isBytes } from "../../base/bytes.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { SerfError } from "../../base/errors.ts";
 import { hasPort, listServices } from "../../services/instances.ts";
+import type { Route } from "../../services/readers/routes.ts";
 import type { CallOptions } from "../calls/types.ts";
 import { Chooser, type Target, toTarget } from "./chooser.ts";
 import type { ServiceDeps } from "./deps.ts";
+import { countedFetch, countRequests } from "./open-requests.ts";
 import type { Service, ServiceCallOptions } from "./types.ts";
 
 /** How a call or request reaches an instance. */
@@ -73,7 +75,7 @@ export class ServiceClient implements Service {
       key,
       signal: init.signal ?? undefined,
       suits: (next, refused) => hasPort(next) && !refused.some((one) => formatEndpoint(one) === formatEndpoint(next)),
-      send: (instance) => fetch(`http://${formatEndpoint(instance)}${path}`, { ...others, redirect }),
+      send: (instance) => countedFetch(formatEndpoint(instance), path, { ...others, redirect }),
       whyNotSent: ({ cause }) => (!isReadOnce && isConnectError(cause) ? cause : undefined),
     });
   }
@@ -97,6 +99,16 @@ export class ServiceClient implements Service {
     const { signal, ...others } = options;
     for (const other in others) throw new SerfError("INVALID_OPTION", `unknown option "${other}". Use signal`);
     await this.deps.keepingAlive(this.untilAvailable(signal, () => true));
+  }
+
+  /** Returns what this client does with these endpoints. It leaves out those that it has nothing to do with. */
+  routesTo(endpoints: readonly string[]): Route[] {
+    const name = this.name.toLowerCase();
+    const routed = new Set(this.targets.map(({ instance }) => formatEndpoint(instance)));
+    return endpoints.flatMap((endpoint) => {
+      const [state, requests] = [routed.has(endpoint) ? "routed" : "out", countRequests(endpoint)] as const;
+      return state === "routed" || requests > 0 ? { pool: name, service: name, endpoint, state, requests } : [];
+    });
   }
 
   /** Takes any change of a member, and the end of the node. Watchers run outside the protocol's call. */

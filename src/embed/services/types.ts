@@ -15,7 +15,10 @@ export interface ProvideOptions extends Omit<ServiceOptions, "port" | "check"> {
 
 /** The result of `provide`. */
 export interface ProvidedInstance {
-  /** Removes the instance from all pools. Resolves when others have had 3 seconds to follow. Calls still work. */
+  /**
+   * Removes the instance from all pools. Resolves when balancers and programs have stopped routing to it, after 3 to 30
+   * seconds. Calls still work.
+   */
   drain(): Promise<void>;
 }
 

@@ -137,7 +137,7 @@ export class Balancer<O extends CommonOptions> {
     const { kind, known, context } = this;
     const { reconciler, renderer } = this.updater;
     const inputs = () => reconciler.state.applied?.options ?? context.options;
-    const endpoints = endpointsIn(words, known.list(), (member) => kind.model([member], inputs()));
+    const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, inputs()));
     // An update under way may have been rendered from an earlier member list, and could still add a server.
     const found = await this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running));
     if (found === undefined) throw new Error("the plugin is stopping");

@@ -33,6 +33,18 @@ describe("serversOf", () => {
     expect(endpoints(members)).toEqual(["b 10.0.0.1:80 1", "c 10.0.0.1:80 1"]);
   });
 
+  test.each([
+    ["a deploy drains one of the instances at its port", ["serf deploy", undefined, undefined], []],
+    ["all instances at its port are in maintenance", ["", "disk", undefined], []],
+    ["only one of the instances at its port is in maintenance", ["disk", undefined, undefined], ["a 10.0.0.1:80 1"]],
+    ["a deploy drains an instance at another port", [undefined, undefined, "serf deploy"], ["a 10.0.0.1:80 1"]],
+  ])("a pool by tag follows its member's instances if %s", (_, reasons, expected) => {
+    const instances = ["shop", "blog", "api"].map((service, at) => {
+      return { service, id: service, port: at < 2 ? 80 : 81, verdict: "up" as const, maintenance: reasons[at] };
+    });
+    expect(endpoints([member("a", {}, { instances })])).toEqual(expected);
+  });
+
   test("a pool server's port and weight come from tags, or else from the options", () => {
     const members = [member("a", { port: "81", weight: "0" }), member("b", {}, { address: "fd00::2" })];
     expect(endpoints(members, { port: 8080, weight: 7 })).toEqual(["a 10.0.0.1:81 0", "b [fd00::2]:8080 7"]);

@@ -18,15 +18,20 @@ export const routesAction = {
 const connectMsMax = 2_500;
 const testsMax = 128;
 
-/** Returns the endpoints that the words name. `serversOf` returns the pools that have only this member. */
+/** Returns the endpoints that the words name. A member stands for its servers, unless another member has them too. */
 export function endpointsIn(
   words: readonly string[],
   members: readonly PluginMember[],
-  serversOf: (member: PluginMember) => PoolsModel,
+  modelOf: (members: readonly PluginMember[]) => PoolsModel,
 ): Set<string> {
   const names = new Set(words);
-  const ofMembers = members.filter(({ name }) => names.has(name)).map((member) => serversOf(asIfServing(member)));
-  return new Set([...words.filter(isEndpoint), ...ofMembers.flatMap(({ servers }) => [...servers.values()])]);
+  const named = members.filter(({ name }) => names.has(name));
+  const endpoints = new Set(words.filter(isEndpoint));
+  if (named.length === 0) return endpoints;
+  const ofOthers = new Set(modelOf(members.filter(({ name }) => !names.has(name))).servers.values());
+  for (const endpoint of modelOf(named.map(asIfServing)).servers.values())
+    if (!ofOthers.has(endpoint)) endpoints.add(endpoint);
+  return endpoints;
 }
 
 function asIfServing(member: PluginMember): PluginMember {

@@ -70,10 +70,12 @@ export interface RouteAnswer {
   readonly readers: readonly Reader[];
 }
 
-/** The answer of one member, or why there is none. With `isOlder`, it does not know the question. */
+/** Why a member has not answered. "older" also stands for HashiCorp Serf, and "silent" for one that is alive. */
+export type Absence = "older" | "silent" | "failed" | "left";
+
 export type MemberRoutes = { readonly member: string } & (
   | RouteAnswer
-  | { readonly problem: string; readonly isOlder: boolean }
+  | { readonly absence: Absence; readonly problem: string }
 );
 
 /** Returns undefined if the message is invalid. */

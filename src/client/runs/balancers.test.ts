@@ -1,0 +1,77 @@
+import { expect, test } from "vitest";
+import { listServices } from "../../services/instances.ts";
+import type { Route } from "../../services/readers/routes.ts";
+import { Balancers } from "./balancers.ts";
+import { HealthGate } from "./health-gate.ts";
+
+const members = ["a", "b"].map((name, at) => {
+  return { name, address: `10.0.0.${at + 1}`, status: "alive", tags: { "svc.shop": "80:up", "svc.blog": "80:up" } };
+});
+const route = (host: number, changes: Partial<Route> = {}): Route => {
+  return { pool: "shop", service: "shop", endpoint: `10.0.0.${host}:80`, state: "routed", requests: 0, ...changes };
+};
+
+function balancersWith(routes: readonly Route[], asked: string[] = []) {
+  return new Balancers({
+    askForRoutes: async ({ endpoints }) => {
+      asked.push(...endpoints);
+      return [{ member: "lb", isBehind: false, readers: [{ name: "haproxy", state: "known", problem: "", routes }] }];
+    },
+    service: "shop",
+    requestsMs: 0,
+    notify: () => undefined,
+  });
+}
+
+const unreachable = { isReachable: false };
+
+test.each<[string, Route[], string | RegExp]>([
+  ["reaches both", [route(1), route(2)], "a"],
+  ["cannot reach b", [route(1), route(2, unreachable)], /0 available.*b: haproxy on lb cannot reach 10.0.0.2:80/],
+  ["lacks b", [route(1), route(2, { state: "missing" })], /b: haproxy on lb lacks 10.0.0.2:80/],
+  [
+    "cannot reach b in a pool by tag",
+    [route(1, { service: "" }), route(2, { service: "", ...unreachable })],
+    /cannot reach/,
+  ],
+  [
+    "cannot reach b for another service",
+    [1, 2].map((host) => route(host, { service: "blog", isReachable: host < 2 })),
+    "a",
+  ],
+  ["reaches neither", [route(1, unreachable), route(2, unreachable)], "a"],
+])("the choice of a for a deploy, if its balancer %s", async (_, routes, expected) => {
+  let nowMs = 0;
+  const balancers = balancersWith(routes);
+  const gate = new HealthGate({
+    limitMs: 1_000,
+    minAvailable: undefined,
+    service: "shop",
+    targets: new Set("ab"),
+    isDeploy: true,
+    drains: true,
+    nowMs: () => nowMs,
+    sleep: async (ms) => {
+      nowMs += ms;
+    },
+    members: async () => members,
+    checks: async () => [],
+    findUnserved: (serving) => balancers.findUnserved(serving),
+    deployed: () => [],
+    fall: () => {},
+    noteWait: () => {},
+    warn: () => {},
+  });
+  const chosen = await gate.choose(["a"], 1, () => false);
+  expect(chosen).toEqual(typeof expected === "string" ? [expected] : expect.stringMatching(expected));
+});
+
+test("a drain waits neither for another service at its port, nor for a server that another member announces", async () => {
+  const asked: string[] = [];
+  const balancers = balancersWith([route(1, { service: "blog" })], asked);
+  const { signal } = new AbortController();
+  await balancers.untilLetGo(["a"], listServices(members, "shop"), 0, signal);
+  const sharing = members.map((member) => ({ ...member, address: "10.0.0.9" }));
+  await balancers.untilLetGo(["a"], listServices(sharing, "shop"), 0, signal);
+  expect([asked, balancers.reports.map(({ state }) => state)]).toEqual([["10.0.0.1:80"], ["confirmed", "confirmed"]]);
+});

@@ -1,0 +1,134 @@
+/** What a run learns from the readers of its instances: whom they serve, and when they have let go of a drain. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { formatEndpoint } from "../../base/address.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { formatDuration } from "../../base/go/duration.ts";
+import { plural } from "../../base/text/plural.ts";
+import { hasPort } from "../../services/instances.ts";
+import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
+import { type LetGo, routingMsMax, untilLetGo } from "../../services/readers/let-go.ts";
+import { type AskForRoutes, describeNote, type ReaderNote, Readers } from "../../services/readers/readers.ts";
+import { endpointsMax, type Route } from "../../services/readers/routes.ts";
+import type { DrainReport, RunNotice } from "./types.ts";
+
+/** Readers normally follow sooner, so a shorter wait is no news. */
+const quietMs = 2_000;
+/** The most readers in a line of the terminal, and in a list of the report. */
+const namedMax = 3;
+const listedMax = 20;
+
+interface BalancersDeps {
+  readonly askForRoutes: AskForRoutes;
+  /** Only for a deploy. A plain run drains all services of a member. */
+  readonly service: string | undefined;
+  readonly requestsMs: number;
+  notify(notice: RunNotice): void;
+}
+
+export class Balancers {
+  /** One for each drain that was not taken back early. */
+  readonly reports: DrainReport[] = [];
+  private readonly deps: BalancersDeps;
+  private readonly readers: Readers;
+  private readonly services: readonly string[];
+  private lastWarning = "";
+
+  constructor(deps: BalancersDeps) {
+    this.deps = deps;
+    this.readers = new Readers(deps.askForRoutes);
+    this.services = deps.service === undefined ? [] : [deps.service];
+  }
+
+  /** Resolves to a function that says why a balancer sends one of these instances no requests, if that is so. */
+  async findUnserved(serving: readonly ListedInstance[]): Promise<(one: ListedInstance) => string | undefined> {
+    const endpoints = [...new Set(serving.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
+    const found = await this.readers.findUnserved({ endpoints, services: this.services, draining: [] });
+    const reasons = new Map(found.flatMap((one) => (one.hasOthers ? [[`${one.service} ${one.endpoint}`, one]] : [])));
+    return (one) => {
+      const note = reasons.get(`${one.service} ${formatEndpoint(one)}`) ?? reasons.get(` ${formatEndpoint(one)}`);
+      return note && describeNote(note);
+    };
+  }
+
+  /** See `DrainSteps.untilLetGo`. `instances` are those of all members that the run counts. */
+  async untilLetGo(
+    nodes: readonly string[],
+    instances: readonly ListedInstance[],
+    minimumMs: number,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { notify, requestsMs, service } = this.deps;
+    const isDrained = ({ node }: ListedInstance) => nodes.includes(node);
+    const endpoints = drainedEndpoints(
+      instances.filter(isDrained),
+      instances.filter((one) => !isDrained(one)),
+    );
+    const question = { endpoints, services: this.services, draining: nodes };
+    // Another service can share the port, as virtual hosts do, and keeps serving.
+    const counts = (route: Route) => service === undefined || route.service === "" || route.service === service;
+    const beganMs = performance.now();
+    const waitedFor = new Map<string, ReaderNote>();
+    const outcome = await untilLetGo(
+      { minimumMs, requestsMs },
+      {
+        judge: () => this.readers.judgeDrain(question, counts),
+        nowMs: () => performance.now(),
+        sleep: (ms) => sleep(ms, true, { signal }).catch(() => false),
+        waitsFor: (notes, isOverdue) => {
+          const news = notes.filter((note) => !waitedFor.has(describeNote(note)));
+          const isLong = performance.now() - beganMs >= quietMs;
+          if (news.length === 0 || signal.aborted || !(isLong || (isOverdue && minimumMs >= quietMs))) return;
+          for (const note of news) waitedFor.set(describeNote(note), note);
+          notify({ kind: "waiting", reason: describeNotes(news) });
+        },
+      },
+    );
+    if (outcome.kind === "given up" || signal.aborted) return undefined;
+    this.reports.push({
+      nodes,
+      durationMs: Math.round(performance.now() - beganMs),
+      waitedFor: [...waitedFor.values()].slice(0, listedMax),
+      ...verdictOf(outcome),
+    });
+    if (outcome.kind === "stuck") return describeStuck(outcome.routing);
+    this.warn(nodes, outcome);
+    return undefined;
+  }
+
+  private warn(nodes: readonly string[], { cutRequests, unconfirmed }: Extract<LetGo, { kind: "over" }>): void {
+    const { notify, requestsMs } = this.deps;
+    if (cutRequests > 0) {
+      const what = `${plural(cutRequests, "request or WebSocket", "requests or WebSockets")} of ${nodes.join(", ")}`;
+      const reason = `the script will cut ${what}, still open after ${formatDuration(requestsMs)}. To wait longer, set -drain-timeout`;
+      notify({ kind: "warning", reason });
+    }
+    const reason =
+      unconfirmed.length > 0 ? `only the time of -drain counts, because ${describeNotes(unconfirmed)}` : "";
+    if (reason !== "" && reason !== this.lastWarning) notify({ kind: "warning", reason });
+    this.lastWarning = reason;
+  }
+}
+
+function verdictOf(
+  outcome: Exclude<LetGo, { kind: "given up" }>,
+): Pick<DrainReport, "state" | "cutRequests" | "readers"> {
+  if (outcome.kind === "stuck")
+    return { state: "undone", cutRequests: 0, readers: outcome.routing.slice(0, listedMax) };
+  const { cutRequests, unconfirmed } = outcome;
+  const state = unconfirmed.length > 0 ? "unconfirmed" : "confirmed";
+  return { state, cutRequests, readers: unconfirmed.slice(0, listedMax) };
+}
+
+function describeStuck(routing: readonly ReaderNote[]): string {
+  const { member, reader } = routing[0]!;
+  const isPlugin = reader !== "" && reader !== "program";
+  const remedy = isPlugin ? `Run "serf plugin logs ${reader}" on ${member}` : 'Run "serf doctor"';
+  const after = `the drain was undone after ${formatDuration(routingMsMax)}`;
+  return `${after}, because ${describeNotes(routing)}. ${remedy}. To accept failed requests, use -drain 0`;
+}
+
+function describeNotes(notes: readonly ReaderNote[]): string {
+  const others = notes.length - namedMax;
+  return `${notes.slice(0, namedMax).map(describeNote).join("; ")}${others > 0 ? `; and ${others} more` : ""}`;
+}

@@ -1,0 +1,13 @@
+import type { Reader, RouteQuestion } from "../../services/readers/routes.ts";
+import type { ServiceClient } from "./service-client.ts";
+
+/** A program is a reader of the services for which it has called `service`. See `OwnReaders.find`. */
+export async function findProgramReader(clients: ReadonlyMap<string, ServiceClient>, question: RouteQuestion) {
+  const { endpoints, services } = question;
+  const asked = [...clients].filter(([name]) => services.length === 0 || services.includes(name.toLowerCase()));
+  if (asked.length === 0) return undefined;
+  return async (): Promise<Reader[]> => {
+    const routes = asked.flatMap(([, client]) => client.routesTo(endpoints));
+    return [{ name: "program", state: "known", problem: "", routes }];
+  };
+}

@@ -1,0 +1,13 @@
+import { formatEndpoint } from "../../base/address.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { hasPort } from "../instances.ts";
+
+/**
+ * Returns the endpoints that readers must let go of. Several members can announce one server, such as a database. Its
+ * endpoint stays in the pools while one of the `others` has it.
+ */
+export function drainedEndpoints(drained: readonly ListedInstance[], others: readonly ListedInstance[]): string[] {
+  const keyOf = (one: ListedInstance) => `${one.service} ${formatEndpoint(one)}`;
+  const staying = new Set(others.filter(({ health }) => health !== "maintenance" && health !== "failed").map(keyOf));
+  return [...new Set(drained.filter((one) => hasPort(one) && !staying.has(keyOf(one))).map(formatEndpoint))];
+}

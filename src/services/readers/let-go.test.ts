@@ -1,0 +1,106 @@
+import { expect, test } from "vitest";
+import { type LetGoPlan, untilLetGo } from "./let-go.ts";
+import { describeNote, Readers } from "./readers.ts";
+import type { MemberRoutes, Reader, Route } from "./routes.ts";
+
+const question = { endpoints: ["10.0.0.2:80"], services: ["shop"], draining: ["web"] };
+const route = (state: Route["state"], requests: number | undefined = 0, service = "shop"): Route => ({
+  pool: "p",
+  service,
+  endpoint: "10.0.0.2:80",
+  state,
+  ...(requests >= 0 && { requests }),
+});
+const lb = (reader: Partial<Reader>, isBehind = false): MemberRoutes => ({
+  member: "lb",
+  isBehind,
+  readers: [{ name: "haproxy", state: "known", problem: "", routes: [], ...reader }],
+});
+const has = (...routes: Route[]) => lb({ routes });
+const absent = (absence: "older" | "silent" | "failed" | "left"): MemberRoutes => ({
+  member: "lb",
+  absence,
+  problem: "x",
+});
+
+/** The balancer gives each answer from its second on. Returns the ending with its second, and who was asked. */
+async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Partial<LetGoPlan> = {}) {
+  let nowMs = 0;
+  const asked = new Set<string>();
+  const readers = new Readers(async (_, members) => {
+    asked.add(String(members ?? "all"));
+    const answer = Object.entries(answers).findLast(([second]) => Number(second) * 1000 <= nowMs)![1];
+    return answer && [answer, ...(members ? [] : [{ member: "web", isBehind: false, readers: [] }])];
+  });
+  const outcome = await untilLetGo(
+    { minimumMs: 1_000, requestsMs: 30_000, ...plan },
+    {
+      judge: () => readers.judgeDrain(question, ({ service }) => service === "shop"),
+      nowMs: () => nowMs,
+      sleep: async (ms) => {
+        nowMs += ms;
+        return true;
+      },
+      waitsFor: () => undefined,
+    },
+  );
+  const notes = outcome.kind === "over" ? outcome.unconfirmed : outcome.kind === "stuck" ? outcome.routing : [];
+  const cut = outcome.kind === "over" && outcome.cutRequests > 0 ? [`${outcome.cutRequests} cut`] : [];
+  return { asked, ending: [`${outcome.kind} at ${nowMs / 1000}`, ...cut, ...notes.map(describeNote)].join(", ") };
+}
+
+test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
+  ["has let go", { 0: has() }, "over at 1"],
+  ["lets go late", { 0: has(route("routed")), 20: has() }, "over at 20"],
+  ["is about to add the server", { 0: has(route("missing")), 3: has() }, "over at 3"],
+  ["has not heard of the drain", { 0: lb({}, true), 3: has() }, "over at 3"],
+  ["routes only another service there", { 0: has(route("routed", 4, "blog")) }, "over at 1"],
+  ["has requests for a while", { 0: has(route("out", 2)), 15: has() }, "over at 15"],
+  ["keeps WebSockets", { 0: has(route("routed", 2)), 5: has(route("out", 2)) }, "over at 35, 2 cut"],
+  ["restarts with its old pool", { 0: has(), 1: has(route("routed")), 4: has() }, "over at 4"],
+  [
+    "cannot reload",
+    { 0: lb({ routes: [route("routed")], problem: "a port is in use" }) },
+    "stuck at 30, haproxy on lb still routes to 10.0.0.2:80: a port is in use",
+  ],
+  ["falls silent", { 0: has(), 1: absent("silent") }, "stuck at 30, lb has stopped answering: x"],
+  ["misses one late answer", { 0: has(route("out", 1)), 29: absent("silent"), 33: has() }, "over at 33"],
+  ["is blocked", { 0: lb({ state: "silent" }) }, "stuck at 30, haproxy on lb has stopped answering"],
+  ["loses its plugin", { 0: has(), 1: lb({ state: "blind" }) }, "stuck at 30, haproxy on lb has stopped answering"],
+  ["is behind an agent that ends", { 0: has(), 1: undefined }, "stuck at 30, the local agent does not answer"],
+  ["fails", { 0: has(route("routed")), 8: absent("failed") }, "over at 8, lb is marked as failed"],
+  ["leaves", { 0: has(route("routed")), 8: absent("left") }, "over at 8"],
+  ["was never reached", { 0: absent("silent") }, "over at 1, lb was not reached"],
+  ["is older", { 0: absent("older") }, "over at 1, lb is HashiCorp Serf or serf-ts before 0.6.0"],
+  [
+    "cannot know",
+    { 0: lb({ state: "blind", problem: "no socket" }, true) },
+    "over at 1, haproxy on lb cannot confirm: no socket",
+  ],
+  ["cannot count", { 0: has(route("out", -1)) }, "over at 1, haproxy on lb cannot count its requests"],
+  ["has an old worker that ends", { 0: has(route("doubtful")), 4: has() }, "over at 4"],
+  [
+    "keeps an old worker",
+    { 0: has(route("doubtful")) },
+    "over at 10, haproxy on lb has an old worker that knows 10.0.0.2:80",
+  ],
+  [
+    "is behind an older agent",
+    { 0: undefined },
+    "over at 1, the local agent cannot ask the members. It needs serf-ts 0.6.0",
+  ],
+])("a drain whose balancer %s", async (_, answers, ending) => {
+  expect((await drain(answers)).ending).toBe(ending);
+});
+
+test.each<[Partial<LetGoPlan>, string]>([
+  [{ requestsMs: 3_000 }, "over at 3, 1 cut"],
+  [{ requestsMs: 3_000, minimumMs: 60_000 }, "over at 60, 1 cut"],
+  [{ requestsMs: undefined }, "over at 1, 1 cut"],
+])("a drain with the plan %j and an endless request is %s", async (plan, ending) => {
+  expect((await drain({ 0: has(route("out", 1)) }, plan)).ending).toBe(ending);
+});
+
+test("after the first round, a drain asks only the members that have readers", async () => {
+  expect([...(await drain({ 0: has(route("routed")), 2: has() })).asked]).toEqual(["all", "lb"]);
+});

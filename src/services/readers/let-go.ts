@@ -1,0 +1,71 @@
+/** Waits until the readers have let go of drained endpoints. It has no I/O or clock of its own. */
+
+import type { ReaderNote, Standing } from "./readers.ts";
+
+/** The time that a balancer gets to stop routing. */
+export const routingMsMax = 30_000;
+/** A reader that begins to hold the drain up late still gets this time, so that one lost answer stops no deploy. */
+const lateRoutingMsMax = 6_000;
+/** Only its end proves that an old worker sends nothing more, and another site's WebSocket can keep it alive for hours. */
+const doubtMsMax = 10_000;
+const askEveryMs = 50;
+
+export interface LetGoPlan {
+  /** The drain lasts at least this long. */
+  readonly minimumMs: number;
+  /** The time for requests under way, from when the routing has stopped. Undefined if they do not count. */
+  readonly requestsMs: number | undefined;
+}
+
+export interface LetGoDeps {
+  /** Asks the readers once. */
+  judge(): Promise<Standing>;
+  nowMs(): number;
+  /** Resolves to false if the wait is given up. */
+  sleep(ms: number): Promise<boolean>;
+  /** Called after each round that holds the drain up. `isOverdue`: only these readers keep it from ending. */
+  waitsFor(readers: readonly ReaderNote[], isOverdue: boolean): void;
+}
+
+export type LetGo =
+  /** No reader that can know routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
+  | { readonly kind: "over"; readonly cutRequests: number; readonly unconfirmed: readonly ReaderNote[] }
+  | { readonly kind: "stuck"; readonly routing: readonly ReaderNote[] }
+  | { readonly kind: "given up" };
+
+/** A drain is over only by a round that began after its minimum, because a reader can restart with an old pool. */
+export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFor }: LetGoDeps): Promise<LetGo> {
+  const beganMs = nowMs();
+  const minimumEndMs = beganMs + plan.minimumMs;
+  /** When the routing first stopped. A reader that routes again does not renew the time for requests. */
+  let stoppedMs: number | undefined;
+  /** Since when a reader has routed in every round. */
+  let routesSinceMs: number | undefined;
+  for (;;) {
+    const askedMs = nowMs();
+    const standing = await judge();
+    const { doubtful, requests, routing, unconfirmed } = standing;
+    const isPastMinimum = askedMs >= minimumEndMs;
+    let pauseMs = askEveryMs;
+    if (routing.length > 0) {
+      routesSinceMs ??= askedMs;
+      const isStuck = askedMs >= Math.max(beganMs + routingMsMax, routesSinceMs + lateRoutingMsMax);
+      if (isStuck) return { kind: "stuck", routing };
+      waitsFor(routing, isPastMinimum);
+    } else {
+      routesSinceMs = undefined;
+      stoppedMs ??= askedMs;
+      const awaited = stillAwaited(standing, plan, askedMs - beganMs, askedMs - stoppedMs);
+      if (!isPastMinimum) pauseMs = Math.max(0, minimumEndMs - nowMs());
+      else if (awaited.length > 0) waitsFor(awaited, true);
+      else return { kind: "over", cutRequests: requests, unconfirmed: [...unconfirmed, ...doubtful] };
+    }
+    if (!(await sleep(pauseMs))) return { kind: "given up" };
+  }
+}
+
+/** Returns the readers that route no more, but may still use the endpoints within their time. */
+function stillAwaited({ busy, doubtful }: Standing, { requestsMs }: LetGoPlan, lastedMs: number, unroutedMs: number) {
+  if (unroutedMs >= (requestsMs ?? Infinity)) return [];
+  return [...(requestsMs === undefined ? [] : busy), ...(lastedMs < doubtMsMax ? doubtful : [])];
+}

@@ -1,0 +1,172 @@
+/** The readers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only those. */
+
+import type { Absence, MemberRoutes, Reader, Route, RouteAnswer, RouteQuestion } from "./routes.ts";
+
+/** Without `members`, it asks all. Resolves to undefined if the local agent does not answer, or cannot ask. */
+export type AskForRoutes = (
+  question: RouteQuestion,
+  members?: readonly string[],
+) => Promise<readonly MemberRoutes[] | undefined>;
+
+/** A reader that a drain waits for, or that cannot confirm it. */
+export interface ReaderNote {
+  /** Empty for the local agent. */
+  readonly member: string;
+  /** The instance of a plugin, or "program". Empty if the note is about the member as a whole. */
+  readonly reader: string;
+  /** The rest of a sentence about it, such as "still routes to 10.0.0.2:8000". */
+  readonly reason: string;
+}
+
+/** What one round of answers says about a drain. */
+export interface Standing {
+  /** These may send new requests. */
+  readonly routing: ReaderNote[];
+  /** An old worker of these may send one more request. */
+  readonly doubtful: ReaderNote[];
+  /** These have requests under way. */
+  readonly busy: ReaderNote[];
+  requests: number;
+  /** Nothing is known of these. */
+  readonly unconfirmed: ReaderNote[];
+}
+
+const absenceReasons: Readonly<Record<Exclude<Absence, "left">, string>> = {
+  older: "is HashiCorp Serf or serf-ts before 0.6.0",
+  failed: "is marked as failed",
+  silent: "was not reached",
+};
+const endpointsNamedMax = 3;
+
+export class Readers {
+  private readonly askForRoutes: AskForRoutes;
+  /** The members that have readers. Undefined before the first round. */
+  private members: readonly string[] | undefined;
+  /** The members that did not answer in the first round. */
+  private unasked: readonly ReaderNote[] = [];
+  /** The readers that have ever been able to know their routes, by `keyOf`. */
+  private readonly sighted = new Set<string>();
+
+  constructor(askForRoutes: AskForRoutes) {
+    this.askForRoutes = askForRoutes;
+  }
+
+  /** `counts` selects the routes that the drain concerns. */
+  async judgeDrain(question: RouteQuestion, counts: (route: Route) => boolean): Promise<Standing> {
+    const answers = await this.ask(question);
+    const standing: Standing = { routing: [], doubtful: [], busy: [], requests: 0, unconfirmed: [...this.unasked] };
+    if (answers === undefined) standing.routing.push({ member: "", reader: "", reason: "does not answer" });
+    for (const answer of answers ?? []) {
+      const { member } = answer;
+      if ("readers" in answer) {
+        for (const reader of answer.readers) this.judgeReader(answer, reader, reader.routes.filter(counts), standing);
+      } else if (answer.absence === "silent") {
+        standing.routing.push({ member, reader: "", reason: `has stopped answering: ${answer.problem}` });
+      } else if (answer.absence !== "left") {
+        standing.unconfirmed.push({ member, reader: "", reason: absenceReasons[answer.absence] });
+      }
+    }
+    return standing;
+  }
+
+  async findUnserved(question: RouteQuestion): Promise<readonly Unserved[]> {
+    return findUnserved((await this.ask(question)) ?? []);
+  }
+
+  private async ask(question: RouteQuestion): Promise<readonly MemberRoutes[] | undefined> {
+    if (this.members?.length === 0) return [];
+    const answers = this.members ? await this.askForRoutes(question, this.members) : await this.askAll(question);
+    for (const answer of answers ?? []) {
+      for (const { name, state } of "readers" in answer ? answer.readers : [])
+        if (state !== "blind") this.sighted.add(keyOf(answer.member, name));
+    }
+    return answers;
+  }
+
+  private async askAll(question: RouteQuestion): Promise<readonly MemberRoutes[]> {
+    const answers = await this.askForRoutes(question);
+    const ofReaders = answers?.filter((answer) => "readers" in answer && answer.readers.length > 0) ?? [];
+    this.members = ofReaders.map(({ member }) => member);
+    this.unasked = answers?.flatMap((answer) => {
+      if ("readers" in answer || answer.absence === "left") return [];
+      return { member: answer.member, reader: "", reason: absenceReasons[answer.absence] };
+    }) ?? [{ member: "", reader: "", reason: "cannot ask the members. It needs serf-ts 0.6.0" }];
+    return ofReaders;
+  }
+
+  private judgeReader(
+    { isBehind, member }: RouteAnswer & { readonly member: string },
+    { name, problem, state }: Reader,
+    routes: readonly Route[],
+    standing: Standing,
+  ): void {
+    const note = (reason: string, cause = ""): ReaderNote => ({
+      member,
+      reader: name,
+      reason: cause === "" ? reason : `${reason}: ${cause}`,
+    });
+    if (state !== "known") {
+      // A plugin that fails leaves its balancer running, with the servers that it had.
+      if (this.sighted.has(keyOf(member, name))) standing.routing.push(note("has stopped answering", problem));
+      else standing.unconfirmed.push(note("cannot confirm", problem));
+      return;
+    }
+    const routed = routes.filter((route) => route.state === "routed" || route.state === "missing");
+    const doubtful = routes.filter((route) => route.state === "doubtful");
+    const requests = routes.reduce((sum, route) => sum + (route.requests ?? 0), 0);
+    if (routed.length > 0) standing.routing.push(note(`still routes to ${nameEndpoints(routed)}`, problem));
+    else if (isBehind) standing.routing.push(note("has not heard of the drain"));
+    if (doubtful.length > 0) standing.doubtful.push(note(`has an old worker that knows ${nameEndpoints(doubtful)}`));
+    else if (routes.some((route) => route.requests === undefined))
+      standing.unconfirmed.push(note("cannot count its requests"));
+    if (requests > 0) standing.busy.push(note("has requests under way"));
+    standing.requests += requests;
+  }
+}
+
+/** An endpoint that a balancer should send requests to, but does not. */
+export interface Unserved extends ReaderNote, Pick<Route, "service" | "endpoint"> {
+  /** The balancer lacks the endpoint. Otherwise it has it, but cannot reach it. */
+  readonly isMissing: boolean;
+  /** The balancer reaches another of the asked servers in that pool. Otherwise the pool is down for it anyway. */
+  readonly hasOthers: boolean;
+}
+
+export function findUnserved(answers: readonly MemberRoutes[]): Unserved[] {
+  const isServed = ({ state, isReachable }: Route) => state === "routed" && isReachable !== false;
+  return answers.flatMap((answer) =>
+    ("readers" in answer ? answer.readers : []).flatMap(({ name: reader, routes }) => {
+      const servedPools = new Set(routes.filter(isServed).map(({ pool }) => pool));
+      return routes.flatMap(({ endpoint, isReachable, pool, service, state }) => {
+        const isMissing = state === "missing";
+        if (!isMissing && (state !== "routed" || isReachable !== false)) return [];
+        const reason = `${isMissing ? "lacks" : "cannot reach"} ${endpoint}`;
+        return {
+          member: answer.member,
+          reader,
+          reason,
+          service,
+          endpoint,
+          isMissing,
+          hasOthers: servedPools.has(pool),
+        };
+      });
+    }),
+  );
+}
+
+/** Returns a sentence without its full stop, such as "haproxy on lb-1 still routes to 10.0.0.2:8000". */
+export function describeNote({ member, reader, reason }: ReaderNote): string {
+  const machine = member || "the local agent";
+  return `${reader === "" ? machine : `${reader} on ${machine}`} ${reason}`;
+}
+
+function nameEndpoints(routes: readonly Route[]): string {
+  const endpoints = [...new Set(routes.map(({ endpoint }) => endpoint))];
+  const others = endpoints.length - endpointsNamedMax;
+  return `${endpoints.slice(0, endpointsNamedMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+}
+
+function keyOf(member: string, reader: string): string {
+  return JSON.stringify([member, reader]);
+}

@@ -1,0 +1,102 @@
+/** Carries the question about endpoints to members, and gives this node's answer. */
+
+import { formatEndpoint } from "../../base/address.ts";
+import { utf8Encode } from "../../base/bytes.ts";
+import { isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
+import type { Timers } from "../../base/host.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { servicesOf } from "../instances.ts";
+import { answerQuestion, askQuestion, type Question, type Reply } from "../question.ts";
+import type { Catalog } from "../view/catalog.ts";
+import {
+  answerBytesMax,
+  decodeAnswer,
+  decodeQuestion,
+  type MemberRoutes,
+  questionBytesMax,
+  type Reader,
+  type RouteAnswer,
+  type RouteQuestion,
+} from "./routes.ts";
+
+const routesQuestion: Question = {
+  name: "routes",
+  channelsMax: 64,
+  detailsBytesMax: questionBytesMax,
+  answerBytesMax,
+  answerMsMax: 5_000,
+};
+/** A reader of this node must answer sooner, so that the member can report it as silent. */
+export const readerAnswerMsMax = 4_000;
+const membersAtOnce = 64;
+
+export interface OwnReaders {
+  /** Not called on a node without readers, which needs no view of the instances. */
+  catalog(): Catalog;
+  /** Returns a function that asks this node's readers, or undefined if it has none. The function must not reject. */
+  find(question: RouteQuestion): Promise<(() => Promise<readonly Reader[]>) | undefined>;
+}
+
+export function serveRoutes(serf: Serf, own: OwnReaders): void {
+  answerQuestion(serf, routesQuestion, async (details) => {
+    const question = decodeQuestion(details);
+    if (question === undefined) throw new Error("invalid question");
+    const ask = await own.find(question);
+    // Readers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
+    const isBehind = ask !== undefined && !hasSeenDrain(serf, own.catalog(), question);
+    const answer: RouteAnswer = { isBehind, readers: (await ask?.()) ?? [] };
+    return utf8Encode(JSON.stringify(answer));
+  });
+}
+
+/** Without `names`, it asks all members that have not left. Never rejects. */
+export async function askForRoutes(
+  node: { readonly serf: Serf; readonly timers: Timers },
+  question: RouteQuestion,
+  names?: readonly string[],
+): Promise<MemberRoutes[]> {
+  const asked = names ?? node.serf.members().flatMap(({ name, status }) => (status === "left" ? [] : name));
+  const details = utf8Encode(JSON.stringify(question));
+  const answers: MemberRoutes[] = [];
+  const queue = asked.entries();
+  const work = async (): Promise<void> => {
+    for (const [at, name] of queue) answers[at] = await askMember(node, name, details);
+  };
+  await Promise.all(asked.slice(0, membersAtOnce).map(work));
+  return answers;
+}
+
+async function askMember(
+  node: { readonly serf: Serf; readonly timers: Timers },
+  name: string,
+  details: Uint8Array,
+): Promise<MemberRoutes> {
+  const member = node.serf.member(name);
+  if (member === undefined || member.status === "left") return { member: name, absence: "left", problem: "" };
+  if (member.status === "failed") {
+    // A load balancer outlives the restart of its agent, and follows no change meanwhile.
+    if (isRestarting(member)) return { member: name, absence: "silent", problem: "its agent restarts" };
+    return { member: name, absence: "failed", problem: "" };
+  }
+  const reply = await new Promise<Reply>((resolve) => askQuestion(node, member, routesQuestion, resolve, details));
+  if ("problem" in reply)
+    return { member: name, absence: reply.isUnknown ? "older" : "silent", problem: reply.problem };
+  const answer = decodeAnswer(reply.answer);
+  return { member: name, ...(answer ?? { absence: "silent", problem: "its answer is invalid" }) };
+}
+
+/** An instance that is merely down in this node's view could still come up there, before the drain arrives. */
+function hasSeenDrain(serf: Serf, catalog: Catalog, { draining, endpoints, services }: RouteQuestion): boolean {
+  const asked = new Set(endpoints);
+  return draining.every((name) => {
+    const listed = serf.member(name);
+    if (listed?.status !== "alive") return true;
+    if (services.length === 0) return maintenanceOf(listed) !== undefined;
+    const member = catalog.describe(listed);
+    const drained = servicesOf(member).filter(
+      (one) => services.includes(one.service) && asked.has(formatEndpoint(one)),
+    );
+    const awaitsList = member.outdated === "";
+    return drained.length > 0 ? drained.every(({ health }) => health === "maintenance") : !awaitsList;
+  });
+}

@@ -9,6 +9,15 @@ import type { AgentLink } from "../connection.ts";
 import { membersWithInstances } from "../instances.ts";
 import type { RunTargets } from "./types.ts";
 
+/** Tags have 512 bytes, and keep a part free for verdicts and maintenance. Above this, a service may not have fitted. */
+const roomyTagsLengthMax = 256;
+
+/**
+ * Whether a member has a service. It is "maybe" if the member is not alive, and its tags can hide the service. It is
+ * "blank" if, in addition, none of its services is known. It is an error if a living member's list cannot be fetched.
+ */
+type HasService = boolean | "maybe" | "blank" | SerfError;
+
 export interface Selected {
   /** Sorted, with web-2 before web-10. Members that leave or have left are not targets. */
   readonly nodes: readonly string[];
@@ -16,9 +25,9 @@ export interface Selected {
   readonly failed: ReadonlySet<string>;
   /** Why there is no target, or which name is missing among them. Otherwise empty. */
   readonly problem: string;
-  /** The members that are left out, although they were named or have the service. */
+  /** The members that are left out, although they were named, have the service or may have it. */
   readonly notes: readonly string[];
-  /** There is one target, and no other member has its service. */
+  /** There is one target, and no other member is known to have its service. */
   readonly isAlone?: boolean;
 }
 
@@ -31,16 +40,19 @@ export interface FoundTargets extends Selected {
 export async function findTargets(link: AgentLink, targets: RunTargets, isDeploy = false): Promise<FoundTargets> {
   const [self, selected] = await Promise.all([
     expectCluster(link, targets.nodes ?? []),
-    select(link, targets, isDeploy),
+    select(link, targets, isDeploy ? "deploy" : "run"),
   ]);
   return { ...selected, self };
 }
 
-/** A deploy also takes a member without the service if `nodes` spells out its name. */
+/**
+ * A deploy also takes a member without the service if `nodes` spells out its name. A run also takes a failed member of
+ * which no service is known. Without `kind`, neither applies.
+ */
 export async function select(
   link: AgentLink,
   { nodes = [], service, tags = {} }: RunTargets,
-  isDeploy = false,
+  kind?: "run" | "deploy",
 ): Promise<Selected> {
   const match = async (Name: string, Tags = {}): Promise<MemberRecord[]> =>
     (await link.call("members-filtered", { Name, Status: "", Tags })).Members;
@@ -61,9 +73,17 @@ export async function select(
   }
   const spelled = new Set(nodes.flatMap(namesIn));
   const has = service === undefined ? () => true : await serviceTest(link, everyone, service);
-  const gone = service === undefined ? [] : [...namesOf(members.filter((one) => !isPresent(one) && has(one)))];
-  members = members.filter((one) => isPresent(one) && ((isDeploy && spelled.has(one.Name)) || known(has(one))));
-  const chosen = namesOf(members);
+  const isTarget = (member: MemberRecord): boolean => {
+    const answer = has(member);
+    if (spelled.has(member.Name) && (kind === "deploy" || isInDoubt(answer))) return true;
+    if (answer instanceof SerfError) throw answer;
+    return answer === true || (answer === "blank" && kind === "run");
+  };
+  const targets = members.filter((one) => isPresent(one) && isTarget(one));
+  const chosen = namesOf(targets);
+  const others = service === undefined ? [] : members.filter(({ Name }) => !chosen.has(Name));
+  const gone = namesOf(others.filter((one) => has(one) === true));
+  const doubted = namesOf(others.filter((one) => isInDoubt(has(one))));
   const listed = [...spelled];
   // A dot in a name matches any character.
   const isMember = (name: string) =>
@@ -73,34 +93,44 @@ export async function select(
   const leftOut = chosen.size === 0 ? [] : listed.filter((name) => byName.has(name) && !chosen.has(name));
   return {
     nodes: sortNaturally([...chosen]),
-    failed: namesOf(members.filter(({ Status }) => Status === "failed")),
+    failed: namesOf(targets.filter(({ Status }) => Status === "failed")),
     problem: chosen.size > 0 && missing.length === 0 ? "" : `No members match${what}. "serf members" lists them.`,
     notes: [
       ...leftOut.map((name) => `${name} was named, but is left out: it lacks the tags or the service.`),
-      ...(gone.length > 0
-        ? [`Not reached, because they have left: ${sortNaturally(gone).join(", ")}. Repeat this if they return.`]
-        : []),
+      ...noteUnreached("because they have left", gone),
+      ...noteUnreached(`and may have ${service}`, doubted),
     ],
-    isAlone: chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || has(one) === false),
+    isAlone:
+      chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || has(one) === false || isInDoubt(has(one))),
   };
+}
+
+function noteUnreached(why: string, names: ReadonlySet<string>): string[] {
+  if (names.size === 0) return [];
+  return [`Not reached, ${why}: ${sortNaturally([...names]).join(", ")}. Repeat this if they return.`];
 }
 
 function isPresent({ Status }: MemberRecord): boolean {
   return Status === "alive" || Status === "failed";
 }
 
-/** A member whose list is unknown may have the service. The test returns true if it has failed, and an error if it is alive. */
+/** Only a living member can be asked for its list. If the list of another is unknown, the test judges by its tags. */
 async function serviceTest(link: AgentLink, members: readonly MemberRecord[], service: string) {
   const hasLists = members.some(({ Tags }) => Object.hasOwn(Tags, listTag));
   const listed = new Map((hasLists ? await membersWithInstances(link) : []).map((one) => [one.name, one]));
-  return ({ Name, Status, Tags }: MemberRecord): boolean | SerfError => {
+  // Tags hide an instance at another address or without a port. The instances of one service are usually alike.
+  const isHiddenElsewhere = [...listed.values()].some(
+    ({ instances, tags }) =>
+      instances?.some((one) => one.service === service) && !serviceNamesIn(tags).includes(service),
+  );
+  return ({ Name, Status, Tags }: MemberRecord): HasService => {
     const { instances, outdated } = listed.get(Name) ?? {};
-    const shown = serviceNamesIn(Tags);
-    if (shown.includes(service) || instances?.some((one) => one.service === service)) return true;
-    // Nobody keeps the list of a member that has left.
-    if (Status === "left") return shown.length === 0 && Object.hasOwn(Tags, listTag);
-    if (Status !== "alive") return outdated !== undefined;
-    if (outdated === undefined || (outdated === "" && instances !== undefined)) return false;
+    if (serviceNamesIn(Tags).includes(service) || instances?.some((one) => one.service === service)) return true;
+    // No agent keeps the list of a member that has left.
+    const isListUnknown = Status === "left" ? Object.hasOwn(Tags, listTag) : outdated !== undefined;
+    if (!isListUnknown) return false;
+    if (Status !== "alive") return judgeAbsent(Tags, instances !== undefined, isHiddenElsewhere);
+    if (outdated === "" && instances !== undefined) return false;
     return new SerfError(
       "AGENT_ERROR",
       `cannot fetch the instances of ${Name}: ${outdated || "no answer in time"}. Run "serf doctor", or choose the members with -node`,
@@ -108,9 +138,14 @@ async function serviceTest(link: AgentLink, members: readonly MemberRecord[], se
   };
 }
 
-function known(answer: boolean | SerfError): boolean {
-  if (answer instanceof SerfError) throw answer;
-  return answer;
+/** Judges a member that has failed or left, if its tags lack the service and its current list is unknown. */
+function judgeAbsent(tags: MemberRecord["Tags"], hasFormerList: boolean, isHiddenElsewhere: boolean): HasService {
+  if (serviceNamesIn(tags).length === 0) return hasFormerList ? "maybe" : "blank";
+  return isHiddenElsewhere || JSON.stringify(tags).length > roomyTagsLengthMax ? "maybe" : false;
+}
+
+function isInDoubt(answer: HasService): boolean {
+  return answer === "maybe" || answer === "blank";
 }
 
 function isPlain(expression: string): boolean {

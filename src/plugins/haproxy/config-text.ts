@@ -26,7 +26,13 @@ export interface ConfigText {
   readonly others: ReadonlySet<string>;
   /** The names of all backends, including those without servers. */
   readonly backends: ReadonlySet<string>;
+  /** The backends in which cookies or rules send a client to a certain server, even in the state `drain`. */
+  readonly sticky: ReadonlySet<string>;
   readonly hasDynamicCookies: boolean;
+  /** With `on-marked-down shutdown-sessions`, the state `maint` closes the connections of a server. */
+  readonly cutsInMaint: boolean;
+  /** With `option persist`, sticky clients reach a server even in the state `maint`. */
+  readonly persistsInMaint: boolean;
 }
 
 const weightDefault = 1;
@@ -47,6 +53,7 @@ export function readConfig(text: string, base = ""): ConfigText {
   const servers = new Map<string, ConfigServer>();
   const others = new Set<string>();
   const backends = new Set<string>();
+  const sticky = new Set<string>();
   const section = new Section();
   for (const line of base.split("\n")) section.read(line);
   for (const line of text.split("\n")) {
@@ -55,6 +62,7 @@ export function readConfig(text: string, base = ""): ConfigText {
     const { backend } = section;
     const [keyword = "", name = "", count = ""] = wordsOf(line);
     if (backend !== undefined) backends.add(backend);
+    if (backend !== undefined && section.isSticky) sticky.add(backend);
     const server =
       backend === undefined || keyword !== "server" ? undefined : readServer(backend, line, section.defaults);
     const key = serverKey(backend ?? "", name);
@@ -65,8 +73,17 @@ export function readConfig(text: string, base = ""): ConfigText {
     rest.push(line);
     for (const suffix of suffixesOf(keyword, count)) others.add(`${key}${suffix}`);
   }
-  const hasDynamicCookies = /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(`${base}\n${text}`);
-  return { rest: rest.join("\n"), servers, others, backends, hasDynamicCookies };
+  const whole = `${base}\n${text}`;
+  return {
+    rest: rest.join("\n"),
+    servers,
+    others,
+    backends,
+    sticky,
+    hasDynamicCookies: /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(whole),
+    cutsInMaint: /^[^#\n]*\bon-marked-down\b/m.test(whole),
+    persistsInMaint: /^[ \t]*option[ \t]+persist\b/m.test(whole),
+  };
 }
 
 export function bindsOf(text: string): Bind[] {
@@ -93,15 +110,16 @@ function isEmpty(line: string): boolean {
   return /^\s*(#|$)/.test(line);
 }
 
-/** The current section, with its `default-server` settings. */
+/** The current section, with the settings that it inherits from a section `defaults`. */
 class Section {
   /** The name of the section if it is a backend. */
   backend: string | undefined;
   /** The default settings of its servers. */
   defaults: readonly string[] = [];
+  isSticky = false;
   private ownName: string | undefined;
   /** The default settings by the name of their section `defaults`. "" has those of the last one. */
-  private readonly known = new Map<string, readonly string[]>();
+  private readonly known = new Map<string, Pick<Section, "defaults" | "isSticky">>();
 
   read(line: string): void {
     const [keyword = "", ...given] = wordsOf(line);
@@ -111,11 +129,16 @@ class Section {
       this.backend = keyword === "backend" || keyword === "listen" ? name : undefined;
       this.ownName = isDefaults ? name : undefined;
       const [, parent = isDefaults ? undefined : ""] = /\sfrom\s+(\S+)/.exec(line) ?? [];
-      this.defaults = (parent !== undefined && this.known.get(parent)) || [];
+      const inherited = parent === undefined ? undefined : this.known.get(parent);
+      this.defaults = inherited?.defaults ?? [];
+      this.isSticky = inherited?.isSticky ?? false;
     } else if (keyword === "default-server") {
       this.defaults = [...this.defaults, ...given];
+    } else if (stickyKeywords.has(keyword)) {
+      this.isSticky = true;
     }
-    if (this.ownName !== undefined) this.known.set(this.ownName, this.defaults).set("", this.defaults);
+    const { ownName, defaults, isSticky } = this;
+    if (ownName !== undefined) this.known.set(ownName, { defaults, isSticky }).set("", { defaults, isSticky });
   }
 }
 
@@ -130,6 +153,8 @@ function suffixesOf(keyword: string, range: string): readonly (string | number)[
   const [from, to] = last === undefined ? [1, first] : [first, last];
   return Array.from({ length: Math.max(0, to - from + 1) || 0 }, (_, index) => from + index);
 }
+
+const stickyKeywords = new Set(["cookie", "stick", "persist", "use-server"]);
 
 const sections = new Set([
   ...["global", "defaults", "frontend", "backend", "listen", "peers", "resolvers", "mailers", "userlist", "program"],

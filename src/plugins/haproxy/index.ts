@@ -63,7 +63,8 @@ export const plugin = definePlugin({
       actions: { ...actions, servers },
       stop: async (ending) => {
         await stop(ending);
-        if (!process.isChild && ending === "stopped") await saveNotes(context, program.roster);
+        const notes = process.isChild ? undefined : await program.roster.handOver().catch(() => undefined);
+        if (notes !== undefined && ending === "stopped") await saveNotes(context, notes);
       },
     };
   },

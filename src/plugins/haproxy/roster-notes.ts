@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
-import type { Roster, RosterNotes } from "./roster.ts";
+import type { RosterNotes } from "./roster.ts";
 
 const fileName = "roster.json";
 const setting = v.object({
@@ -10,17 +10,19 @@ const setting = v.object({
   weight: v.number(),
   configuredWeight: v.optional(v.number()),
 });
-const schema = v.object({ drained: v.array(v.string()), settings: v.array(v.tuple([v.string(), setting])) });
+const schema = v.object({
+  drained: v.array(v.string()),
+  settings: v.array(v.tuple([v.string(), setting])),
+  isUnfinished: v.optional(v.boolean()),
+});
 
 /** Leaves empty notes behind: after a crash, the old ones would be out of date. */
 export async function takeSavedNotes(context: NoteFolder): Promise<RosterNotes | undefined> {
   const notes = await readNote(context, fileName, schema);
-  await saveNote(context, fileName, { drained: [], settings: [] });
+  await saveNote(context, fileName, { drained: [], settings: [], isUnfinished: true });
   return notes;
 }
 
-/** Saves nothing if HAProxy does not answer. */
-export async function saveNotes(context: NoteFolder, roster: Roster): Promise<void> {
-  const notes = await roster.takeNotes().catch(() => undefined);
-  if (notes !== undefined) await saveNote(context, fileName, notes);
+export function saveNotes(context: NoteFolder, notes: RosterNotes): Promise<void> {
+  return saveNote(context, fileName, notes);
 }

@@ -30,9 +30,13 @@ class Worker {
 
   private answer(command: string): string {
     if (command === "show servers state")
-      return ["1", "# be_name srv_name srv_addr srv_port srv_uweight srv_admin_state", ...this.rows].join("\n");
-    if (command.startsWith("show servers conn"))
-      return `# bkname/svname used_cur\n${this.rows.map((row) => `web/${row.split(" ")[1]} ${this.connections}`).join("\n")}`;
+      return [
+        "1",
+        "# be_name srv_name srv_addr srv_port srv_uweight srv_admin_state srv_id",
+        ...this.rows.map((row, id) => `${row} ${id}`),
+      ].join("\n");
+    if (command.startsWith("show stat"))
+      return `# pxname,svname,qcur,scur\n${this.rows.map((row) => `web,${row.split(" ")[1]},0,${this.connections}`).join("\n")}`;
     this.told.push(command);
     const own = Object.keys(this.answers).find((prefix) => command.startsWith(prefix));
     if (own !== undefined) return this.answers[own]!;
@@ -169,6 +173,42 @@ describe("HAProxy roster", () => {
     expect(worker.told.at(-1)).toBe("set server web/a weight 2");
   });
 
+  test.each(["cookie S insert", "stick on src", "use-server a if TRUE"])(
+    "in a backend with %j, the roster takes a server out by maint, and one that a stopped process left too",
+    async (rule) => {
+      const sticky = readConfig(`backend web\n ${rule}\nbackend api`);
+      const worker = new Worker("web a 10.0.0.1 80 1 0", "web b 10.0.0.2 80 0 8", "api c 10.0.0.3 80 1 0");
+      await worker.roster().bring(sticky, sticky);
+      expect(worker.told.map((command) => command.split("; set server ")[1])).toEqual([
+        "web/a state maint",
+        "web/b state maint",
+        "api/c state drain",
+      ]);
+    },
+  );
+
+  test.each([
+    ["after a crash in a sticky backend is the plugin's", true, "cookie S insert", 2],
+    ["after an orderly stop is an operator's", false, "cookie S insert", 0],
+    ["in another backend is an operator's", true, "", 0],
+  ])("the state maint with weight 0 %s", async (_, isUnfinished, rule, commandCount) => {
+    const worker = new Worker("web a 10.0.0.1 80 0 1");
+    const same = readConfig("backend web\n server a 10.0.0.1:80", `defaults\n ${rule}`);
+    await worker.roster({ drained: [], settings: [], isUnfinished }).bring(same, same);
+    expect(worker.told).toEqual(["set server web/a weight 1", "set server web/a state ready"].slice(0, commandCount));
+  });
+
+  test("an operator keeps a leaving server of a sticky backend in maint by giving it a weight", async () => {
+    const same = readConfig("backend web\n cookie S insert\n server a 10.0.0.1:80");
+    const worker = new Worker("web a 10.0.0.1 80 1 0");
+    const roster = worker.roster();
+    await roster.drain(["web/a"], same);
+    worker.rows = ["web a 10.0.0.1 80 1 1"];
+    await roster.sweep(departures("alive"));
+    await roster.bring(same, same);
+    expect(worker.told.slice(1)).toEqual([]);
+  });
+
   test("the roster restores an HAProxy server that serf-ts 0.3.0 drained", async () => {
     const worker = new Worker("web a 10.0.0.1 80 1 8");
     await worker.roster("none").bring(one, config());
@@ -181,7 +221,7 @@ describe("HAProxy roster", () => {
     const roster = worker.roster();
     await roster.bring(one, both);
     worker.rows = ["web a 10.0.0.1 80 0 8"];
-    await worker.roster(await roster.takeNotes()).bring(both, one);
+    await worker.roster(await roster.handOver()).bring(both, one);
     expect(worker.told.slice(1)).toEqual([expect.stringContaining("add server web/b 10.0.0.2:80 weight 7")]);
   });
 

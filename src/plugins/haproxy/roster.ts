@@ -2,14 +2,14 @@
  * Adds, changes and deletes servers of the running worker over its socket, without a reload. Make only one call at a
  * time.
  *
- * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
- * so that its next process can tell such a server from one that an operator has drained, also after a crash.
+ * The states and weights that an operator sets stay. The plugin takes a server out by a state and the weight 0 together,
+ * so that its next process can tell such a server from one that an operator holds, also after a crash.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { Departures } from "../balancer/program.ts";
 import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
-import { readConnections, readServersState, type ServerState } from "./runtime-socket.ts";
+import { readServersState, readStats, type ServerState, showStats } from "./runtime-socket.ts";
 
 /** How long HAProxy can refuse to delete a server without clients. It closes idle connections meanwhile. */
 const deletionMs = 10_000;
@@ -29,6 +29,8 @@ export interface RosterNotes {
   /** The servers that an operator has drained. */
   readonly drained: readonly string[];
   readonly settings: readonly (readonly [key: string, setting: Setting])[];
+  /** The process has not stopped in order, so its own servers can still be in the state `maint`. */
+  readonly isUnfinished?: boolean | undefined;
 }
 
 /** "reload" if the change is not possible over the socket, with the reason. */
@@ -36,12 +38,26 @@ export type RosterOutcome = { readonly kind: "done" } | { readonly kind: "reload
 
 const done: RosterOutcome = { kind: "done" };
 
+/** The state in which the plugin keeps a server that it has taken out. */
+type OutState = "drain" | "maint";
+
+/** Returns "maint" if sticky clients would still reach a drained server, unless that state closes its connections. */
+function outStateIn({ sticky, cutsInMaint }: ConfigText, backend: string): OutState {
+  return sticky.has(backend) && !cutsInMaint ? "maint" : "drain";
+}
+
+/** Whether a server that the plugin has taken out still has the plugin's state, and not an operator's. */
+function isMarked({ admin, weight }: ServerState, outState: OutState): boolean {
+  return admin === "drain" || (admin === outState && weight === 0);
+}
+
 /** A server that is out of its pool, but still in the worker. */
 interface Leaving {
   /** When its connections are closed, if its member is gone. */
   closeMs: number;
   /** This plugin has drained it, and not an operator. */
   isOwn: boolean;
+  readonly outState: OutState;
   /** The weight that it had before. */
   readonly weight: number | undefined;
   readonly configuredWeight: number | undefined;
@@ -62,21 +78,29 @@ export class Roster {
   private readonly settings: Map<string, Setting>;
   /** No configuration has been applied yet, so the worker may have servers that a former process took out. */
   private isNew = true;
+  /** Some of those servers can be in the state `maint`. */
+  private mayOwnMaint: boolean;
 
   constructor(options: RosterOptions) {
     this.options = options;
     this.settings = new Map(options.notes?.settings);
+    this.mayOwnMaint = options.notes === undefined || options.notes.isUnfinished === true;
   }
 
   get leavingCount(): number {
     return this.leaving.size;
   }
 
-  /** Rejects if HAProxy does not answer. */
-  async takeNotes(): Promise<RosterNotes> {
+  /**
+   * Leaves the plugin's own servers in the state `drain`, because serf-ts 0.5.0 and earlier take `maint` for an
+   * operator's. Rejects if HAProxy does not answer.
+   */
+  async handOver(): Promise<RosterNotes> {
     const states = [...(await this.readStates())];
-    const isHeld = ([key, state]: (typeof states)[number]) =>
-      state.admin === "drain" && !(this.leaving.get(key)?.isOwn ?? this.isLeftOver(key, state, true));
+    for (const [key, state] of states) {
+      if (state.admin === "maint" && this.owns(key, state)) await this.options.ask(`set server ${key} state drain`);
+    }
+    const isHeld = ([key, state]: (typeof states)[number]) => state.admin === "drain" && !this.owns(key, state);
     return { drained: states.filter(isHeld).map(([key]) => key), settings: [...this.settings] };
   }
 
@@ -88,6 +112,7 @@ export class Roster {
   /** The worker has read a state file, which may be from a time when this plugin had taken servers out. */
   meetAnew(): void {
     this.isNew = true;
+    this.mayOwnMaint = true;
   }
 
   /** Runs `load`, and gives the new worker the settings of operators. It has only the servers in its file. */
@@ -97,9 +122,9 @@ export class Roster {
     for (const [key, state] of states) {
       const leaving = this.leaving.get(key);
       const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;
-      const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, loaded?.servers.has(key) ?? false);
+      const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, loaded ?? wanted);
       const weight = isOwn ? leaving?.weight : state.weight;
-      const admin = isOwn && state.admin === "drain" ? "ready" : state.admin;
+      const admin = this.owns(key, state, loaded ?? wanted) ? "ready" : state.admin;
       // A state from the file is not an operator's.
       if (
         wanted.backends.has(state.backend) &&
@@ -120,7 +145,7 @@ export class Roster {
   /** Stops new connections to these servers. Rejects if HAProxy does not answer. */
   async drain(keys: Iterable<string>, loaded: ConfigText): Promise<void> {
     const states = await this.readStates();
-    for (const key of keys) await this.takeOut(key, states.get(key), loaded.servers.get(key));
+    for (const key of keys) await this.takeOut(key, states.get(key), loaded);
   }
 
   /**
@@ -137,12 +162,12 @@ export class Roster {
           ? await this.add(key, server, wanted)
           : before !== undefined && before.settings !== server.settings
             ? `server ${key} has other settings`
-            : await this.change(key, server, state, before);
+            : await this.change(key, server, state, loaded);
       if (why !== undefined) return { kind: "reload", why };
     }
     for (const [key, state] of states) {
       if (wanted.backends.has(state.backend) && !wanted.servers.has(key) && !wanted.others.has(key))
-        await this.takeOut(key, state, loaded.servers.get(key));
+        await this.takeOut(key, state, loaded);
     }
     this.isNew = false;
     return done;
@@ -158,8 +183,8 @@ export class Roster {
     for (const key of this.leaving.keys()) if (!states.has(key)) this.leaving.delete(key);
     const connections = new Map<string, number>();
     for (const backend of new Set([...this.leaving.keys()].map((key) => states.get(key)!.backend))) {
-      for (const [name, count] of readConnections(await ask(`show servers conn ${backend}`)))
-        connections.set(serverKey(backend, name), count);
+      for (const [name, { requests }] of readStats(await ask(showStats(backend))))
+        connections.set(serverKey(backend, name), requests);
     }
     for (const [key, leaving] of [...this.leaving]) {
       const state = states.get(key)!;
@@ -179,20 +204,29 @@ export class Roster {
     return new Map(states.map((state) => [serverKey(state.backend, state.name), state]));
   }
 
-  /** Whether a former process of this plugin has taken the server out. */
-  private isLeftOver(key: string, { admin, weight }: ServerState, isInFile: boolean): boolean {
-    const { notes } = this.options;
-    if (!this.isNew || admin !== "drain" || notes?.drained.includes(key)) return false;
-    return weight === 0 || (notes === undefined && !isInFile);
+  /** Whether the server is in a state that this plugin has set to take it out. */
+  private owns(key: string, state: ServerState, loaded?: ConfigText): boolean {
+    const leaving = this.leaving.get(key);
+    return leaving ? leaving.isOwn && isMarked(state, leaving.outState) : this.isLeftOver(key, state, loaded);
   }
 
-  private async takeOut(key: string, state: ServerState | undefined, configured: ConfigServer | undefined) {
+  /** Whether a former process of this plugin has taken the server out. */
+  private isLeftOver(key: string, state: ServerState, loaded: ConfigText | undefined): boolean {
+    const { notes } = this.options;
+    const outState = loaded && this.mayOwnMaint ? outStateIn(loaded, state.backend) : "drain";
+    if (!this.isNew || !isMarked(state, outState) || notes?.drained.includes(key)) return false;
+    return state.weight === 0 || (notes === undefined && loaded?.servers.has(key) === false);
+  }
+
+  private async takeOut(key: string, state: ServerState | undefined, loaded: ConfigText) {
     if (state === undefined || this.leaving.has(key)) return;
-    const isOwn = this.isLeftOver(key, state, configured !== undefined);
+    const configured = loaded.servers.get(key);
+    const isOwn = this.isLeftOver(key, state, loaded);
     const weight = isOwn ? undefined : state.weight;
     const leaving = {
       closeMs: this.options.nowMs() + this.options.drainMs,
       isOwn,
+      outState: outStateIn(loaded, state.backend),
       weight,
       configuredWeight: configured?.weight,
     };
@@ -202,15 +236,17 @@ export class Roster {
   }
 
   /** An operator can change the state of a leaving server at any time. */
-  private async hold(key: string, { admin, weight }: ServerState, leaving: Leaving): Promise<void> {
+  private async hold(key: string, state: ServerState, leaving: Leaving): Promise<void> {
     const { ask } = this.options;
-    if (admin === "ready" || (admin === "drain" && leaving.isOwn && weight !== 0)) {
+    const { admin, weight } = state;
+    const { outState } = leaving;
+    if (admin === "ready" || (admin === "drain" && leaving.isOwn && (weight !== 0 || admin !== outState))) {
       if (leaving.isOwn && weight !== 0) this.noteSetting(key, "ready", weight, leaving.configuredWeight);
       leaving.isOwn = true;
-      await ask(`set server ${key} weight 0; set server ${key} state drain`);
-    } else if (admin === "maint" && leaving.isOwn) {
+      await ask(`set server ${key} weight 0; set server ${key} state ${outState}`);
+    } else if (leaving.isOwn && !isMarked(state, outState)) {
       leaving.isOwn = false;
-      await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
+      if (weight === 0) await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
     }
   }
 
@@ -265,22 +301,24 @@ export class Roster {
     return `server ${key} is not added: ${answer}`;
   }
 
-  private async change(key: string, server: ConfigServer, state: ServerState, before: ConfigServer | undefined) {
+  private async change(key: string, server: ConfigServer, state: ServerState, loaded: ConfigText) {
     const { ask } = this.options;
+    const before = loaded.servers.get(key);
     const { address, port } = server;
     if (state.address !== address || state.port !== port) {
       const answer = await ask(`set server ${key} addr ${address} port ${port}`);
       if (!/changed|no need to change/i.test(answer)) return `server ${key} does not move: ${answer}`;
     }
     const leaving = this.leaving.get(key);
-    const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, before !== undefined);
+    const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, loaded);
+    const isOut = this.owns(key, state, loaded);
     const { weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
     if (state.weight !== weight && (isOwn || before?.weight !== server.weight)) {
       const answer = await ask(`set server ${key} weight ${weight}`);
       if (answer !== "") return `server ${key} gets no other weight: ${answer}`;
     }
-    const answer = isOwn && state.admin === "drain" ? await ask(`set server ${key} state ready`) : "";
+    const answer = isOut ? await ask(`set server ${key} state ready`) : "";
     return answer === "" ? undefined : `server ${key} does not come back: ${answer}`;
   }
 
@@ -290,8 +328,8 @@ export class Roster {
     if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;
     const answer = await ask(`set server ${key} state maint; del server ${key}`);
     if (/deleted|no such server/i.test(answer)) return void this.leaving.delete(key);
-    // In maintenance it would look like a server that an operator holds.
-    await ask(`set server ${key} state drain`);
+    // In another state it would look like a server that an operator holds.
+    await ask(`set server ${key} state ${leaving.outState}`);
     leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
     return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
   }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { readConnections, readProcesses, readServersState } from "./runtime-socket.ts";
+import { readProcesses, readServersState, readStats } from "./runtime-socket.ts";
 
 // As HAProxy 2.6 prints them.
 const state = `1
@@ -12,9 +12,9 @@ const state = `1
 describe("readServersState", () => {
   test("readServersState parses the name, address, weight and admin state of each HAProxy server", () => {
     expect(readServersState(state)).toEqual([
-      { backend: "web", name: "a", address: "127.0.0.1", port: 18_081, weight: 10, admin: "ready" },
-      { backend: "web", name: "v6", address: "::2", port: 18_090, weight: 1, admin: "drain" },
-      { backend: "web", name: "m", address: "::3", port: 18_090, weight: 1, admin: "maint" },
+      { backend: "web", name: "a", id: 1, address: "127.0.0.1", port: 18_081, weight: 10, admin: "ready" },
+      { backend: "web", name: "v6", id: 2, address: "::2", port: 18_090, weight: 1, admin: "drain" },
+      { backend: "web", name: "m", id: 3, address: "::3", port: 18_090, weight: 1, admin: "maint" },
     ]);
   });
 
@@ -23,18 +23,15 @@ describe("readServersState", () => {
   });
 });
 
-test("readConnections counts the open connections of each HAProxy server", () => {
-  const text = `# bkname/svname bkid/svid addr port - purge_delay used_cur used_max need_est unsafe_nb safe_nb idle_lim idle_cur idle_per_thr[2]
-web/a 3/1 127.0.0.1 18081 - 5000 4 9 1 0 0 -1 0 0 0
-web/b 3/2 127.0.0.1 18082 - 0 0 0 0 0 0 0 0
-`;
-  expect(readConnections(text)).toEqual(
-    new Map([
-      ["a", 4],
-      ["b", 0],
-    ]),
-  );
-  expect(readConnections("Can't find backend.\n")).toEqual(new Map());
+test("readStats counts the served and queued requests of each HAProxy server, and throws on other output", () => {
+  const text = `# pxname,svname,qcur,scur,status,last_chk,cookie,
+web,a,1,4,UP 1/3,,a1,
+web,b,0,0,DOWN,"refused, twice",,`;
+  expect(Object.fromEntries(readStats(text))).toEqual({
+    a: { requests: 5, isDown: false, hasCookie: true },
+    b: { requests: 0, isDown: true, hasCookie: false },
+  });
+  expect(() => readStats("No such proxy.")).toThrow("HAProxy does not show statistics");
 });
 
 describe("readProcesses", () => {
@@ -47,7 +44,13 @@ describe("readProcesses", () => {
 23489           worker          1               0d00h00m01s     2.6.12-1+deb12u4
 # programs
 `;
-    expect(readProcesses(text)).toEqual({ pid: 23_447, reloads: 2, failed: 1, workers: [23_501] });
+    expect(readProcesses(text)).toEqual({
+      pid: 23_447,
+      reloads: 2,
+      failed: 1,
+      workers: [23_501],
+      oldWorkers: [23_489],
+    });
   });
 
   test("readProcesses handles the additional column of HAProxy 2.4", () => {
@@ -58,7 +61,7 @@ describe("readProcesses", () => {
 17856           worker          [was: 1]        1               0d00h00m02s     2.4.0-6cbbecf09
 # programs
 `;
-    expect(readProcesses(text)).toEqual({ pid: 17_822, reloads: 2, failed: 0, workers: [] });
+    expect(readProcesses(text)).toEqual({ pid: 17_822, reloads: 2, failed: 0, workers: [], oldWorkers: [17_856] });
   });
 
   test("readProcesses returns undefined for output that is not from an HAProxy master", () => {

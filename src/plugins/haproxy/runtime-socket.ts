@@ -32,6 +32,8 @@ export function askSocket(path: string, command: string, timeoutMs = answerMsMax
 export interface ServerState {
   readonly backend: string;
   readonly name: string;
+  /** Its number in the backend. */
+  readonly id: number;
   readonly address: string;
   readonly port: number;
   readonly weight: number;
@@ -61,6 +63,7 @@ export function readServersState(text: string): readonly ServerState[] {
   const at = {
     backend: column("be_name"),
     name: column("srv_name"),
+    id: column("srv_id"),
     address: column("srv_addr"),
     port: column("srv_port"),
     weight: column("srv_uweight"),
@@ -72,6 +75,7 @@ export function readServersState(text: string): readonly ServerState[] {
     return {
       backend: fields[at.backend] ?? "",
       name: fields[at.name] ?? "",
+      id: Number(fields[at.id]),
       address: fields[at.address] ?? "",
       port: Number(fields[at.port]),
       weight: Number(fields[at.weight]),
@@ -80,20 +84,34 @@ export function readServersState(text: string): readonly ServerState[] {
   });
 }
 
-/**
- * Parses the answer to `show servers conn BACKEND`. Returns the number of client connections of each server, by name.
- */
-export function readConnections(text: string): ReadonlyMap<string, number> {
-  const lines = text.split("\n");
-  // The header also names unused columns, as "-".
-  const used = lines[0]?.slice(2).split(" ").indexOf("used_cur") ?? -1;
-  const counts = new Map<string, number>();
-  for (const line of lines.slice(1)) {
-    const fields = line.split(" ");
-    const name = fields[0]?.split("/")[1];
-    if (name !== undefined && used > 0) counts.set(name, Number(fields[used]));
-  }
-  return counts;
+/** The statistics of a server in a worker. */
+export interface ServerStats {
+  /** The requests, WebSockets and TCP connections that it serves or has in its queue. Idle connections do not count. */
+  readonly requests: number;
+  readonly isDown: boolean;
+  readonly hasCookie: boolean;
+}
+
+/** Returns the command that shows the statistics of one server of a backend, or of all. */
+export function showStats(backend: string, id = -1): string {
+  return `show stat ${backend} 4 ${id}`;
+}
+
+/** Parses the answer to `showStats`, by the names of the servers. Throws if it is something else. */
+export function readStats(text: string): ReadonlyMap<string, ServerStats> {
+  const [first = "", ...lines] = text.split("\n");
+  if (!first.startsWith("# pxname,")) throw new Error(`HAProxy does not show statistics, but: ${text.slice(0, 200)}`);
+  const header = first.split(",");
+  const columns = ["svname", "scur", "qcur", "status", "cookie"].map((name) => header.indexOf(name));
+  return new Map(
+    lines.map((line) => {
+      // Descriptions of checks are quoted, and can have commas.
+      const fields = line.replace(/"[^"]*"/g, "").split(",");
+      const [name = "", served, queued, status = "", cookie = ""] = columns.map((index) => fields[index]);
+      const requests = Number(served) + Number(queued);
+      return [name, { requests, isDown: status.startsWith("DOWN"), hasCookie: cookie !== "" }];
+    }),
+  );
 }
 
 /** Returns the process id of the worker from the answer to `show info`, or undefined for another answer. */
@@ -110,13 +128,21 @@ export interface MasterState {
   readonly failed: number;
   /** The process ids of the workers with the last configuration. */
   readonly workers: readonly number[];
+  /** Those of the workers that still serve clients from before a reload. */
+  readonly oldWorkers: readonly number[];
 }
 
 /** Parses the answer to `show proc`. Returns undefined for another answer. HAProxy 2.4 has an additional column. */
 export function readProcesses(text: string): MasterState | undefined {
   const master = /^(\d+)\s+master\s+(?:\d+\s+(?=\d+\s))?(\d+)(?:\s+\[failed: (\d+)\])?/m.exec(text);
   if (master === null) return undefined;
-  const [, current = ""] = /^# workers\n([^#]*)/m.exec(text) ?? [];
-  const workers = [...current.matchAll(/^(\d+)\s+worker\s/gm)].map(([, pid]) => Number(pid));
-  return { pid: Number(master[1]), reloads: Number(master[2]), failed: Number(master[3] ?? 0), workers };
+  const pidsIn = (section: RegExp) =>
+    [...(section.exec(text)?.[1] ?? "").matchAll(/^(\d+)\s+worker\s/gm)].map(([, pid]) => Number(pid));
+  return {
+    pid: Number(master[1]),
+    reloads: Number(master[2]),
+    failed: Number(master[3] ?? 0),
+    workers: pidsIn(/^# workers\n([^#]*)/m),
+    oldWorkers: pidsIn(/^# old workers\n([^#]*)/m),
+  };
 }

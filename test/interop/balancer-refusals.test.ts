@@ -117,14 +117,14 @@ async function startSite(
 }
 
 describeBalancer("haproxy", ({ program }) => {
-  test.concurrent("with only master_socket, a busy address in base_config costs one reload, and the pool follows", async (context) => {
+  test.concurrent("with only master_socket, a busy address in base_config costs no reload, and the pool follows", async (context) => {
     const site = await startSite(context, "haproxy", program, "master_socket");
     appendFileSync(site.base, `frontend other\nbind 127.0.0.1:${site.takenPort}\n`);
     await site.moveTo(site.two, "two");
     await site.restart("SIGINT");
     await site.moveTo(site.one, "one");
     await site.moveTo(site.two, "two");
-    expect(await site.failedReloads()).toBe(1);
+    expect(await site.failedReloads()).toBe(0);
   });
 
   test.concurrent("after the agent was killed during a failing reload, the file returns to one that HAProxy can load", async (context) => {

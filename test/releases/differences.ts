@@ -256,4 +256,13 @@ export const differences: readonly Difference[] = [
     what: "The plugin `check` follows maintenance. This test gives it a made-up context without `members.onChange`.",
     failures: [["src/plugins/check/check.test.ts > a tag that cannot be set is shown", "onChange is not a function"]],
   },
+  {
+    versions: ["0.4.0", "0.5.0"],
+    reason: "a corrected wrong result",
+    what: "With only `master_socket`, each change of servers reloaded HAProxy, whose old worker kept using removed ones.",
+    failures: ["installed", "newest"].map((version) => [
+      `test/interop/balancer-refusals.test.ts > haproxy, ${version} > with only master_socket, a busy address`,
+      "expected +0 to be 1",
+    ]),
+  },
 ];

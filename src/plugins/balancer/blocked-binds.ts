@@ -58,6 +58,13 @@ export function forgetRefusal(folder: NoteFolder): Promise<void> {
   return saveNote(folder, noteName, undefined);
 }
 
+/** Whether the address refuses connections, which shows that no program listens there. */
+export async function isClosed({ address }: Bind): Promise<boolean> {
+  const place = placeOf(address);
+  const isRefusal = (error: NodeJS.ErrnoException) => error.code === "ECONNREFUSED";
+  return place !== undefined && opened(connect(place), "connect", connectMsMax, () => false).catch(isRefusal);
+}
+
 function isOpen({ address }: Bind, open: readonly Bind[]): boolean {
   return open.some((bind) => overlaps(placeOf(bind.address), placeOf(address)));
 }

@@ -25,6 +25,8 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   readonly masterSocket: string;
   private readonly place: HaproxyPlace;
   private readonly notes: NoteFolder;
+  /** The master process from which this HAProxy has taken the ports. */
+  private predecessor: number | undefined;
 
   /** Calls `ended` when HAProxy ends without a request. */
   constructor(
@@ -58,6 +60,11 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     await saveNote(this.notes, noteName, undefined);
   }
 
+  async hasPredecessor(): Promise<boolean> {
+    // Another process may have this id now.
+    return this.predecessor !== undefined && (await commandOf(this.predecessor)).includes(this.masterSocket);
+  }
+
   /**
    * If the agent was killed, its HAProxy may still run. With these arguments, it passes its ports to the new one, and
    * ends after its last client.
@@ -66,11 +73,12 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
     const { masterSocket, socket } = this.place;
     const former = await askMaster(masterSocket);
     if (former !== undefined) {
+      this.predecessor = former.pid;
       await saveNote(this.notes, noteName, { pid: former.pid });
       return ["-x", socket, "-sf", String(former.pid)];
     }
     const note = await readNote(this.notes, noteName, v.object({ pid: v.number() }));
-    // Another process may have this id now.
-    return note !== undefined && (await commandOf(note.pid)).includes(masterSocket) ? ["-sf", String(note.pid)] : [];
+    this.predecessor = note?.pid;
+    return (await this.hasPredecessor()) ? ["-sf", String(this.predecessor)] : [];
   }
 }

@@ -8,6 +8,7 @@ import {
   type BalancerProgram,
   type Departures,
   NotApplied,
+  type RunningServers,
   type Verdict,
 } from "../balancer/program.ts";
 import type { PluginContext } from "../plugin.ts";
@@ -17,6 +18,7 @@ import { askThroughMaster, noReason } from "./master.ts";
 import type { HaproxyOptions } from "./options.ts";
 import { Roster, type RosterNotes } from "./roster.ts";
 import { askSocket, readWorker } from "./runtime-socket.ts";
+import { ServerFinder } from "./server-finder.ts";
 
 const refusal = "HAProxy goes on with its old configuration: ";
 /** The socket cannot express these defaults. So servers change by reloads, and get the real ones. */
@@ -28,6 +30,8 @@ export interface HaproxyProcess extends BalancerProcess {
   readonly socket: string;
   /** The socket of its master process. Empty if there is none. */
   readonly masterSocket: string;
+  /** Whether an earlier HAProxy, which has handed its ports to this one, still serves clients. */
+  hasPredecessor?(): Promise<boolean>;
   /** Starts HAProxy, or makes it read its files again. */
   load(): Promise<void>;
 }
@@ -40,19 +44,21 @@ export class Haproxy implements BalancerProgram {
   readonly process: HaproxyProcess;
   private readonly context: Context;
   readonly roster: Roster;
+  private readonly finder: ServerFinder;
   /** The process id of the worker at the last look for an old state. */
   private worker: number | undefined;
   /** The base as it was when this worker was first seen. */
   private loadedBase: { readonly worker: number | undefined; readonly text: string } | undefined;
   /**
-   * Without a socket, each change of servers is a reload. Once that has failed, they go through the master process. So
-   * they do if the failed worker has replaced the socket's file.
+   * Without a socket, commands go through the master process: a reload would leave an old worker with the old servers.
+   * So they do if the worker of a failed reload has replaced the socket's file.
    */
   private usesMaster = false;
 
   constructor(process: HaproxyProcess, context: Context, notes?: RosterNotes) {
     this.process = process;
     this.context = context;
+    this.finder = new ServerFinder(process);
     this.roster = new Roster({
       ask: (command) =>
         this.usesMaster ? askThroughMaster(process.masterSocket, command) : askSocket(process.socket, command),
@@ -88,6 +94,7 @@ export class Haproxy implements BalancerProgram {
     const known = running === "" && isUrgent && this.hasSocket ? text : running;
     const [wanted, loaded] = [readConfig(text, base), readConfig(known, base)];
     await this.noteWorker(base);
+    if (this.process.socket === "") this.usesMaster ||= await this.needsMaster();
     if (loaded.rest !== wanted.rest) return "more than servers has changed";
     if (isUrgent) this.usesMaster = await this.needsMaster();
     if (!this.hasSocket) return isSame(loaded, wanted) ? undefined : "servers have changed, and there is no socket";
@@ -112,7 +119,7 @@ export class Haproxy implements BalancerProgram {
         const reason = await noteRefusal(context, binds);
         throw reason === undefined ? error : new NotApplied(error.message.replace(noReason, reason));
       });
-      this.usesMaster &&= process.socket === "";
+      this.usesMaster = process.socket === "" && (await this.needsMaster());
       await this.noteWorker(base);
     });
   }
@@ -136,6 +143,10 @@ export class Haproxy implements BalancerProgram {
       const isDown = ["ENOENT", "ECONNREFUSED"].includes((error as NodeJS.ErrnoException).code ?? "");
       return isDown ? `HAProxy does not answer at ${path}. Start it, or correct that path` : undefined;
     }
+  }
+
+  async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
+    return this.finder.find(endpoints, running, this.loadedBase?.text ?? (await this.readBase()));
   }
 
   async findWorker(): Promise<number | undefined> {

@@ -99,7 +99,7 @@ export const haproxyOptions = {
   socket: option(
     line(),
     "",
-    "For `run=service`: socket with level admin (`stats socket`). The plugin then adds and removes servers without a reload.",
+    "For `run=service`: socket with level admin (`stats socket`). With it or `master_socket`, the plugin adds and removes servers without a reload.",
   ),
   keepSilent: keepSilentOption,
   ...paceOptions,

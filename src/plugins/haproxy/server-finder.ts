@@ -1,0 +1,160 @@
+/** Asks the workers of the running HAProxy what they do with some endpoints. */
+
+import { readFile } from "node:fs/promises";
+import { canonicalIp, formatEndpoint } from "../../base/address.ts";
+import { isClosed } from "../balancer/blocked-binds.ts";
+import { commandOf } from "../balancer/child-program.ts";
+import type { RunningServer, RunningServers } from "../balancer/program.ts";
+import { bindsOf, type ConfigText, readConfig } from "./config-text.ts";
+import { askSocket, readProcesses, readServersState, readStats, readWorker, showStats } from "./runtime-socket.ts";
+
+/** A reload or the end of a worker spoils an answer. The workers are then asked again. */
+const attemptsMax = 3;
+
+/** The sockets of an HAProxy. */
+interface Sockets {
+  readonly socket: string;
+  readonly masterSocket: string;
+  hasPredecessor?(): Promise<boolean>;
+}
+
+interface Worker {
+  readonly pid: number;
+  readonly isOld: boolean;
+  ask(command: string): Promise<string>;
+}
+
+interface Workers {
+  readonly reachable: readonly Worker[];
+  /** Set if there may be further workers. It includes the remedy. */
+  readonly whyIncomplete?: string | undefined;
+}
+
+export class ServerFinder {
+  private readonly sockets: Sockets;
+  /** The last configuration, because parsing a large one takes longer than the answer of HAProxy. */
+  private parsed: { readonly text: string; readonly base: string; readonly config: ConfigText } | undefined;
+
+  constructor(sockets: Sockets) {
+    this.sockets = sockets;
+  }
+
+  /** `text` and `base` only say which backends belong to the plugin, and how they treat sticky clients. */
+  async find(endpoints: ReadonlySet<string>, text: string, base: string): Promise<RunningServers> {
+    const paths = [this.sockets.masterSocket, this.sockets.socket].filter((path) => path !== "");
+    if (paths.length === 0)
+      return { kind: "blind", why: "the plugin cannot ask HAProxy. Set the option master_socket" };
+    if (this.parsed?.text !== text || this.parsed.base !== base)
+      this.parsed = { text, base, config: readConfig(text, base) };
+    const { config } = this.parsed;
+    let workers = await this.listWorkers();
+    for (let attempt = 1; workers !== undefined; attempt++) {
+      const before = workers;
+      const answer = askWorkers(before, endpoints, config);
+      // An error counts only if the workers are still the same.
+      await answer.catch(() => undefined);
+      workers = await this.listWorkers();
+      if (JSON.stringify(workers) === JSON.stringify(before)) return answer;
+      if (attempt === attemptsMax) throw new Error("HAProxy changes its workers faster than they answer");
+    }
+    // The sockets also refuse connections during a reload, or if their paths are wrong.
+    const closed = await Promise.all(bindsOf(`${base}\n${text}`).map(isClosed));
+    if (closed.length > 0 && !closed.includes(false)) return { kind: "stopped" };
+    return { kind: "blind", why: `the plugin cannot use ${paths.join(" or ")}. Check the path and the agent's rights` };
+  }
+
+  /** Returns undefined if no socket leads to a worker. */
+  private async listWorkers(): Promise<Workers | undefined> {
+    const { socket, masterSocket } = this.sockets;
+    const master = readProcesses(await askIfOpen(masterSocket, "show proc"));
+    if (master !== undefined) {
+      const reachable = [...master.workers, ...master.oldWorkers].map((pid) => ({
+        pid,
+        // While HAProxy 3.1 and later load a configuration, an old worker still accepts new clients.
+        isOld: master.workers.length > 0 && !master.workers.includes(pid),
+        ask: (command: string) => askSocket(masterSocket, `@!${pid} ${command}`),
+      }));
+      const why = "the HAProxy of a killed agent still serves clients. Wait until it has ended";
+      return { reachable, whyIncomplete: (await this.sockets.hasPredecessor?.()) ? why : undefined };
+    }
+    const pid = readWorker(await askIfOpen(socket, "show info"));
+    if (pid === undefined) return undefined;
+    const reachable = [{ pid, isOld: false, ask: (command: string) => askSocket(socket, command) }];
+    const why = "old workers of HAProxy may still serve clients. Set the option master_socket to a socket that works";
+    return { reachable, whyIncomplete: (await isOnlyWorker(pid)) ? undefined : why };
+  }
+}
+
+/** Resolves to "" if the socket cannot be opened, or if a reload closes it. Rejects if HAProxy hangs. */
+async function askIfOpen(path: string, command: string): Promise<string> {
+  if (path === "") return "";
+  return askSocket(path, command).catch((error: NodeJS.ErrnoException) => {
+    if (["ENOENT", "EACCES", "ECONNREFUSED", "ECONNRESET", "EPIPE"].includes(error.code ?? "")) return "";
+    throw error;
+  });
+}
+
+/** Whether the worker is the only child of a master process. Returns false if `/proc` does not show that. */
+async function isOnlyWorker(pid: number): Promise<boolean> {
+  const read = (path: string) => readFile(`/proc/${path}`, "utf8").catch(() => "");
+  const [, name, parent] = /^\d+ \((.*)\) \S (\d+) /.exec(await read(`${pid}/stat`)) ?? [];
+  // If HAProxy runs in a container, another process has this id here.
+  if (!(await commandOf(pid)).includes("haproxy") || (await read(`${parent}/comm`)).trim() !== name) return false;
+  return (await read(`${parent}/task/${parent}/children`)).trim() === String(pid);
+}
+
+async function askWorkers(
+  { reachable, whyIncomplete }: Workers,
+  endpoints: ReadonlySet<string>,
+  config: ConfigText,
+): Promise<RunningServers> {
+  const found = new Map<string, Required<RunningServer>>();
+  // One at a time, because the master process accepts only ten connections.
+  for (const worker of reachable) {
+    for (const server of await askWorker(worker, endpoints, config)) {
+      const key = `${server.pool} ${server.endpoint}`;
+      const other = found.get(key);
+      found.set(key, other === undefined ? server : combine(server, other));
+    }
+  }
+  const servers = [...found.values()];
+  if (whyIncomplete === undefined) return { kind: "known", servers };
+  if (!servers.some(({ state }) => state === "routed")) return { kind: "blind", why: whyIncomplete };
+  // The workers that cannot be asked may have requests, and any of these servers.
+  return {
+    kind: "known",
+    servers: servers.map(({ requests: _, ...one }) => (one.state === "out" ? { ...one, state: "doubtful" } : one)),
+  };
+}
+
+/** Reads the states before the counts. So a server that is out and has no requests will get none. */
+async function askWorker({ isOld, ask }: Worker, endpoints: ReadonlySet<string>, config: ConfigText) {
+  const matches = readServersState(await ask("show servers state"))
+    .map((server) => ({ server, endpoint: endpointOf(server) }))
+    .filter(({ server, endpoint }) => config.backends.has(server.backend) && endpoints.has(endpoint));
+  const servers: Required<RunningServer>[] = [];
+  for (const pool of new Set(matches.map(({ server }) => server.backend))) {
+    const own = matches.filter(({ server }) => server.backend === pool);
+    const stats = readStats(await ask(showStats(pool, own.length === 1 ? own[0]!.server.id : undefined)));
+    for (const { server, endpoint } of own) {
+      // An operator may have deleted the server meanwhile.
+      const { requests = 0, isDown = false, hasCookie = false } = stats.get(server.name) ?? {};
+      const isSticky = hasCookie || config.sticky.has(pool);
+      const isOpen = { ready: true, drain: isSticky, maint: isSticky && config.persistsInMaint }[server.admin];
+      // An old worker cannot be changed, and takes one more request on each of its idle connections.
+      const state = !isOpen ? "out" : isOld ? "doubtful" : "routed";
+      servers.push({ pool, endpoint, state, requests, isDown: isDown && !isOld });
+    }
+  }
+  return servers;
+}
+
+/** HAProxy writes some IPv6 addresses in another form than serf-ts does. */
+function endpointOf({ address, port }: { readonly address: string; readonly port: number }): string {
+  return formatEndpoint({ address: (address.includes(":") && canonicalIp(address)) || address, port });
+}
+
+function combine(one: Required<RunningServer>, other: Required<RunningServer>): Required<RunningServer> {
+  const state = (["routed", "doubtful"] as const).find((it) => it === one.state || it === other.state) ?? "out";
+  return { ...one, state, requests: one.requests + other.requests, isDown: one.isDown || other.isDown };
+}

@@ -1,0 +1,235 @@
+/** The plugin haproxy with a real HAProxy: where requests go while a server leaves, and what `routes` says about it. */
+
+import { once } from "node:events";
+import { rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
+import { askSocket, readProcesses, readServersState } from "../../src/plugins/haproxy/runtime-socket.ts";
+import { createPluginBench } from "../../src/plugins/index.ts";
+import { plugin as template } from "../../src/plugins/template/index.ts";
+import type { Reader } from "../../src/services/readers/routes.ts";
+import { ask, WebServer } from "../support/network/web.ts";
+import { describeBalancer } from "../support/peers/newest-balancers.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import { RunningProcess } from "../support/system/processes.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+const sandbox = useSandbox();
+const cookies = "cookie SERVER insert indirect nocache dynamic\ndynamic-cookie-key example";
+
+interface SetUp {
+  readonly sockets?: "child" | "both" | "socket" | "master_socket" | "none";
+  /** Further lines at the end of the section `defaults`. */
+  readonly defaults?: string;
+  readonly options?: object;
+}
+
+/** Starts a pool with the server "blue". The server "green" is ready to join it. */
+async function startPool(program: string, { sockets = "both", defaults = "", options = {} }: SetUp) {
+  const [folder, port] = [await sandbox.folder(), await sandbox.port()];
+  const [config, base, socket, master] = [`${folder}/p.cfg`, `${folder}/b.cfg`, `${folder}/a`, `${folder}/m`];
+  const [blue, green] = [await WebServer.start("blue"), await WebServer.start("green")];
+  const times = "timeout connect 5s\ntimeout client 30s\ntimeout server 30s";
+  const baseText = `global\nstats socket ${socket} level admin\ndefaults\nmode http\n${times}\n${defaults}\n`;
+  writeFileSync(base, baseText.replaceAll("BLUE", `127.0.0.1:${blue.port}`));
+  writeFileSync(config, "");
+  const args = ["-W", "-S", master, "-p", `${folder}/pid`, "-f", base, "-f", config];
+  const service = sockets === "child" ? undefined : new RunningProcess(program, args, { title: "HAProxy" });
+  const stopService = async () => {
+    service?.signal("SIGTERM");
+    await service?.exited;
+  };
+  onTestFinished(stopService);
+  const processes = () =>
+    waitFor(async () => readProcesses(await askSocket(master, "show proc")) ?? false, { what: "the master" });
+  if (service) await waitFor(() => askSocket(socket, "show info"), { what: "HAProxy", witnesses: [service] });
+  const own = {
+    ...(service && { run: "service", config, base_config: [base] }),
+    ...(["both", "socket"].includes(sockets) && { socket }),
+    ...(["both", "master_socket"].includes(sockets) && { master_socket: master }),
+    ...(["socket", "none"].includes(sockets) && { pid_file: `${folder}/pid` }),
+  };
+  const memberOf = ({ name, port }: WebServer, tags = {}) => ({
+    name,
+    address: "127.0.0.1",
+    tags: { role: "web", port: `${port}`, ...tags },
+  });
+  const templates = await createPluginBench(template).start();
+  const bench = createPluginBench(haproxy, {
+    fileOptions: { program, bind: [`127.0.0.1:${port}`], tag: "role=web", quiet: "20ms", ...own, ...options },
+    instance: "web",
+    time: "real",
+    members: [memberOf(blue)],
+    uses: { template: { render: (given: unknown) => templates.call("render", given) } },
+  });
+  onTestFinished(async () => {
+    await Promise.all([blue.close(), green.close()]);
+    await Promise.all([bench.stop(), templates.stop()]);
+  });
+  await bench.start();
+  await waitFor(() => ask(port), { what: "the pool" });
+  /** Returns "STATE REQUESTS" of blue, or else the state and problem of the plugin. */
+  const routes = async () => {
+    const { json } = (await bench.action("routes", `127.0.0.1:${blue.port}`)) as { json: Reader };
+    const rows = json.routes.map(({ state, requests }) => `${state} ${requests}`);
+    return rows.join() || `${json.state} ${json.problem}`.trim();
+  };
+  const states = async () => readServersState(await askSocket(socket, "show servers state"));
+  return {
+    ...{ bench, blue, green, port, socket, master, processes, stopService, routes },
+    set: (web: WebServer, tags = {}) => bench.setMember(memberOf(web, tags)),
+    takeOut: (web: WebServer) => bench.setMember(memberOf(web, { role: "none" })),
+    until: (text: string) =>
+      waitFor(async () => expect(await routes()).toMatch(new RegExp(`^${text}$`)), { what: text, intervalMs: 20 }),
+    untilAnswer: (name: string, headers = {}) =>
+      waitFor(async () => (await (await get(port, headers)).text()) === name, { what: `an answer of ${name}` }),
+    stateOfBlue: async () => (await states()).find(({ name }) => name === "blue")?.admin,
+    /** Starts a request that blue answers after `release`. */
+    async hold() {
+      const answer = ask(port, "/slow").catch(String);
+      await waitFor(() => blue.heldCount > 0, { what: "the slow request" });
+      return { answer };
+    },
+    async reload() {
+      const [before] = (await processes()).workers;
+      service!.signal("SIGUSR2");
+      const hasEnded = async () => /^Stopping: 1/m.test(await askSocket(master, `@!${before} show info`, 250));
+      await waitFor(hasEnded, { what: "an old worker" });
+    },
+  };
+}
+
+function get(port: number, headers = {}): Promise<Response> {
+  return fetch(`http://127.0.0.1:${port}/`, { headers: { connection: "close", ...headers } });
+}
+
+async function cookieOf(port: number) {
+  return { cookie: (await get(port)).headers.get("set-cookie")!.split(";")[0]! };
+}
+
+describeBalancer("haproxy", ({ program }) => {
+  test.each<[string, SetUp]>([
+    ["a child", { sockets: "child" }],
+    ["only socket", { sockets: "socket" }],
+    ["only master_socket", { sockets: "master_socket" }],
+    ["mode tcp", { options: { mode: "tcp" } }],
+    ["http-reuse never", { defaults: "http-reuse never" }],
+    ["the same server in another file", { defaults: "backend other\nserver blue BLUE" }],
+  ])("with %s, routes follows a server until its last request has ended", async (_, setUp) => {
+    const pool = await startPool(program, setUp);
+    await pool.until("routed 0");
+    const { answer } = await pool.hold();
+    expect(await pool.routes()).toBe("routed 1");
+    pool.takeOut(pool.blue);
+    await pool.until("out 1");
+    pool.blue.release();
+    expect(await answer).toBe("blue");
+    await pool.until("known");
+  });
+
+  test("routes counts a request in the queue of a server, and no idle connection", async () => {
+    const pool = await startPool(program, { defaults: cookies, options: { maxconn: 1 } });
+    const { cookie } = await cookieOf(pool.port);
+    const client = connect(pool.port, "127.0.0.1");
+    onTestFinished(() => void client.destroy());
+    const send = () => client.write(`GET / HTTP/1.1\r\nHost: a\r\nCookie: ${cookie}\r\n\r\n`);
+    send();
+    await once(client, "data");
+    await pool.until("routed 0");
+    await pool.hold();
+    send();
+    await pool.until("routed 2");
+  });
+
+  test("sticky clients reach a server with weight 0, and none that is out, whose requests go on", async () => {
+    const pool = await startPool(program, { defaults: cookies });
+    const cookie = await cookieOf(pool.port);
+    const { answer } = await pool.hold();
+    pool.set(pool.green);
+    pool.set(pool.blue, { weight: "0" });
+    await pool.untilAnswer("green");
+    expect(await (await get(pool.port, cookie)).text()).toBe("blue");
+    pool.takeOut(pool.blue);
+    await pool.until("out 1");
+    expect(await (await get(pool.port, cookie)).text()).toBe("green");
+    pool.set(pool.blue);
+    await pool.untilAnswer("blue", cookie);
+    pool.blue.release();
+    expect(await answer).toBe("blue");
+  });
+
+  test.each<[string, SetUp, string]>([
+    ["on-marked-down", { defaults: cookies, options: { server_options: "on-marked-down shutdown-sessions" } }, "drain"],
+    ["option persist", { defaults: `${cookies}\noption persist` }, "maint"],
+  ])("with cookies and %s, a leaving server is routed until its last request has ended", async (_, setUp, state) => {
+    const pool = await startPool(program, setUp);
+    const cookie = await cookieOf(pool.port);
+    const { answer } = await pool.hold();
+    pool.takeOut(pool.blue);
+    await waitFor(async () => (await pool.stateOfBlue()) === state, { what: state });
+    expect(await pool.routes()).toBe("routed 1");
+    expect(await (await get(pool.port, cookie)).text()).toBe("blue");
+    pool.blue.release();
+    expect(await answer).toBe("blue");
+    await pool.until("known");
+  });
+
+  test("a plugin that stops leaves its sticky servers in the state drain, which earlier versions know", async () => {
+    const pool = await startPool(program, { defaults: cookies });
+    await pool.hold();
+    pool.takeOut(pool.blue);
+    await pool.until("out 1");
+    await pool.bench.stop();
+    expect(await pool.stateOfBlue()).toBe("drain");
+  });
+
+  test.each([
+    ["both", "routed 1", "doubtful 1"],
+    ["socket", "routed undefined", "blind old workers .* master_socket.*"],
+  ] as const)("with the sockets %j, an old worker keeps routes from confirming", async (sockets, before, after) => {
+    const pool = await startPool(program, { sockets });
+    await pool.until("routed 0");
+    await pool.hold();
+    await pool.reload();
+    await pool.until(before);
+    pool.takeOut(pool.blue);
+    await pool.until(after);
+    pool.blue.release();
+    await pool.until("known");
+  });
+
+  test("with only master_socket, an open connection gets the server that has replaced another", async () => {
+    const pool = await startPool(program, { sockets: "master_socket" });
+    const client = connect(pool.port, "127.0.0.1");
+    onTestFinished(() => void client.destroy());
+    const closed = once(client, "close").catch(String);
+    const askAgain = async () => {
+      client.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+      return String(await Promise.race([once(client, "data"), closed]));
+    };
+    expect(await askAgain()).toMatch(/blue$/);
+    pool.set(pool.green);
+    pool.takeOut(pool.blue);
+    await pool.untilAnswer("green");
+    expect(await askAgain()).toMatch(/green$/);
+  });
+
+  test("routes is blind without sockets or with missing ones, and knows a stopped HAProxy", async () => {
+    expect(await (await startPool(program, { sockets: "none" })).routes()).toMatch(/^blind .* master_socket/);
+    const pool = await startPool(program, {});
+    for (const path of [pool.socket, pool.master]) rmSync(path);
+    expect(await pool.routes()).toMatch(/^blind the plugin cannot use/);
+    await pool.stopService();
+    await pool.until("known HAProxy does not run");
+  });
+});
+
+describeBalancer("haproxy", ({ program, version }) => {
+  test.runIf(version === "installed")("routes fails if the worker hangs", async () => {
+    const pool = await startPool(program, {});
+    const worker = (await pool.processes()).workers[0]!;
+    process.kill(worker, "SIGSTOP");
+    await expect(pool.routes().finally(() => process.kill(worker, "SIGCONT"))).rejects.toThrow("does not answer");
+  });
+});

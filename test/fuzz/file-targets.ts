@@ -21,7 +21,7 @@ import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
 import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/balancer/written-servers.ts";
 import { findSharedAddress } from "../../src/plugins/haproxy/config-text.ts";
-import { claimsIn, includesIn, listensOf } from "../../src/plugins/nginx/config-text.ts";
+import { claimsIn, includesIn, listensOf, serversIn, upstreamsIn } from "../../src/plugins/nginx/config-text.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import { decodeList, encodeList } from "../../src/services/instance-list.ts";
@@ -103,10 +103,11 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
   },
   "nginx-config": {
     ...shortText,
-    seeds: ['http { # include a;\n include "conf.d/*.conf"; include /b; server { listen 80; server_name a; } }'].map(
-      utf8Encode,
-    ),
-    decode: (input) => [includesIn, claimsIn, listensOf].flatMap<unknown>((read) => read(utf8Decode(input))),
+    seeds: [
+      'http { # include a;\n include "conf.d/*.conf"; include /b; server { listen 80; server_name a; } upstream u { server [::1]:80; } }',
+    ].map(utf8Encode),
+    decode: (input) =>
+      [includesIn, claimsIn, listensOf, serversIn, upstreamsIn].flatMap<unknown>((read) => read(utf8Decode(input))),
     isRefusal: (result) => (result as readonly string[]).length === 0,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },

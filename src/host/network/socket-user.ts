@@ -2,7 +2,7 @@
 
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { endianness } from "node:os";
-import { type Endpoint, ipToBytes } from "../../base/address.ts";
+import { type Endpoint, ipToBytes, parseEndpoint } from "../../base/address.ts";
 
 /** A user id. "not-listed": no process here holds the socket. "unsupported": this system has no such tables. */
 export type SocketUser = number | "not-listed" | "unsupported";
@@ -10,6 +10,7 @@ export type SocketUser = number | "not-listed" | "unsupported";
 const tablePaths = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
 /** ESTABLISHED, FIN_WAIT1 and FIN_WAIT2. A client can close its side and still read. */
 const connectedStates = ["01", "04", "05"];
+const connectingState = "02";
 const listeningState = "0A";
 
 /** Rejects if the tables exist, but cannot be read now. */
@@ -31,6 +32,24 @@ export async function isOwnListener({ address, port }: Endpoint): Promise<boolea
   const [row] = columns.flatMap((local) => tables.match(new RegExp(`: ${local} \\S+ ${listeningState} .*`)) ?? []);
   const [, , , , , , , user] = row?.split(/ +/) ?? [];
   return Number(user) === process.geteuid?.();
+}
+
+/**
+ * Returns a function that counts the connections to an endpoint, or undefined if the system does not list them. It
+ * counts for the user and the network of the process, because only root can see which process holds a socket.
+ */
+export async function readConnections(pid: number): Promise<((endpoint: string) => number) | undefined> {
+  const read = (name: string) => readIfOffered(`/proc/${pid}/${name}`).catch(() => "");
+  const [status, tcp, tcp6] = await Promise.all([read("status"), read("net/tcp"), read("net/tcp6")]);
+  const owner = /^Uid:\s+\d+\s+(\d+)/m.exec(status)?.[1];
+  if (owner === undefined || !/^ *\d+: /m.test(tcp + tcp6)) return undefined;
+  const counts = new Map<string | undefined, number>();
+  for (const row of (tcp + tcp6).split("\n")) {
+    const [, , remote, state = "", , , , user, , inode] = row.trim().split(/ +/);
+    const isOpen = (connectedStates.includes(state) || state === connectingState) && inode !== "0";
+    if (isOpen && user === owner) counts.set(remote, (counts.get(remote) ?? 0) + 1);
+  }
+  return (endpoint) => counts.get(column(parseEndpoint(endpoint)!, endpoint.startsWith("[") ? 16 : 4)) ?? 0;
 }
 
 /** `tables` is the text of /proc/net/tcp and tcp6. */

@@ -49,6 +49,10 @@ export class NginxChild extends ChildProgram implements NginxProcess {
     await confirmReload(workers, before, () => Promise.resolve(this.complaint));
   }
 
+  async findMasters(): Promise<readonly number[]> {
+    return this.pid === undefined ? [] : [this.pid];
+  }
+
   check(path: string, test: Test): Promise<Verdict> {
     return test(path, this.folder);
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimsIn, includesIn } from "./config-text.ts";
+import { claimsIn, includesIn, serversIn } from "./config-text.ts";
 
 test.each([
   ["include a.conf;", ["a.conf"]],
@@ -13,4 +13,15 @@ test("each server of an nginx configuration claims its names at its addresses, a
   const text = `server { listen 80 default_server; } upstream u { server a:1; }
     server { server_name A.example; listen [::]:443 ssl; # listen 81;\n }`;
   expect(claimsIn(text)).toEqual([" *:80", "a.example :::443"]);
+});
+
+test("the servers of nginx's upstreams have canonical endpoints, or none if a name or another file hides them", () => {
+  const text = `upstream a { server 10.0.0.1; server [0::1]:81 backup; server 10.0.0.2:80 down; server unix:/s; }
+    include x; server { listen 80; } upstream b { server web:80; } upstream c { include y; } # server 10.0.0.3:80;`;
+  expect(serversIn(text)).toEqual([
+    { pool: "a", endpoint: "10.0.0.1:80" },
+    { pool: "a", endpoint: "[::1]:81" },
+    { pool: "b" },
+    { pool: "c" },
+  ]);
 });

@@ -1,5 +1,6 @@
 /** Reads configurations of nginx: the plugin's own, from any template, and the operator's. */
 
+import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import type { Bind } from "../balancer/blocked-binds.ts";
 import { addressKey } from "../balancer/sites.ts";
 
@@ -7,6 +8,31 @@ interface Directive {
   readonly words: readonly string[];
   readonly start: number;
   readonly end: number;
+}
+
+export interface UpstreamServer {
+  readonly pool: string;
+  /** Absent if it is unknown, as behind a host name or an `include`. */
+  readonly endpoint?: string | undefined;
+}
+
+export function upstreamsIn(text: string): string[] {
+  return directivesIn(text).flatMap(({ words: [name, pool] }) => (name === "upstream" && pool) || []);
+}
+
+/** Returns the servers of the upstreams, except those that are `down`. */
+export function serversIn(text: string): UpstreamServer[] {
+  const servers: UpstreamServer[] = [];
+  let pool: string | undefined;
+  for (const { words, end } of directivesIn(text)) {
+    const [name, address = "", ...settings] = words;
+    if (text[end - 1] !== ";") pool = name === "upstream" ? address : undefined;
+    if (pool === undefined || (name !== "server" && name !== "include")) continue;
+    if (settings.includes("down") || address.startsWith("unix:")) continue;
+    const parsed = parseEndpoint(address) ?? parseEndpoint(`${address}:80`);
+    servers.push({ pool, endpoint: parsed && formatEndpoint(parsed) });
+  }
+  return servers;
 }
 
 export function listensOf(text: string): Bind[] {

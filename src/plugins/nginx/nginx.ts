@@ -1,13 +1,20 @@
 /** nginx as a load balancer. It reloads for every change, because it has no other way. No request fails. */
 
 import { findBlocked, noteRefusal } from "../balancer/blocked-binds.ts";
-import { type BalancerProcess, type BalancerProgram, NotApplied, type Verdict } from "../balancer/program.ts";
+import {
+  type BalancerProcess,
+  type BalancerProgram,
+  NotApplied,
+  type RunningServers,
+  type Verdict,
+} from "../balancer/program.ts";
 import { describeFailure } from "../files/file-commands.ts";
 import type { NoteFolder } from "../files/notes.ts";
 import type { PluginContext } from "../plugin.ts";
 import type { Test } from "./check.ts";
 import { listensOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
+import { WorkerRecords } from "./running-servers.ts";
 import { explain } from "./workers.ts";
 
 /** The longest wait between attempts. Another site of this nginx can get a blocked address, and only a reload shows that. */
@@ -22,6 +29,8 @@ export interface NginxProcess extends BalancerProcess {
    */
   load(errorLog: readonly string[]): Promise<void>;
   check(path: string, test: Test): Promise<Verdict>;
+  /** Resolves to an empty list if nginx is stopped, and to undefined if it may run out of sight. */
+  findMasters(): Promise<readonly number[] | undefined>;
   whyNotServing?(running: string): Promise<string | undefined>;
 }
 
@@ -33,6 +42,7 @@ export class Nginx implements BalancerProgram {
   private readonly options: NginxOptions;
   private readonly processes: PluginContext["processes"];
   private readonly notes: NoteFolder;
+  private readonly records: WorkerRecords;
   /** A new process tries at once, because an operator may have mended the cause. */
   private refused: { readonly atMs: number; readonly message: string } | undefined;
   private errorLog: readonly string[] | undefined;
@@ -45,13 +55,22 @@ export class Nginx implements BalancerProgram {
     this.options = options;
     this.processes = processes;
     this.notes = { dataDirectory };
+    this.records = new WorkerRecords(() => process.findMasters(), this.notes);
   }
 
   async setServers(text: string, running: string): Promise<string | undefined> {
     return text === running ? undefined : "";
   }
 
-  async reload(text: string, running: string): Promise<void> {
+  findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
+    return this.records.findServers(endpoints, running);
+  }
+
+  reload(text: string, running: string): Promise<void> {
+    return this.records.reload(text, running, () => this.load(text, running));
+  }
+
+  private async load(text: string, running: string): Promise<void> {
     const blocked = this.process.runs && (await this.whyBlocked(text, running));
     if (blocked) throw new NotApplied(blocked);
     await this.process.load(await this.findErrorLog()).catch(async (error: unknown) => {

@@ -63,6 +63,19 @@ export class NginxService implements NginxProcess {
     await confirmReload(workers, before, async () => explain((await Promise.all(logs.map((read) => read()))).flat()));
   }
 
+  async findMasters(): Promise<readonly number[] | undefined> {
+    const all = await this.readMasters();
+    const own = ownAmong(all).map(({ pid }) => pid);
+    if (own.length > 0) return own;
+    const isInSight = this.isLocal || Boolean(this.lastLook?.masters.length);
+    return isInSight && all.every(({ tree }) => tree?.hasOwn === false) ? [] : undefined;
+  }
+
+  /** Whether `reload` is meant for an nginx on this machine, whose processes this user can see. */
+  private get isLocal(): boolean {
+    return localReload.test(this.options.reload) && existsSync("/proc/1/cmdline");
+  }
+
   async stop(): Promise<void> {}
 
   async check(path: string, test: Test): Promise<Verdict> {
@@ -87,8 +100,7 @@ export class NginxService implements NginxProcess {
     const mayRead = (tree: ConfigTree | undefined) =>
       tree?.hasOwn !== false || [...tree.files.values()].some(({ text }) => text === running);
     // An nginx in another container, or behind `hidepid`, runs unseen.
-    const isInSight =
-      all.length + before.length > 0 || (localReload.test(this.options.reload) && existsSync("/proc/1/cmdline"));
+    const isInSight = all.length + before.length > 0 || this.isLocal;
     const isUnread = isInSight && !all.some(({ tree }) => mayRead(tree));
     const why = isUnread
       ? `no running nginx includes ${this.options.config}. Start nginx, or include the file within http`

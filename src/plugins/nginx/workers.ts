@@ -3,7 +3,9 @@
  * configuration.
  */
 
+import { readFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { commandOf, until } from "../balancer/child-program.ts";
 import { NotApplied } from "../balancer/program.ts";
 
@@ -12,6 +14,18 @@ const reloadMsMax = 15_000;
 const silenceMs = 1_000;
 /** Twice the time for which nginx tries to open a port. */
 const bindMsMax = 5_000;
+const watchMs = 20;
+const titleMsMax = 200;
+const retireMsMax = 1_000;
+
+export interface Worker {
+  readonly pid: number;
+  /** "PID:START", which a later process with the same PID does not have. */
+  readonly id: string;
+  readonly master: number;
+  /** False if it only finishes the connections that it has. */
+  readonly isAccepting: boolean;
+}
 
 /** Returns the error messages in nginx's output. */
 export function explain(lines: readonly string[]): string {
@@ -31,6 +45,52 @@ export async function workersOf(masters: readonly number[]): Promise<ReadonlySet
   const lists = masters.map((pid) => readFile(`/proc/${pid}/task/${pid}/children`, "utf8").catch(() => undefined));
   const found = (await Promise.all(lists)).filter((list) => list !== undefined);
   return found.length === 0 ? undefined : new Set(found.join(" ").split(" ").map(Number).filter(Boolean));
+}
+
+/** Returns those of the processes that are living workers. Anyone may read these files, and that takes microseconds. */
+export function readWorkers(pids: Iterable<number>): Worker[] {
+  return [...pids].flatMap((pid) => {
+    try {
+      const title = readFileSync(`/proc/${pid}/cmdline`, "utf8");
+      const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
+      const worker = { pid, id: `${pid}:${fields[19]}`, master: Number(fields[1]) };
+      return title.includes(": worker process") ? { ...worker, isAccepting: !title.includes("shutting down") } : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/**
+ * Runs `load`, and resolves to whether nginx has read its files meanwhile. A new worker alone is no proof, because nginx
+ * replaces a crashed one with the old configuration. In a reload, the new workers start 100 ms before the old ones retire.
+ */
+export async function provesReload(
+  load: () => Promise<void>,
+  masters: readonly number[],
+  before: readonly Worker[],
+  findWorkers: () => Promise<readonly Worker[]>,
+): Promise<boolean> {
+  const old = before.filter(({ isAccepting }) => isAccepting);
+  const isIn = (workers: readonly Worker[], one: Worker) => workers.some(({ id }) => id === one.id);
+  const findSign = async () => {
+    const now = await findWorkers();
+    const added = now.filter((one) => !isIn(before, one));
+    if (added.some(({ master }) => !masters.includes(master))) return "restart";
+    return added.length > 0 && old.every((one) => isIn(now, one)) ? "overlap" : undefined;
+  };
+  const loading = load();
+  const ended = loading.then(() => true).catch(() => true);
+  let sign: Awaited<ReturnType<typeof findSign>>;
+  // A reload command can return long after the overlap, or before a new worker has its title.
+  while (sign === undefined && !(await Promise.race([ended, sleep(watchMs, false)]))) sign = await findSign();
+  await loading;
+  sign ??= await until(findSign, titleMsMax, Error).catch(() => undefined);
+  if (sign !== "overlap") return sign === "restart";
+  const countOld = () => readWorkers(old.map(({ pid }) => pid)).filter(({ isAccepting }) => isAccepting).length;
+  // A frozen worker never retires, so one that does is enough.
+  await until(async () => countOld() === 0 || undefined, retireMsMax, Error).catch(() => undefined);
+  return countOld() < old.length;
 }
 
 /** Resolves when there are new workers. Rejects if nginx keeps its old configuration. */

@@ -1,0 +1,139 @@
+/**
+ * Knows which servers the running nginx has. nginx cannot be asked, but a worker keeps its configuration for life. So
+ * this module records the servers of each worker, in a note that outlasts a restart of the agent.
+ */
+
+import * as v from "valibot";
+import { NotApplied, type RunningServer, type RunningServers } from "../balancer/program.ts";
+import { type NoteFolder, readNote, saveNote } from "../files/notes.ts";
+import { digestOf } from "../members/known-members.ts";
+import { readConnections } from "../system.ts";
+import { serversIn, type UpstreamServer, upstreamsIn } from "./config-text.ts";
+import { provesReload, readWorkers, type Worker, workersOf } from "./workers.ts";
+
+/** A busy machine can miss the proof of a reload. It then reloads again. */
+const attemptsMax = 3;
+const unseen =
+  "the workers of nginx cannot be seen. Run the agent on Linux beside the nginx that includes config, without hidepid or ProtectProc";
+
+const noteName = "workers.json";
+const savedServers = v.array(v.object({ pool: v.string(), endpoint: v.optional(v.string()) }));
+const noteSchema = v.object({
+  /** The hashes of the texts before and after the last reload. With any other text, `offered` is out of date. */
+  digests: v.array(v.string()),
+  offered: savedServers,
+  groups: v.array(v.object({ ids: v.array(v.string()), servers: savedServers })),
+});
+
+/** Workers that have the same servers. */
+interface Group {
+  readonly ids: readonly string[];
+  readonly servers: readonly UpstreamServer[];
+}
+
+/** Calls of its methods must not overlap. */
+export class WorkerRecords {
+  private readonly findMasters: () => Promise<readonly number[] | undefined>;
+  private readonly notes: NoteFolder;
+  private masters: readonly number[] | undefined;
+  /** The servers that a new worker can have: those of the last proven reload, and of all files since. */
+  private offered: readonly UpstreamServer[] = [];
+  private groups: readonly Group[] = [];
+  private isRestored = false;
+
+  constructor(findMasters: WorkerRecords["findMasters"], notes: NoteFolder) {
+    this.findMasters = findMasters;
+    this.notes = notes;
+  }
+
+  /** Calls `load`, which makes nginx read `text`. Rejects with a NotApplied if nginx only replaces crashed workers. */
+  async reload(text: string, running: string, load: () => Promise<void>): Promise<void> {
+    const wanted = serversIn(text);
+    try {
+      for (let attempt = 0; attempt < attemptsMax; attempt++) {
+        const before = await this.record(running);
+        const isInSight = (await workersOf(this.masters ?? [])) !== undefined;
+        this.offered = isInSight ? distinct([...this.offered, ...wanted]) : wanted;
+        if (!isInSight) await load();
+        else if (!(await provesReload(load, this.masters!, before, () => this.findWorkers()))) continue;
+        this.offered = wanted;
+        return void (await this.record(running));
+      }
+      throw new NotApplied(
+        "nginx replaces its workers, but goes on with its old configuration: its error log says why",
+      );
+    } finally {
+      const { offered, groups } = this;
+      await saveNote(this.notes, noteName, { digests: [running, text].map(digestOf), offered, groups });
+    }
+  }
+
+  /** A server that no worker has is out, and is not listed. */
+  async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
+    const workers = await this.record(running);
+    if (workers.length === 0 && this.masters?.length === 0) return { kind: "stopped" };
+    if (workers.length === 0 && !(await workersOf(this.masters ?? []))) return { kind: "blind", why: unseen };
+    if (running !== "" && this.offered.length === 0 && upstreamsIn(running).length === 0)
+      return { kind: "blind", why: "the file has no upstream. Put the servers of your template into upstreams" };
+    const accepting = new Set(workers.filter(({ isAccepting }) => isAccepting).map(({ id }) => id));
+    const isCurrent = ({ ids }: Group) => ids.some((id) => accepting.has(id));
+    const old = this.groups.flatMap((group) => (isCurrent(group) ? [] : group.servers));
+    // A master without workers is about to start one.
+    const current =
+      workers.length === 0 ? this.offered : this.groups.filter(isCurrent).flatMap(({ servers }) => servers);
+    const isAsked = (server: UpstreamServer): server is { pool: string; endpoint: string } =>
+      endpoints.has(server.endpoint ?? "");
+    const count = old.some(isAsked) ? await readConnections(workers[0]!.pid) : undefined;
+    const unknown = [...old, ...current].filter(({ endpoint }) => endpoint === undefined);
+    const servers = distinct<RunningServer>([
+      ...distinct(unknown).flatMap(({ pool }) =>
+        [...endpoints].map((endpoint) => ({ pool, endpoint, state: "doubtful" as const })),
+      ),
+      ...old
+        .filter(isAsked)
+        .map((one) => ({ ...one, state: "doubtful" as const, ...(count && { requests: count(one.endpoint) }) })),
+      ...current.filter(isAsked).map((one) => ({ ...one, state: "routed" as const })),
+    ]);
+    return { kind: "known", servers };
+  }
+
+  /** Records the new workers and forgets those that have ended. Returns the living ones. */
+  private async record(running: string): Promise<readonly Worker[]> {
+    if (!this.isRestored) await this.restore(running);
+    const workers = await this.findWorkers();
+    const unrecorded = new Set(workers.map(({ id }) => id));
+    const kept = this.groups.map(({ ids, servers }) => ({ ids: ids.filter((id) => unrecorded.delete(id)), servers }));
+    this.groups = [...kept, { ids: [...unrecorded], servers: this.offered }].filter(({ ids }) => ids.length > 0);
+    return workers;
+  }
+
+  /** Without a note, the workers probably have the servers of `running`, but they can have any others too. */
+  private async restore(running: string): Promise<void> {
+    const note = await readNote(this.notes, noteName, noteSchema);
+    const guessed = [...serversIn(running), ...upstreamsIn(running).map((pool) => ({ pool }))];
+    this.offered = note?.digests.includes(digestOf(running)) ? note.offered : guessed;
+    this.groups = note?.groups ?? [];
+    this.isRestored = true;
+  }
+
+  /** Also finds recorded workers that have outlived their master. The search for masters is costly, so it is rare. */
+  private async findWorkers(): Promise<readonly Worker[]> {
+    const readChildren = async () => readWorkers((await workersOf(this.masters ?? [])) ?? []);
+    let children = await readChildren();
+    if (!children.some(({ isAccepting }) => isAccepting)) {
+      this.masters = await this.findMasters();
+      children = await readChildren();
+    }
+    const missing = new Set(this.groups.flatMap(({ ids }) => ids));
+    for (const { id } of children) missing.delete(id);
+    return [
+      ...children,
+      ...readWorkers([...missing].map((id) => Number.parseInt(id, 10))).filter(({ id }) => missing.has(id)),
+    ];
+  }
+}
+
+/** Keeps the last entry for each pool and endpoint. */
+function distinct<T extends UpstreamServer>(servers: readonly T[]): T[] {
+  return [...new Map(servers.map((server) => [`${server.pool} ${server.endpoint}`, server])).values()];
+}

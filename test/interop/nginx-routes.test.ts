@@ -12,6 +12,7 @@ import { workersOf } from "../../src/plugins/nginx/workers.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import type { Reader } from "../../src/services/readers/routes.ts";
 import { ask, WebServer } from "../support/network/web.ts";
+import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -85,29 +86,34 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     };
   }
 
-  test.each(["child", "service"] as const)(
-    "a removed server is doubtful until its old worker ends (%s)",
-    async (run) => {
-      const { port, web, routes, until, setInPool } = await startSite(run);
-      expect(await routes()).toBe("web routed -");
-      const silent = connect(port, "127.0.0.1");
-      cleanups.push(() => silent.destroy());
-      await once(silent, "connect");
-      const slow = ask(port, "/slow");
-      await waitFor(() => web.heldCount === 1, { what: "the slow request" });
-      setInPool(false);
-      await until("web doubtful 1");
-      await expect(ask(port)).rejects.toThrow("status 502");
-      web.release();
-      expect(await slow).toBe("web1");
-      await until("web doubtful 0");
-      const stranger = connect(web.port, "127.0.0.1");
-      cleanups.push(() => stranger.destroy());
-      silent.write("GET / HTTP/1.0\r\n\r\n");
-      expect(await readText(silent)).toContain("web1");
-      await until("");
-    },
-  );
+  async function expectDrain(site: ReturnType<typeof startSite>) {
+    const { port, web, routes, until, setInPool } = await site;
+    expect(await routes()).toBe("web routed -");
+    const silent = connect(port, "127.0.0.1");
+    cleanups.push(() => silent.destroy());
+    await once(silent, "connect");
+    const slow = ask(port, "/slow");
+    await waitFor(() => web.heldCount === 1, { what: "the slow request" });
+    setInPool(false);
+    await until("web doubtful 1");
+    await expect(ask(port)).rejects.toThrow("status 502");
+    web.release();
+    expect(await slow).toBe("web1");
+    await until("web doubtful 0");
+    const stranger = connect(web.port, "127.0.0.1");
+    cleanups.push(() => stranger.destroy());
+    silent.write("GET / HTTP/1.0\r\n\r\n");
+    expect(await readText(silent)).toContain("web1");
+    await until("");
+  }
+
+  describeBalancer("nginx", (balancer) => {
+    test("a child's removed server is doubtful until its old worker ends, and no request is cut", () =>
+      expectDrain(startSite("child", { program: balancer.program })));
+  });
+
+  test("a service's removed server is doubtful until its old worker ends, and no request is cut", () =>
+    expectDrain(startSite("service")));
 
   test("an old worker counts after a restart of the plugin, but only for the servers that it had", async () => {
     const { port, web, routes, until, setInPool, restart, folder } = await startSite("service");

@@ -40,6 +40,7 @@ export class WorkerRecords {
   private offered: readonly UpstreamServer[] = [];
   private groups: readonly Group[] = [];
   private isRestored = false;
+  private hasSeenWorker = false;
 
   constructor(findMasters: WorkerRecords["findMasters"], notes: NoteFolder) {
     this.findMasters = findMasters;
@@ -52,7 +53,7 @@ export class WorkerRecords {
     try {
       for (let attempt = 0; attempt < attemptsMax; attempt++) {
         const before = await this.record(running);
-        const isInSight = (await workersOf(this.masters ?? [])) !== undefined;
+        const isInSight = await this.isInSight();
         this.offered = isInSight ? distinct([...this.offered, ...wanted]) : wanted;
         if (!isInSight) await load();
         else if (!(await provesReload(load, this.masters!, before, () => this.findWorkers()))) continue;
@@ -72,7 +73,7 @@ export class WorkerRecords {
   async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
     const workers = await this.record(running);
     if (workers.length === 0 && this.masters?.length === 0) return { kind: "stopped" };
-    if (workers.length === 0 && !(await workersOf(this.masters ?? []))) return { kind: "blind", why: unseen };
+    if (workers.length === 0 && !(await this.isInSight())) return { kind: "blind", why: unseen };
     if (running !== "" && this.offered.length === 0 && upstreamsIn(running).length === 0)
       return { kind: "blind", why: "the file has no upstream. Put the servers of your template into upstreams" };
     const accepting = new Set(workers.filter(({ isAccepting }) => isAccepting).map(({ id }) => id));
@@ -97,10 +98,16 @@ export class WorkerRecords {
     return { kind: "known", servers };
   }
 
+  /** In an emulator, processes keep their command lines as titles, so no worker is recognized. */
+  private async isInSight(): Promise<boolean> {
+    return this.hasSeenWorker && (await workersOf(this.masters ?? [])) !== undefined;
+  }
+
   /** Records the new workers and forgets those that have ended. Returns the living ones. */
   private async record(running: string): Promise<readonly Worker[]> {
     if (!this.isRestored) await this.restore(running);
     const workers = await this.findWorkers();
+    this.hasSeenWorker ||= workers.length > 0;
     const unrecorded = new Set(workers.map(({ id }) => id));
     const kept = this.groups.map(({ ids, servers }) => ({ ids: ids.filter((id) => unrecorded.delete(id)), servers }));
     this.groups = [...kept, { ids: [...unrecorded], servers: this.offered }].filter(({ ids }) => ids.length > 0);

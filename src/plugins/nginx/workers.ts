@@ -54,7 +54,8 @@ export function readWorkers(pids: Iterable<number>): Worker[] {
       const title = readFileSync(`/proc/${pid}/cmdline`, "utf8");
       const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
       const worker = { pid, id: `${pid}:${fields[19]}`, master: Number(fields[1]) };
-      return title.includes(": worker process") ? { ...worker, isAccepting: !title.includes("shutting down") } : [];
+      // An old one is a "worker process is shutting down", cut to the length of the command line.
+      return title.includes(": worker process") ? { ...worker, isAccepting: !title.includes("process is") } : [];
     } catch {
       return [];
     }

@@ -38,9 +38,13 @@ export async function isOwnListener({ address, port }: Endpoint): Promise<boolea
  * Returns a function that counts the connections to an endpoint, or undefined if the system does not list them. It
  * counts for the user and the network of the process, because only root can see which process holds a socket.
  */
-export async function readConnections(pid: number): Promise<((endpoint: string) => number) | undefined> {
+export async function readConnections(
+  pid: number,
+  hasIpv6: boolean,
+): Promise<((endpoint: string) => number) | undefined> {
   const read = (name: string) => readIfOffered(`/proc/${pid}/${name}`).catch(() => "");
-  const [status, tcp, tcp6] = await Promise.all([read("status"), read("net/tcp"), read("net/tcp6")]);
+  // The kernel walks all sockets for each table.
+  const [status, tcp, tcp6] = await Promise.all([read("status"), read("net/tcp"), hasIpv6 ? read("net/tcp6") : ""]);
   const owner = /^Uid:\s+\d+\s+(\d+)/m.exec(status)?.[1];
   if (owner === undefined || !/^ *\d+: /m.test(tcp + tcp6)) return undefined;
   const counts = new Map<string | undefined, number>();

@@ -84,7 +84,8 @@ export class WorkerRecords {
       workers.length === 0 ? this.offered : this.groups.filter(isCurrent).flatMap(({ servers }) => servers);
     const isAsked = (server: UpstreamServer): server is { pool: string; endpoint: string } =>
       endpoints.has(server.endpoint ?? "");
-    const count = old.some(isAsked) ? await readConnections(workers[0]!.pid) : undefined;
+    const hasIpv6 = [...endpoints].some((endpoint) => endpoint.startsWith("["));
+    const count = old.some(isAsked) ? await readConnections(workers[0]!.pid, hasIpv6) : undefined;
     const unknown = [...old, ...current].filter(({ endpoint }) => endpoint === undefined);
     const servers = distinct<RunningServer>([
       ...distinct(unknown).flatMap(({ pool }) =>

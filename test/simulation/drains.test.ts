@@ -172,3 +172,22 @@ test("under faults every drain ends, and none vouches for a reader that still ro
   }
   expect([...endings].sort()).toEqual(["confirmed", "cut", "stuck", "unconfirmed"]);
 });
+
+test.each([[["shop"]], [[]]])(
+  "a reader is behind a drain of %j until it sees that, also if it sees the instance down",
+  async (services) => {
+    const { caller, shop, startBalancer, run } = createCluster(1);
+    const place = { name: "lb", address: "10.0.0.3" };
+    startBalancer({ ...place, reloadMs: 0, isStuck: false, routes: false, requests: 0, hasAnswered: false });
+    shop.passes = false;
+    const ask = async () => {
+      await run(3_000);
+      const asked = askForRoutes(caller, { endpoints: [endpoint], services, draining: ["web"] }, ["lb"]);
+      await run(500);
+      return (await asked)[0];
+    };
+    expect(await ask()).toMatchObject({ isBehind: true, readers: [{ routes: [{ state: "out" }] }] });
+    void shop.own.drains.begin("run", scopeOfRun(services[0]), 60_000);
+    expect(await ask()).toMatchObject({ isBehind: false });
+  },
+);

@@ -73,7 +73,8 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
   const routes = async () => {
     const { json } = (await bench.action("routes", `127.0.0.1:${blue.port}`)) as { json: Reader };
     const rows = json.routes.map(({ state, requests }) => `${state} ${requests}`);
-    return rows.join() || `${json.state} ${json.problem}`.trim();
+    if (rows.length === 0) return `${json.state} ${json.problem}`.trim();
+    return json.state === "known" ? rows.join() : `${json.state} ${rows.join()}`;
   };
   const states = async () => readServersState(await askSocket(socket, "show servers state"));
   return {
@@ -186,7 +187,7 @@ describeBalancer("haproxy", ({ program }) => {
 
   test.each([
     ["both", "routed 1", "doubtful 1"],
-    ["socket", "routed undefined", "blind old workers .* master_socket.*"],
+    ["socket", "partial routed 0", "partial old workers .* master_socket.*"],
   ] as const)("with the sockets %j, an old worker keeps routes from confirming", async (sockets, before, after) => {
     const pool = await startPool(program, { sockets });
     await pool.until("routed 0");

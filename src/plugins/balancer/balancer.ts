@@ -144,9 +144,9 @@ export class Balancer<O extends CommonOptions> {
     if (found.kind === "blind") return { state: "blind", problem: found.why, routes: [] };
     if (found.kind === "stopped") return { state: "known", problem: `${kind.program.title} does not run`, routes: [] };
     const routes = routesOf(endpoints, found.servers, renderer.model(inputs()), inputs().template !== "");
-    const problem = this.report.failure ?? "";
+    const problem = this.report.failure ?? (found.kind === "partial" ? found.why : "");
     return {
-      state: "known",
+      state: found.kind,
       problem,
       routes: words.includes("-test") ? await withReachability(routes, context) : routes,
     };

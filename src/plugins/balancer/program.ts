@@ -74,9 +74,10 @@ export interface RunningServer {
   readonly requests?: number;
 }
 
-/** "blind": the plugin has no way to see the running program. `why` says what the operator can set. */
+/** See `ReaderState`. `why` says what the operator can set. */
 export type RunningServers =
   | { readonly kind: "known"; readonly servers: readonly RunningServer[] }
+  | { readonly kind: "partial"; readonly servers: readonly RunningServer[]; readonly why: string }
   | { readonly kind: "blind"; readonly why: string }
   | { readonly kind: "stopped" };
 

@@ -118,13 +118,7 @@ async function askWorkers(
     }
   }
   const servers = [...found.values()];
-  if (whyIncomplete === undefined) return { kind: "known", servers };
-  if (!servers.some(({ state }) => state === "routed")) return { kind: "blind", why: whyIncomplete };
-  // The workers that cannot be asked may have requests, and any of these servers.
-  return {
-    kind: "known",
-    servers: servers.map(({ requests: _, ...one }) => (one.state === "out" ? { ...one, state: "doubtful" } : one)),
-  };
+  return whyIncomplete === undefined ? { kind: "known", servers } : { kind: "partial", servers, why: whyIncomplete };
 }
 
 /** Reads the states before the counts. So a server that is out and has no requests will get none. */

@@ -77,6 +77,15 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
     { 0: lb({ state: "blind", problem: "no socket" }, true) },
     "over at 1, haproxy on lb cannot confirm: no socket",
   ],
+  [
+    "cannot ask its old workers",
+    {
+      0: lb({ state: "partial", routes: [route("routed")] }),
+      2: lb({ state: "partial", routes: [route("out", 1)] }),
+      5: lb({ state: "partial", problem: "no socket" }),
+    },
+    "over at 5, haproxy on lb cannot confirm: no socket",
+  ],
   ["cannot count", { 0: has(route("out", -1)) }, "over at 1, haproxy on lb cannot count its requests"],
   ["has an old worker that ends", { 0: has(route("doubtful")), 4: has() }, "over at 4"],
   [

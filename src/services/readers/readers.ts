@@ -105,7 +105,7 @@ export class Readers {
       reader: name,
       reason: cause === "" ? reason : `${reason}: ${cause}`,
     });
-    if (state !== "known") {
+    if (state === "blind" || state === "silent") {
       // A plugin that fails leaves its balancer running, with the servers that it had.
       if (this.sighted.has(keyOf(member, name))) standing.routing.push(note("has stopped answering", problem));
       else standing.unconfirmed.push(note("cannot confirm", problem));
@@ -116,7 +116,9 @@ export class Readers {
     const requests = routes.reduce((sum, route) => sum + (route.requests ?? 0), 0);
     if (routed.length > 0) standing.routing.push(note(`still routes to ${nameEndpoints(routed)}`, problem));
     else if (isBehind) standing.routing.push(note("has not heard of the drain"));
-    if (doubtful.length > 0) standing.doubtful.push(note(`has an old worker that knows ${nameEndpoints(doubtful)}`));
+    if (state === "partial") standing.unconfirmed.push(note("cannot confirm", problem));
+    else if (doubtful.length > 0)
+      standing.doubtful.push(note(`has an old worker that knows ${nameEndpoints(doubtful)}`));
     else if (routes.some((route) => route.requests === undefined))
       standing.unconfirmed.push(note("cannot count its requests"));
     if (requests > 0) standing.busy.push(note("has requests under way"));

@@ -49,17 +49,18 @@ export interface Route {
 
 /**
  * - `known`: `routes` is complete.
+ * - `partial`: `routes` is true, but the balancer has workers that cannot be asked.
  * - `blind`: the reader cannot know where its requests go, as with DNS.
  * - `silent`: it should know, but has not answered.
  */
 export type ReaderState = (typeof readerStates)[number];
-const readerStates = ["known", "blind", "silent"] as const;
+const readerStates = ["known", "partial", "blind", "silent"] as const;
 
 export interface Reader {
   /** The instance of a plugin, or "program". */
   readonly name: string;
   readonly state: ReaderState;
-  /** Why it is blind or silent, or why it cannot follow the members. Otherwise empty. */
+  /** Why it does not know all routes, or why it cannot follow the members. Otherwise empty. */
   readonly problem: string;
   readonly routes: readonly Route[];
 }

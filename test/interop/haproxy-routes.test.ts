@@ -61,6 +61,7 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
     instance: "web",
     time: "real",
     members: [memberOf(blue)],
+    connect: (address) => (address === "127.0.0.1" ? "accepted" : "silent"),
     uses: { template: { render: (given: unknown) => templates.call("render", given) } },
   });
   onTestFinished(async () => {
@@ -86,6 +87,7 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
     untilAnswer: (name: string, headers = {}) =>
       waitFor(async () => (await (await get(port, headers)).text()) === name, { what: `an answer of ${name}` }),
     stateOfBlue: async () => (await states()).find(({ name }) => name === "blue")?.admin,
+    statusOfBlue: async () => /^web,blue,(?:[^,]*,){15}([^,]*)/m.exec(await askSocket(socket, "show stat"))?.[1],
     /** Starts a request that blue answers after `release`. */
     async hold() {
       const answer = ask(port, "/slow").catch(String);
@@ -127,6 +129,21 @@ describeBalancer("haproxy", ({ program }) => {
     pool.blue.release();
     expect(await answer).toBe("blue");
     await pool.until("known");
+  });
+
+  test.each([
+    ["is still unreachable", "DOWN"],
+    ["accepts connections again", "UP"],
+  ])("a server that was down when it left, and %s, returns as %s", async (_, status) => {
+    // HAProxy's own check needs too long to bring the server up, and passes at any address.
+    const pool = await startPool(program, { options: { server_options: "rise 1000 addr 127.0.0.1" } });
+    await askSocket(pool.socket, "set server web/blue health down");
+    pool.takeOut(pool.blue);
+    await pool.until("known");
+    const address = status === "UP" ? "127.0.0.1" : "127.0.0.2";
+    pool.bench.setMember({ name: "blue", address, tags: { role: "web", port: `${pool.blue.port}` } });
+    await waitFor(async () => (await pool.stateOfBlue()) === "ready", { what: "the return" });
+    expect(await pool.statusOfBlue()).toMatch(status);
   });
 
   test("routes counts a request in the queue of a server, and no idle connection", async () => {

@@ -23,6 +23,8 @@ import { ServerFinder } from "./server-finder.ts";
 const refusal = "HAProxy goes on with its old configuration: ";
 /** The socket cannot express these defaults. So servers change by reloads, and get the real ones. */
 const unknownBase = 'defaults\ndefault-server "unknown"';
+/** Other changes of servers wait for this test of a connection. HAProxy's own check finds a server that is slower. */
+const connectMsMax = 500;
 
 /** An HAProxy that the plugin or another program runs. */
 export interface HaproxyProcess extends BalancerProcess {
@@ -36,7 +38,7 @@ export interface HaproxyProcess extends BalancerProcess {
   load(): Promise<void>;
 }
 
-type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes" | "logger" | "dataDirectory">;
+type Context = Pick<PluginContext<HaproxyOptions>, "options" | "processes" | "logger" | "dataDirectory" | "pools">;
 
 /** HAProxy for the common code of load balancers. */
 export class Haproxy implements BalancerProgram {
@@ -62,6 +64,7 @@ export class Haproxy implements BalancerProgram {
     this.roster = new Roster({
       ask: (command) =>
         this.usesMaster ? askThroughMaster(process.masterSocket, command) : askSocket(process.socket, command),
+      accepts: async ({ address, port }) => (await context.pools!.connect(address, port, connectMsMax)) === "accepted",
       nowMs: () => performance.now(),
       drainMs: context.options.drainMs,
       notes,

@@ -13,6 +13,8 @@ class Worker {
   answers: Record<string, string> = {};
   connections = 0;
   nowMs = 0;
+  isReachable = true;
+  /** Rows of `show servers state`. Without the last two states, a server is up and checked. */
   rows: readonly string[];
 
   constructor(...rows: string[]) {
@@ -23,6 +25,7 @@ class Worker {
     return new Roster({
       ask: (command) => Promise.resolve(this.answer(command)),
       nowMs: () => this.nowMs,
+      accepts: async () => this.isReachable,
       drainMs,
       notes: notes === "none" ? undefined : notes,
     });
@@ -32,8 +35,8 @@ class Worker {
     if (command === "show servers state")
       return [
         "1",
-        "# be_name srv_name srv_addr srv_port srv_uweight srv_admin_state srv_id",
-        ...this.rows.map((row, id) => `${row} ${id}`),
+        "# be_name srv_name srv_addr srv_port srv_uweight srv_admin_state srv_op_state srv_check_state srv_id",
+        ...this.rows.map((row, id) => `${row}${row.split(" ").length < 8 ? " 2 6" : ""} ${id}`),
       ].join("\n");
     if (command.startsWith("show stat"))
       return `# pxname,svname,qcur,scur\n${this.rows.map((row) => `web,${row.split(" ")[1]},0,${this.connections}`).join("\n")}`;
@@ -207,6 +210,24 @@ describe("HAProxy roster", () => {
     await roster.sweep(departures("alive"));
     await roster.bring(same, same);
     expect(worker.told.slice(1)).toEqual([]);
+  });
+
+  test.each([
+    ["was down and is unreachable starts down", "0 6", "check", false, true],
+    ["was down and is reachable starts up", "0 6", "check", true, false],
+    ["was down and has no check starts up", "0 0", "", false, false],
+    ["was up starts up", "2 6", "check", false, false],
+  ])("a returning server that %s, also in a reload", async (_, health, settings, isReachable, startsDown) => {
+    const same = config(`a 10.0.0.1:80 ${settings}`);
+    for (const isReload of [false, true]) {
+      const worker = new Worker(`web a 10.0.0.1 80 1 0 ${health}`);
+      const roster = worker.roster();
+      await roster.bring(config(), same);
+      worker.rows = [];
+      worker.isReachable = isReachable;
+      await (isReload ? roster.reload(config(), same, async () => {}) : roster.bring(same, config()));
+      expect(worker.told.join().includes("set server web/a health down")).toBe(startsDown);
+    }
   });
 
   test("the roster restores an HAProxy server that serf-ts 0.3.0 drained", async () => {

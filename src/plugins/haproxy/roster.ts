@@ -9,15 +9,19 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { Departures } from "../balancer/program.ts";
 import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
-import { readServersState, readStats, type ServerState, showStats } from "./runtime-socket.ts";
+import { readDownServers, readServersState, readStats, type ServerState, showStats } from "./runtime-socket.ts";
 
 /** How long HAProxy can refuse to delete a server without clients. It closes idle connections meanwhile. */
 const deletionMs = 10_000;
 const deleteAgainMs = 1_000;
+/** Limits the memory for servers that left while they were down, and never return. */
+const leftDownMax = 10_000;
 
 export interface RosterOptions {
   /** Sends a command to the worker. */
   ask(command: string): Promise<string>;
+  /** Whether the server accepts a connection from this machine. Never rejects. */
+  accepts(server: ConfigServer): Promise<boolean>;
   nowMs(): number;
   readonly drainMs: number;
   /** Undefined if the former process has left none: serf-ts 0.3.0 drained servers without a mark. */
@@ -51,6 +55,16 @@ function isMarked({ admin, weight }: ServerState, outState: OutState): boolean {
   return admin === "drain" || (admin === outState && weight === 0);
 }
 
+/** Whether the server has this setting, and no later one that turns it off. */
+function hasSetting({ settings }: ConfigServer, on: string, off = `no-${on}`): boolean {
+  const words = settings.split(" ");
+  return words.lastIndexOf(on) > words.lastIndexOf(off);
+}
+
+interface WorkerServer extends ServerState {
+  readonly isDown: boolean;
+}
+
 /** A server that is out of its pool, but still in the worker. */
 interface Leaving {
   /** When its connections are closed, if its member is gone. */
@@ -76,6 +90,8 @@ export class Roster {
   private readonly options: RosterOptions;
   private readonly leaving = new Map<string, Leaving>();
   private readonly settings: Map<string, Setting>;
+  /** The servers that were down when they left, oldest first. HAProxy forgets that when it deletes them. */
+  private readonly leftDown = new Set<string>();
   /** No configuration has been applied yet, so the worker may have servers that a former process took out. */
   private isNew = true;
   /** Some of those servers can be in the state `maint`. */
@@ -118,7 +134,9 @@ export class Roster {
   /** Runs `load`, and gives the new worker the settings of operators. It has only the servers in its file. */
   async reload(loaded: ConfigText | undefined, wanted: ConfigText, load: () => Promise<void>): Promise<void> {
     const states = await this.readStates().catch(() => new Map<string, ServerState>());
+    const unreachable = await this.findUnreachable(wanted);
     await load();
+    for (const key of unreachable) await this.options.ask(`set server ${key} health down`);
     for (const [key, state] of states) {
       const leaving = this.leaving.get(key);
       const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;
@@ -153,13 +171,14 @@ export class Roster {
    * loaded. New servers come first, so that no pool is empty meanwhile.
    */
   async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
+    const unreachable = await this.findUnreachable(wanted);
     const states = await this.readStates();
     for (const [key, server] of wanted.servers) {
       const state = states.get(key);
       const before = loaded.servers.get(key);
       const why =
         state === undefined
-          ? await this.add(key, server, wanted)
+          ? await this.add(key, server, wanted, unreachable.has(key))
           : before !== undefined && before.settings !== server.settings
             ? `server ${key} has other settings`
             : await this.change(key, server, state, loaded);
@@ -199,9 +218,22 @@ export class Roster {
     return done;
   }
 
-  private async readStates(): Promise<ReadonlyMap<string, ServerState>> {
-    const states = readServersState(await this.options.ask("show servers state"));
-    return new Map(states.map((state) => [serverKey(state.backend, state.name), state]));
+  private async readStates(): Promise<ReadonlyMap<string, WorkerServer>> {
+    const text = await this.options.ask("show servers state");
+    const down = readDownServers(text);
+    return new Map(
+      readServersState(text).map((state) => {
+        const key = serverKey(state.backend, state.name);
+        return [key, { ...state, isDown: down.has(key) }];
+      }),
+    );
+  }
+
+  /** Returns the returning servers that must stay down until HAProxy's own check passes. */
+  private async findUnreachable(wanted: ConfigText): Promise<ReadonlySet<string>> {
+    const doubted = [...wanted.servers].filter(([key, one]) => this.leftDown.has(key) && hasSetting(one, "check"));
+    const accepted = await Promise.all(doubted.map(([, server]) => this.options.accepts(server)));
+    return new Set(doubted.filter((_, index) => !accepted[index]).map(([key]) => key));
   }
 
   /** Whether the server is in a state that this plugin has set to take it out. */
@@ -218,7 +250,7 @@ export class Roster {
     return state.weight === 0 || (notes === undefined && loaded?.servers.has(key) === false);
   }
 
-  private async takeOut(key: string, state: ServerState | undefined, loaded: ConfigText) {
+  private async takeOut(key: string, state: WorkerServer | undefined, loaded: ConfigText) {
     if (state === undefined || this.leaving.has(key)) return;
     const configured = loaded.servers.get(key);
     const isOwn = this.isLeftOver(key, state, loaded);
@@ -231,6 +263,8 @@ export class Roster {
       configuredWeight: configured?.weight,
     };
     this.leaving.set(key, leaving);
+    if (state.isDown) this.leftDown.add(key);
+    if (this.leftDown.size > leftDownMax) this.leftDown.delete(this.leftDown.values().next().value!);
     this.noteSetting(key, "ready", weight, configured?.weight);
     await this.hold(key, state, leaving);
   }
@@ -275,25 +309,26 @@ export class Roster {
   private takeSetting(key: string, server: ConfigServer): Pick<Setting, "admin" | "weight"> {
     const setting = this.settings.get(key);
     this.settings.delete(key);
+    this.leftDown.delete(key);
     const weight = setting?.configuredWeight === server.weight ? setting.weight : server.weight;
     return { admin: setting?.admin ?? "ready", weight };
   }
 
-  private async add(key: string, server: ConfigServer, { hasDynamicCookies }: ConfigText): Promise<string | undefined> {
+  private async add(key: string, server: ConfigServer, { hasDynamicCookies }: ConfigText, startsDown: boolean) {
     const { settings } = server;
     const { admin, weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
-    const words = settings.split(" ");
-    const isOn = (on: string, off: string) => words.lastIndexOf(on) > words.lastIndexOf(off);
+    // A server that leaves the state `maint` is up. The state `drain` keeps requests away until it is down.
+    const markDown = startsDown ? [`set server ${key} state drain`, `set server ${key} health down`] : [];
     const commands = [
       `add server ${key} ${formatEndpoint(server)} weight ${weight} ${settings}`.trimEnd(),
       // A new server is in maintenance, and runs no checks. In HAProxy 2.6 it has no cookie either.
       ...(hasDynamicCookies ? [`enable dynamic-cookie backend ${server.backend}`] : []),
-      ...(isOn("check", "no-check") ? [`enable health ${key}`] : []),
-      ...(isOn("agent-check", "no-agent-check") ? [`enable agent ${key}`] : []),
-      ...(isOn("disabled", "enabled")
+      ...(hasSetting(server, "check") ? [`enable health ${key}`] : []),
+      ...(hasSetting(server, "agent-check") ? [`enable agent ${key}`] : []),
+      ...(hasSetting(server, "disabled", "enabled")
         ? []
-        : [admin === "ready" ? `enable server ${key}` : `set server ${key} state ${admin}`]),
+        : [...markDown, admin === "ready" ? `enable server ${key}` : `set server ${key} state ${admin}`]),
     ];
     const answer = await this.options.ask(commands.join("; "));
     if (answer.startsWith("New server registered")) return undefined;

@@ -2,6 +2,7 @@
 
 import { connect } from "node:net";
 import { setTimeLimit } from "../system.ts";
+import { serverKey } from "./config-text.ts";
 
 const answerMsMax = 5_000;
 const answerBytesMax = 16 * 1024 * 1024;
@@ -41,47 +42,45 @@ export interface ServerState {
   readonly admin: "ready" | "drain" | "maint";
 }
 
+/** A server in the answer to `show servers state`. Returns the value in a column. */
+type Row = (column: string) => string;
+
+function readRows(text: string): readonly Row[] {
+  const lines = text.split("\n");
+  const header = /^# (.*)/m.exec(text)?.[1]?.split(" ") ?? [];
+  if (!header.includes("srv_admin_state"))
+    throw new Error(`HAProxy does not show the state of servers, but: ${text.slice(0, 200)}`);
+  return lines.flatMap((line) => {
+    const fields = line.split(" ");
+    if (line.startsWith("#") || fields.length < header.length) return [];
+    return (column: string) => fields[header.indexOf(column)] ?? "";
+  });
+}
+
 /** Reads the bits of `srv_admin_state` that commands set. */
-function adminStateOf(bits: number): ServerState["admin"] {
+function adminStateOf(row: Row): ServerState["admin"] {
+  const bits = Number(row("srv_admin_state"));
   if (bits & 0x01) return "maint";
   return bits & 0x08 ? "drain" : "ready";
 }
 
 /** Parses the answer to `show servers state`. Throws if it is something else. */
 export function readServersState(text: string): readonly ServerState[] {
-  const lines = text.split("\n");
-  const header =
-    lines
-      .find((line) => line.startsWith("# "))
-      ?.slice(2)
-      .split(" ") ?? [];
-  const column = (name: string): number => {
-    const index = header.indexOf(name);
-    if (index < 0) throw new Error(`HAProxy does not show the state of servers, but: ${text.slice(0, 200)}`);
-    return index;
-  };
-  const at = {
-    backend: column("be_name"),
-    name: column("srv_name"),
-    id: column("srv_id"),
-    address: column("srv_addr"),
-    port: column("srv_port"),
-    weight: column("srv_uweight"),
-    admin: column("srv_admin_state"),
-  };
-  return lines.flatMap((line) => {
-    const fields = line.split(" ");
-    if (line.startsWith("#") || fields.length < header.length) return [];
-    return {
-      backend: fields[at.backend] ?? "",
-      name: fields[at.name] ?? "",
-      id: Number(fields[at.id]),
-      address: fields[at.address] ?? "",
-      port: Number(fields[at.port]),
-      weight: Number(fields[at.weight]),
-      admin: adminStateOf(Number(fields[at.admin])),
-    };
-  });
+  return readRows(text).map((row) => ({
+    backend: row("be_name"),
+    name: row("srv_name"),
+    id: Number(row("srv_id")),
+    address: row("srv_addr"),
+    port: Number(row("srv_port")),
+    weight: Number(row("srv_uweight")),
+    admin: adminStateOf(row),
+  }));
+}
+
+/** Returns the keys of the servers that are down outside the state `maint`, from the answer to `show servers state`. */
+export function readDownServers(text: string): ReadonlySet<string> {
+  const down = readRows(text).filter((row) => row("srv_op_state") === "0" && adminStateOf(row) !== "maint");
+  return new Set(down.map((row) => serverKey(row("be_name"), row("srv_name"))));
 }
 
 /** The statistics of a server in a worker. */

@@ -160,32 +160,36 @@ describeBalancer("haproxy", ({ program }) => {
     await pool.until("routed 2");
   });
 
-  test("sticky clients reach a server with weight 0, and none that is out, whose requests go on", async () => {
-    const pool = await startPool(program, { defaults: cookies });
-    const cookie = await cookieOf(pool.port);
-    const { answer } = await pool.hold();
-    pool.set(pool.green);
-    pool.set(pool.blue, { weight: "0" });
-    await pool.untilAnswer("green");
-    expect(await (await get(pool.port, cookie)).text()).toBe("blue");
-    pool.takeOut(pool.blue);
-    await pool.until("out 1");
-    expect(await (await get(pool.port, cookie)).text()).toBe("green");
-    pool.set(pool.blue);
-    await pool.untilAnswer("blue", cookie);
-    pool.blue.release();
-    expect(await answer).toBe("blue");
-  });
+  test.each([true, false])(
+    "sticky clients reach a server with weight 0, and none that is out (check: %s)",
+    async (check) => {
+      const pool = await startPool(program, { defaults: cookies, options: { check } });
+      const cookie = await cookieOf(pool.port);
+      const { answer } = await pool.hold();
+      pool.set(pool.green);
+      pool.set(pool.blue, { weight: "0" });
+      await pool.untilAnswer("green");
+      expect(await (await get(pool.port, cookie)).text()).toBe("blue");
+      pool.takeOut(pool.blue);
+      await pool.until("out 1");
+      expect(await (await get(pool.port, cookie)).text()).toBe("green");
+      pool.set(pool.blue);
+      await pool.untilAnswer("blue", cookie);
+      expect(await pool.statusOfBlue()).toMatch(check ? /^UP/ : "no check");
+      pool.blue.release();
+      expect(await answer).toBe("blue");
+    },
+  );
 
   test.each<[string, SetUp, string]>([
-    ["on-marked-down", { defaults: cookies, options: { server_options: "on-marked-down shutdown-sessions" } }, "drain"],
-    ["option persist", { defaults: `${cookies}\noption persist` }, "maint"],
-  ])("with cookies and %s, a leaving server is routed until its last request has ended", async (_, setUp, state) => {
+    ["on-marked-down", { defaults: cookies, options: { server_options: "on-marked-down shutdown-sessions" } }, "DRAIN"],
+    ["option persist", { defaults: `${cookies}\noption persist` }, "DOWN"],
+  ])("with cookies and %s, a leaving server is routed until its last request has ended", async (_, setUp, status) => {
     const pool = await startPool(program, setUp);
     const cookie = await cookieOf(pool.port);
     const { answer } = await pool.hold();
     pool.takeOut(pool.blue);
-    await waitFor(async () => (await pool.stateOfBlue()) === state, { what: state });
+    await waitFor(async () => (await pool.statusOfBlue())?.startsWith(status), { what: status });
     expect(await pool.routes()).toBe("routed 1");
     expect(await (await get(pool.port, cookie)).text()).toBe("blue");
     pool.blue.release();
@@ -193,13 +197,32 @@ describeBalancer("haproxy", ({ program }) => {
     await pool.until("known");
   });
 
-  test("a plugin that stops leaves its sticky servers in the state drain, which earlier versions know", async () => {
+  test("a leaving server of a sticky backend stays out after its return if an operator has set maint", async () => {
+    const pool = await startPool(program, { defaults: cookies });
+    await pool.hold();
+    pool.takeOut(pool.blue);
+    await pool.until("out 1");
+    await askSocket(pool.socket, "set server web/blue state maint");
+    pool.set(pool.blue);
+    pool.set(pool.green);
+    await pool.untilAnswer("green");
+    // The action waits for the update under way.
+    expect(await pool.routes()).toBe("missing 1");
+    expect(await pool.stateOfBlue()).toBe("maint");
+    await askSocket(pool.socket, "set server web/blue state ready");
+    expect(await pool.statusOfBlue()).toMatch(/^UP/);
+    await pool.untilAnswer("blue");
+  });
+
+  test("a plugin that stops leaves a sticky server as earlier versions do: drained, up and checked", async () => {
     const pool = await startPool(program, { defaults: cookies });
     await pool.hold();
     pool.takeOut(pool.blue);
     await pool.until("out 1");
     await pool.bench.stop();
     expect(await pool.stateOfBlue()).toBe("drain");
+    await askSocket(pool.socket, "set server web/blue weight 1; set server web/blue state ready");
+    expect(await pool.statusOfBlue()).toMatch(/^UP/);
   });
 
   test.each([

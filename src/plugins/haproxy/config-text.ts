@@ -29,10 +29,10 @@ export interface ConfigText {
   /** The backends in which cookies or rules send a client to a certain server, even in the state `drain`. */
   readonly sticky: ReadonlySet<string>;
   readonly hasDynamicCookies: boolean;
-  /** With `on-marked-down shutdown-sessions`, the state `maint` closes the connections of a server. */
-  readonly cutsInMaint: boolean;
-  /** With `option persist`, sticky clients reach a server even in the state `maint`. */
-  readonly persistsInMaint: boolean;
+  /** False with `on-marked-down`, which closes connections, and with `track`, for which HAProxy refuses the command. */
+  readonly canMarkDown: boolean;
+  /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
+  readonly persists: boolean;
 }
 
 const weightDefault = 1;
@@ -81,8 +81,8 @@ export function readConfig(text: string, base = ""): ConfigText {
     backends,
     sticky,
     hasDynamicCookies: /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(whole),
-    cutsInMaint: /^[^#\n]*\bon-marked-down\b/m.test(whole),
-    persistsInMaint: /^[ \t]*option[ \t]+persist\b/m.test(whole),
+    canMarkDown: !/^[^#\n]*[ \t](on-marked-down|track)[ \t]/m.test(whole),
+    persists: /^[ \t]*option[ \t]+persist\b/m.test(whole),
   };
 }
 

@@ -10,16 +10,12 @@ const setting = v.object({
   weight: v.number(),
   configuredWeight: v.optional(v.number()),
 });
-const schema = v.object({
-  drained: v.array(v.string()),
-  settings: v.array(v.tuple([v.string(), setting])),
-  isUnfinished: v.optional(v.boolean()),
-});
+const schema = v.object({ drained: v.array(v.string()), settings: v.array(v.tuple([v.string(), setting])) });
 
 /** Leaves empty notes behind: after a crash, the old ones would be out of date. */
 export async function takeSavedNotes(context: NoteFolder): Promise<RosterNotes | undefined> {
   const notes = await readNote(context, fileName, schema);
-  await saveNote(context, fileName, { drained: [], settings: [], isUnfinished: true });
+  await saveNote(context, fileName, { drained: [], settings: [] });
   return notes;
 }
 

@@ -51,6 +51,8 @@ class Worker {
 
 const one = config("a 10.0.0.1:80");
 const takeOut = "set server web/a weight 0; set server web/a state drain";
+const sticky = readConfig("backend web\n cookie S insert\n server a 10.0.0.1:80 check");
+const markDown = "disable health web/a; disable agent web/a; set server web/a health down";
 
 function departures(status: "alive" | "left" | "failed", answers = false, mayBeBack = false) {
   return { statusOf: () => status, answers: async () => answers, mayBeBack: async () => mayBeBack };
@@ -176,41 +178,51 @@ describe("HAProxy roster", () => {
     expect(worker.told.at(-1)).toBe("set server web/a weight 2");
   });
 
-  test.each(["cookie S insert", "stick on src", "use-server a if TRUE"])(
-    "in a backend with %j, the roster takes a server out by maint, and one that a stopped process left too",
-    async (rule) => {
-      const sticky = readConfig(`backend web\n ${rule}\nbackend api`);
-      const worker = new Worker("web a 10.0.0.1 80 1 0", "web b 10.0.0.2 80 0 8", "api c 10.0.0.3 80 1 0");
-      await worker.roster().bring(sticky, sticky);
-      expect(worker.told.map((command) => command.split("; set server ")[1])).toEqual([
-        "web/a state maint",
-        "web/b state maint",
-        "api/c state drain",
-      ]);
-    },
-  );
+  test.each([
+    ["cookie S insert", true],
+    ["stick on src\n tcp-request content track-sc0 src", true],
+    ["use-server a if TRUE", true],
+    ["cookie S insert\n default-server on-marked-down shutdown-sessions", false],
+    ["cookie S insert\n default-server track api/c", false],
+    ["balance source", false],
+  ])("in a backend with %j, the roster marks a leaving server as down: %s", async (rule, marksDown) => {
+    const same = readConfig(`backend web\n ${rule}`);
+    const worker = new Worker("web a 10.0.0.1 80 1 0");
+    await worker.roster().bring(same, same);
+    expect(worker.told).toEqual([marksDown ? `${takeOut}; ${markDown}` : takeOut]);
+  });
 
   test.each([
-    ["after a crash in a sticky backend is the plugin's", true, "cookie S insert", 2],
-    ["after an orderly stop is an operator's", false, "cookie S insert", 0],
-    ["in another backend is an operator's", true, "", 0],
-  ])("the state maint with weight 0 %s", async (_, isUnfinished, rule, commandCount) => {
-    const worker = new Worker("web a 10.0.0.1 80 0 1");
-    const same = readConfig("backend web\n server a 10.0.0.1:80", `defaults\n ${rule}`);
-    await worker.roster({ drained: [], settings: [], isUnfinished }).bring(same, same);
-    expect(worker.told).toEqual(["set server web/a weight 1", "set server web/a state ready"].slice(0, commandCount));
+    ["down", "0 2", 0],
+    ["down, but a check is under way", "0 3", 1],
+    ["up again", "2 2", 1],
+  ])("the roster repeats its mark unless a sticky server stays down: it is %s", async (_, health, count) => {
+    const worker = new Worker(`web a 10.0.0.1 80 0 8 ${health}`);
+    await worker.roster().drain(["web/a"], sticky);
+    expect(worker.told).toHaveLength(count);
   });
 
-  test("an operator keeps a leaving server of a sticky backend in maint by giving it a weight", async () => {
-    const same = readConfig("backend web\n cookie S insert\n server a 10.0.0.1:80");
-    const worker = new Worker("web a 10.0.0.1 80 1 0");
+  test("a server of a sticky backend that HAProxy does not delete is marked as down again", async () => {
+    const worker = new Worker("web a 10.0.0.1 80 0 8 0 2");
+    worker.answers = { "set server web/a state maint": "Server still has connections attached to it" };
     const roster = worker.roster();
-    await roster.drain(["web/a"], same);
-    worker.rows = ["web a 10.0.0.1 80 1 1"];
-    await roster.sweep(departures("alive"));
-    await roster.bring(same, same);
-    expect(worker.told.slice(1)).toEqual([]);
+    await roster.drain(["web/a"], sticky);
+    await roster.sweep(departures("left"));
+    expect(worker.told.at(-1)).toBe(`set server web/a state drain; ${markDown}`);
   });
+
+  test.each([
+    [true, "set server web/a state maint; set server web/a state ready"],
+    [false, "set server web/a health down; set server web/a state ready"],
+  ])(
+    "after a crash, the roster restores a server that it marked as down (reachable: %s)",
+    async (isReachable, last) => {
+      const worker = new Worker("web a 10.0.0.1 80 0 8 0 2");
+      worker.isReachable = isReachable;
+      await worker.roster().bring(sticky, sticky);
+      expect(worker.told).toEqual(["set server web/a weight 1", "enable health web/a; enable agent web/a", last]);
+    },
+  );
 
   test.each([
     ["was down and is unreachable starts down", "0 6", "check", false, true],

@@ -2,14 +2,21 @@
  * Adds, changes and deletes servers of the running worker over its socket, without a reload. Make only one call at a
  * time.
  *
- * The states and weights that an operator sets stay. The plugin takes a server out by a state and the weight 0 together,
- * so that its next process can tell such a server from one that an operator holds, also after a crash.
+ * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
+ * so that its next process can tell such a server from one that an operator has drained, also after a crash.
  */
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { Departures } from "../balancer/program.ts";
 import { type ConfigServer, type ConfigText, serverKey } from "./config-text.ts";
-import { readDownServers, readServersState, readStats, type ServerState, showStats } from "./runtime-socket.ts";
+import {
+  type Downtime,
+  readDownServers,
+  readServersState,
+  readStats,
+  type ServerState,
+  showStats,
+} from "./runtime-socket.ts";
 
 /** How long HAProxy can refuse to delete a server without clients. It closes idle connections meanwhile. */
 const deletionMs = 10_000;
@@ -33,8 +40,6 @@ export interface RosterNotes {
   /** The servers that an operator has drained. */
   readonly drained: readonly string[];
   readonly settings: readonly (readonly [key: string, setting: Setting])[];
-  /** The process has not stopped in order, so its own servers can still be in the state `maint`. */
-  readonly isUnfinished?: boolean | undefined;
 }
 
 /** "reload" if the change is not possible over the socket, with the reason. */
@@ -42,17 +47,25 @@ export type RosterOutcome = { readonly kind: "done" } | { readonly kind: "reload
 
 const done: RosterOutcome = { kind: "done" };
 
-/** The state in which the plugin keeps a server that it has taken out. */
-type OutState = "drain" | "maint";
-
-/** Returns "maint" if sticky clients would still reach a drained server, unless that state closes its connections. */
-function outStateIn({ sticky, cutsInMaint }: ConfigText, backend: string): OutState {
-  return sticky.has(backend) && !cutsInMaint ? "maint" : "drain";
+/** Whether the plugin marks leaving servers of the backend as down. Sticky clients ignore the state `drain`. */
+function marksDownIn({ sticky, canMarkDown }: ConfigText, backend: string): boolean {
+  return sticky.has(backend) && canMarkDown;
 }
 
-/** Whether a server that the plugin has taken out still has the plugin's state, and not an operator's. */
-function isMarked({ admin, weight }: ServerState, outState: OutState): boolean {
-  return admin === "drain" || (admin === outState && weight === 0);
+/** Returns the commands that drain a server. A check that passes would bring a server up that is marked as down. */
+function drainCommands(key: string, marksDown: boolean): string {
+  const markDown = `; disable health ${key}; disable agent ${key}; set server ${key} health down`;
+  return `set server ${key} state drain${marksDown ? markDown : ""}`;
+}
+
+/** HAProxy skips a check that the server does not have. */
+function enableChecks(key: string): string {
+  return `enable health ${key}; enable agent ${key}`;
+}
+
+/** Returns the commands that set the state, and bring the server up until its first failed check, like a new one. */
+function startAs(key: string, admin: "ready" | "drain"): string {
+  return `set server ${key} state maint; set server ${key} state ${admin}`;
 }
 
 /** Whether the server has this setting, and no later one that turns it off. */
@@ -62,7 +75,7 @@ function hasSetting({ settings }: ConfigServer, on: string, off = `no-${on}`): b
 }
 
 interface WorkerServer extends ServerState {
-  readonly isDown: boolean;
+  readonly down: Downtime | undefined;
 }
 
 /** A server that is out of its pool, but still in the worker. */
@@ -71,7 +84,7 @@ interface Leaving {
   closeMs: number;
   /** This plugin has drained it, and not an operator. */
   isOwn: boolean;
-  readonly outState: OutState;
+  readonly marksDown: boolean;
   /** The weight that it had before. */
   readonly weight: number | undefined;
   readonly configuredWeight: number | undefined;
@@ -94,13 +107,10 @@ export class Roster {
   private readonly leftDown = new Set<string>();
   /** No configuration has been applied yet, so the worker may have servers that a former process took out. */
   private isNew = true;
-  /** Some of those servers can be in the state `maint`. */
-  private mayOwnMaint: boolean;
 
   constructor(options: RosterOptions) {
     this.options = options;
     this.settings = new Map(options.notes?.settings);
-    this.mayOwnMaint = options.notes === undefined || options.notes.isUnfinished === true;
   }
 
   get leavingCount(): number {
@@ -108,16 +118,18 @@ export class Roster {
   }
 
   /**
-   * Leaves the plugin's own servers in the state `drain`, because serf-ts 0.5.0 and earlier take `maint` for an
-   * operator's. Rejects if HAProxy does not answer.
+   * Brings up the servers that the plugin has marked as down, because serf-ts 0.5.0 and earlier would not. They stay
+   * drained. Rejects if HAProxy does not answer.
    */
   async handOver(): Promise<RosterNotes> {
-    const states = [...(await this.readStates())];
-    for (const [key, state] of states) {
-      if (state.admin === "maint" && this.owns(key, state)) await this.options.ask(`set server ${key} state drain`);
+    const drained: string[] = [];
+    for (const [key, state] of await this.readStates()) {
+      if (state.admin !== "drain") continue;
+      if (!this.owns(key, state, true)) drained.push(key);
+      else if (this.leaving.get(key)?.marksDown ?? state.down === "untilCommand")
+        await this.options.ask(`${enableChecks(key)}; ${startAs(key, "drain")}`);
     }
-    const isHeld = ([key, state]: (typeof states)[number]) => state.admin === "drain" && !this.owns(key, state);
-    return { drained: states.filter(isHeld).map(([key]) => key), settings: [...this.settings] };
+    return { drained, settings: [...this.settings] };
   }
 
   /** Call this if the worker has ended. */
@@ -128,21 +140,20 @@ export class Roster {
   /** The worker has read a state file, which may be from a time when this plugin had taken servers out. */
   meetAnew(): void {
     this.isNew = true;
-    this.mayOwnMaint = true;
   }
 
   /** Runs `load`, and gives the new worker the settings of operators. It has only the servers in its file. */
   async reload(loaded: ConfigText | undefined, wanted: ConfigText, load: () => Promise<void>): Promise<void> {
-    const states = await this.readStates().catch(() => new Map<string, ServerState>());
-    const unreachable = await this.findUnreachable(wanted);
+    const states = await this.readStates().catch(() => new Map<string, WorkerServer>());
+    const unreachable = await this.findUnreachable(wanted, states);
     await load();
     for (const key of unreachable) await this.options.ask(`set server ${key} health down`);
     for (const [key, state] of states) {
       const leaving = this.leaving.get(key);
       const configured = loaded?.servers.get(key)?.weight ?? this.settings.get(key)?.configuredWeight;
-      const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, loaded ?? wanted);
+      const isOwn = this.owns(key, state, loaded?.servers.has(key) ?? false);
       const weight = isOwn ? leaving?.weight : state.weight;
-      const admin = this.owns(key, state, loaded ?? wanted) ? "ready" : state.admin;
+      const admin = isOwn && state.admin === "drain" ? "ready" : state.admin;
       // A state from the file is not an operator's.
       if (
         wanted.backends.has(state.backend) &&
@@ -171,8 +182,8 @@ export class Roster {
    * loaded. New servers come first, so that no pool is empty meanwhile.
    */
   async bring(wanted: ConfigText, loaded: ConfigText): Promise<RosterOutcome> {
-    const unreachable = await this.findUnreachable(wanted);
     const states = await this.readStates();
+    const unreachable = await this.findUnreachable(wanted, states);
     for (const [key, server] of wanted.servers) {
       const state = states.get(key);
       const before = loaded.servers.get(key);
@@ -181,7 +192,7 @@ export class Roster {
           ? await this.add(key, server, wanted, unreachable.has(key))
           : before !== undefined && before.settings !== server.settings
             ? `server ${key} has other settings`
-            : await this.change(key, server, state, loaded);
+            : await this.change(key, server, state, loaded, unreachable.has(key));
       if (why !== undefined) return { kind: "reload", why };
     }
     for (const [key, state] of states) {
@@ -224,63 +235,62 @@ export class Roster {
     return new Map(
       readServersState(text).map((state) => {
         const key = serverKey(state.backend, state.name);
-        return [key, { ...state, isDown: down.has(key) }];
+        return [key, { ...state, down: down.get(key) }];
       }),
     );
   }
 
   /** Returns the returning servers that must stay down until HAProxy's own check passes. */
-  private async findUnreachable(wanted: ConfigText): Promise<ReadonlySet<string>> {
-    const doubted = [...wanted.servers].filter(([key, one]) => this.leftDown.has(key) && hasSetting(one, "check"));
+  private async findUnreachable(wanted: ConfigText, states: ReadonlyMap<string, WorkerServer>) {
+    const doubted = [...wanted.servers].filter(([key, server]) => {
+      const state = states.get(key);
+      const wasDown = this.leftDown.has(key) || (state?.down !== undefined && this.owns(key, state, false));
+      return wasDown && hasSetting(server, "check");
+    });
     const accepted = await Promise.all(doubted.map(([, server]) => this.options.accepts(server)));
     return new Set(doubted.filter((_, index) => !accepted[index]).map(([key]) => key));
   }
 
-  /** Whether the server is in a state that this plugin has set to take it out. */
-  private owns(key: string, state: ServerState, loaded?: ConfigText): boolean {
-    const leaving = this.leaving.get(key);
-    return leaving ? leaving.isOwn && isMarked(state, leaving.outState) : this.isLeftOver(key, state, loaded);
-  }
-
-  /** Whether a former process of this plugin has taken the server out. */
-  private isLeftOver(key: string, state: ServerState, loaded: ConfigText | undefined): boolean {
+  /** Whether the server was taken out by this process of the plugin or a former one, and not by an operator. */
+  private owns(key: string, { admin, weight }: ServerState, isInFile: boolean): boolean {
     const { notes } = this.options;
-    const outState = loaded && this.mayOwnMaint ? outStateIn(loaded, state.backend) : "drain";
-    if (!this.isNew || !isMarked(state, outState) || notes?.drained.includes(key)) return false;
-    return state.weight === 0 || (notes === undefined && loaded?.servers.has(key) === false);
+    const leaving = this.leaving.get(key);
+    if (leaving !== undefined) return leaving.isOwn;
+    if (!this.isNew || admin !== "drain" || notes?.drained.includes(key)) return false;
+    return weight === 0 || (notes === undefined && !isInFile);
   }
 
   private async takeOut(key: string, state: WorkerServer | undefined, loaded: ConfigText) {
     if (state === undefined || this.leaving.has(key)) return;
     const configured = loaded.servers.get(key);
-    const isOwn = this.isLeftOver(key, state, loaded);
+    const isOwn = this.owns(key, state, configured !== undefined);
     const weight = isOwn ? undefined : state.weight;
     const leaving = {
       closeMs: this.options.nowMs() + this.options.drainMs,
       isOwn,
-      outState: outStateIn(loaded, state.backend),
+      marksDown: marksDownIn(loaded, state.backend),
       weight,
       configuredWeight: configured?.weight,
     };
     this.leaving.set(key, leaving);
-    if (state.isDown) this.leftDown.add(key);
+    if (state.down !== undefined) this.leftDown.add(key);
     if (this.leftDown.size > leftDownMax) this.leftDown.delete(this.leftDown.values().next().value!);
     this.noteSetting(key, "ready", weight, configured?.weight);
     await this.hold(key, state, leaving);
   }
 
   /** An operator can change the state of a leaving server at any time. */
-  private async hold(key: string, state: ServerState, leaving: Leaving): Promise<void> {
+  private async hold(key: string, { admin, weight, down }: WorkerServer, leaving: Leaving): Promise<void> {
     const { ask } = this.options;
-    const { admin, weight } = state;
-    const { outState } = leaving;
-    if (admin === "ready" || (admin === "drain" && leaving.isOwn && (weight !== 0 || admin !== outState))) {
+    const isOut = weight === 0 && (!leaving.marksDown || down === "untilCommand");
+    if (admin === "ready" || (admin === "drain" && leaving.isOwn && !isOut)) {
       if (leaving.isOwn && weight !== 0) this.noteSetting(key, "ready", weight, leaving.configuredWeight);
       leaving.isOwn = true;
-      await ask(`set server ${key} weight 0; set server ${key} state ${outState}`);
-    } else if (leaving.isOwn && !isMarked(state, outState)) {
+      await ask(`set server ${key} weight 0; ${drainCommands(key, leaving.marksDown)}`);
+    } else if (admin === "maint" && leaving.isOwn) {
       leaving.isOwn = false;
-      if (weight === 0) await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
+      await ask(`set server ${key} weight ${leaving.weight ?? "100%"}`);
+      if (leaving.marksDown) await ask(enableChecks(key));
     }
   }
 
@@ -336,7 +346,7 @@ export class Roster {
     return `server ${key} is not added: ${answer}`;
   }
 
-  private async change(key: string, server: ConfigServer, state: ServerState, loaded: ConfigText) {
+  private async change(key: string, server: ConfigServer, state: WorkerServer, loaded: ConfigText, staysDown: boolean) {
     const { ask } = this.options;
     const before = loaded.servers.get(key);
     const { address, port } = server;
@@ -344,16 +354,19 @@ export class Roster {
       const answer = await ask(`set server ${key} addr ${address} port ${port}`);
       if (!/changed|no need to change/i.test(answer)) return `server ${key} does not move: ${answer}`;
     }
-    const leaving = this.leaving.get(key);
-    const isOwn = leaving?.isOwn ?? this.isLeftOver(key, state, loaded);
-    const isOut = this.owns(key, state, loaded);
+    const isOwn = this.owns(key, state, before !== undefined);
     const { weight } = this.takeSetting(key, server);
     this.leaving.delete(key);
     if (state.weight !== weight && (isOwn || before?.weight !== server.weight)) {
       const answer = await ask(`set server ${key} weight ${weight}`);
       if (answer !== "") return `server ${key} gets no other weight: ${answer}`;
     }
-    const answer = isOut ? await ask(`set server ${key} state ready`) : "";
+    if (isOwn && (state.down === "untilCommand" || marksDownIn(loaded, state.backend))) await ask(enableChecks(key));
+    if (!isOwn || state.admin !== "drain") return undefined;
+    const ready = `set server ${key} state ready`;
+    const answer = await ask(
+      staysDown ? `set server ${key} health down; ${ready}` : state.down ? startAs(key, "ready") : ready,
+    );
     return answer === "" ? undefined : `server ${key} does not come back: ${answer}`;
   }
 
@@ -363,8 +376,8 @@ export class Roster {
     if (leaving.deletion !== undefined && nowMs() < leaving.deletion.lastMs + deleteAgainMs) return undefined;
     const answer = await ask(`set server ${key} state maint; del server ${key}`);
     if (/deleted|no such server/i.test(answer)) return void this.leaving.delete(key);
-    // In another state it would look like a server that an operator holds.
-    await ask(`set server ${key} state ${leaving.outState}`);
+    // In maintenance it would look like a server that an operator holds.
+    await ask(drainCommands(key, leaving.marksDown));
     leaving.deletion = { sinceMs: leaving.deletion?.sinceMs ?? nowMs(), lastMs: nowMs() };
     return nowMs() >= leaving.deletion.sinceMs + deletionMs ? `server ${key} is not deleted: ${answer}` : undefined;
   }

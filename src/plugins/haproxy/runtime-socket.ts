@@ -77,10 +77,17 @@ export function readServersState(text: string): readonly ServerState[] {
   }));
 }
 
-/** Returns the keys of the servers that are down outside the state `maint`, from the answer to `show servers state`. */
-export function readDownServers(text: string): ReadonlySet<string> {
+/** How long a server stays down. It is "untilCommand" if no check is enabled or under way. */
+export type Downtime = "untilCheck" | "untilCommand";
+
+/** Returns the servers that are down outside the state `maint`, by key, from the answer to `show servers state`. */
+export function readDownServers(text: string): ReadonlyMap<string, Downtime> {
   const down = readRows(text).filter((row) => row("srv_op_state") === "0" && adminStateOf(row) !== "maint");
-  return new Set(down.map((row) => serverKey(row("be_name"), row("srv_name"))));
+  // The bit 0x01 means that a check is under way, and 0x04 that it is enabled.
+  const isChecked = (row: Row) => (Number(row("srv_check_state")) | Number(row("srv_agent_state"))) & 0x05;
+  return new Map(
+    down.map((row) => [serverKey(row("be_name"), row("srv_name")), isChecked(row) ? "untilCheck" : "untilCommand"]),
+  );
 }
 
 /** The statistics of a server in a worker. */

@@ -5,8 +5,17 @@ import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import { isClosed } from "../balancer/blocked-binds.ts";
 import { commandOf } from "../balancer/child-program.ts";
 import type { RunningServer, RunningServers } from "../balancer/program.ts";
-import { bindsOf, type ConfigText, readConfig } from "./config-text.ts";
-import { askSocket, readProcesses, readServersState, readStats, readWorker, showStats } from "./runtime-socket.ts";
+import { bindsOf, type ConfigText, readConfig, serverKey } from "./config-text.ts";
+import {
+  askSocket,
+  readDownServers,
+  readProcesses,
+  readServersState,
+  readStats,
+  readWorker,
+  type ServerState,
+  showStats,
+} from "./runtime-socket.ts";
 
 /** A reload or the end of a worker spoils an answer. The workers are then asked again. */
 const attemptsMax = 3;
@@ -123,7 +132,12 @@ async function askWorkers(
 
 /** Reads the states before the counts. So a server that is out and has no requests will get none. */
 async function askWorker({ isOld, ask }: Worker, endpoints: ReadonlySet<string>, config: ConfigText) {
-  const matches = readServersState(await ask("show servers state"))
+  const states = await ask("show servers state");
+  const down = readDownServers(states);
+  const barsStickyClients = ({ backend, name, admin }: ServerState) =>
+    admin === "maint" ||
+    (admin === "drain" && config.canMarkDown && down.get(serverKey(backend, name)) === "untilCommand");
+  const matches = readServersState(states)
     .map((server) => ({ server, endpoint: endpointOf(server) }))
     .filter(({ server, endpoint }) => config.backends.has(server.backend) && endpoints.has(endpoint));
   const servers: Required<RunningServer>[] = [];
@@ -134,10 +148,11 @@ async function askWorker({ isOld, ask }: Worker, endpoints: ReadonlySet<string>,
       // An operator may have deleted the server meanwhile.
       const { requests = 0, isDown = false, hasCookie = false } = stats.get(server.name) ?? {};
       const isSticky = hasCookie || config.sticky.has(pool);
-      const isOpen = { ready: true, drain: isSticky, maint: isSticky && config.persistsInMaint }[server.admin];
+      const isBarred = barsStickyClients(server);
+      const isOpen = server.admin === "ready" || (isSticky && (config.persists || !isBarred));
       // An old worker cannot be changed, and takes one more request on each of its idle connections.
       const state = !isOpen ? "out" : isOld ? "doubtful" : "routed";
-      servers.push({ pool, endpoint, state, requests, isDown: isDown && !isOld });
+      servers.push({ pool, endpoint, state, requests, isDown: isDown && !isOld && !isBarred });
     }
   }
   return servers;

@@ -76,6 +76,12 @@ export class Machine implements Witness {
     return `exit ${await command.exited}\n${command.output}`;
   }
 
+  /** Like `attempt`, but keeps the two streams apart. */
+  async attemptApart(folder: string, name: string, ...words: readonly string[]) {
+    const command = this.spawn([name, this.rpcFlag, ...words], join(folder, "dist/serf.cjs"));
+    return { code: await command.exited, stdout: command.stdout, stderr: command.stderr };
+  }
+
   /** Like `run`, but with today's command in this process, which is much faster. */
   async ask(name: string, ...words: readonly string[]): Promise<string> {
     const { code, stdout, stderr } = await commandHere([name, this.rpcFlag, ...words]);

@@ -14,6 +14,14 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
   const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
   const runsOf = (machine: Machine) => machine.linesOf("ran").length;
 
+  /** Only today's command asks the balancers. It warns because a member of the release cannot answer. */
+  const expectDrained = async (local: Machine, command: string, name: string, ...words: string[]) => {
+    const { code, stdout, stderr } = await local.attemptApart(command, name, "-drain=100ms", ...words);
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/2 ok: current, former\n$/)]);
+    expect(stderr).toMatch(command === today ? /^Warning: only the time of -drain counts.* 0\.6\.0\n$/ : /^$/);
+    return stdout;
+  };
+
   beforeAll(async () => {
     const flagsOf = (machine: Machine) => [
       `-data-dir=${machine.pathOf("data")}`,
@@ -42,8 +50,7 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
       [today, former],
       [release, current],
     ] as const) {
-      const output = await local.attempt(command, "run", "-batch=1", "-wait-healthy", "-drain=100ms", "job", "v3");
-      expect(output).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+      const output = await expectDrained(local, command, "run", "-batch=1", "-wait-healthy", "job", "v3");
       expect(await local.attempt(command, "run", "-list")).toContain(/Run (\w+)/.exec(output)![1]);
     }
   });
@@ -52,8 +59,8 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
     let deployed = 0;
     for (const command of [release, today]) {
       for (const local of [former, current]) {
-        const deploy = ["deploy", "-handler=job", "-drain=100ms", "web", String(++deployed)] as const;
-        expect(await local.attempt(command, ...deploy)).toMatch(/^exit 0\n.*2 ok: current, former\n$/s);
+        const deploy = ["deploy", "-handler=job", "web", String(++deployed)] as const;
+        await expectDrained(local, command, ...deploy);
         expect(await local.attempt(command, ...deploy)).toContain(
           "2 ok: current, former (skipped: it has this version",
         );

@@ -101,7 +101,10 @@ test("a deploy says once that only its time counts if a member has failed", asyn
   await gone.shutdown();
   await expect.poll(() => agents[0]!.members().find(({ name }) => name === "gone")?.status).toBe("failed");
   const { code, stderr, stdout } = await deploy("-drain=50ms", "-format=json");
-  expect([code, stderr]).toEqual([0, "Warning: only the time of -drain counts, because gone is marked as failed\n"]);
+  expect([code, stderr]).toEqual([
+    0,
+    "Warning: the drain is not confirmed, because gone is marked as failed. Only the time of -drain covers that\n",
+  ]);
   expect(JSON.parse(stdout).drains.map(({ state }: { state: string }) => state)).toEqual([
     "unconfirmed",
     "unconfirmed",

@@ -18,7 +18,7 @@ describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`
   const expectDrained = async (local: Machine, command: string, name: string, ...words: string[]) => {
     const { code, stdout, stderr } = await local.attemptApart(command, name, "-drain=100ms", ...words);
     expect([code, stdout]).toEqual([0, expect.stringMatching(/2 ok: current, former\n$/)]);
-    expect(stderr).toMatch(command === today ? /^Warning: only the time of -drain counts.* 0\.6\.0\n$/ : /^$/);
+    expect(stderr).toMatch(command === today ? /^Warning: the drain is not confirmed.* 0\.6\.0\..*\n$/ : /^$/);
     return stdout;
   };
 

@@ -9,7 +9,7 @@ import { hasPort } from "../../services/instances.ts";
 import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
 import { type LetGo, routingMsMax, untilLetGo } from "../../services/readers/let-go.ts";
 import { type AskForRoutes, describeNote, type ReaderNote, Readers } from "../../services/readers/readers.ts";
-import { endpointsMax, type Route } from "../../services/readers/routes.ts";
+import { endpointsMax, programReader, type Route } from "../../services/readers/routes.ts";
 import type { DrainReport, RunNotice } from "./types.ts";
 
 /** Readers normally follow sooner, so a shorter wait is no news. */
@@ -104,7 +104,9 @@ export class Balancers {
       notify({ kind: "warning", reason });
     }
     const reason =
-      unconfirmed.length > 0 ? `only the time of -drain counts, because ${describeNotes(unconfirmed)}` : "";
+      unconfirmed.length > 0
+        ? `the drain is not confirmed, because ${describeNotes(unconfirmed)}. Only the time of -drain covers that`
+        : "";
     if (reason !== "" && reason !== this.lastWarning) notify({ kind: "warning", reason });
     this.lastWarning = reason;
   }
@@ -122,8 +124,10 @@ function verdictOf(
 
 function describeStuck(routing: readonly ReaderNote[]): string {
   const { member, reader } = routing[0]!;
-  const isPlugin = reader !== "" && reader !== "program";
-  const remedy = isPlugin ? `Run "serf plugin logs ${reader}" on ${member}` : 'Run "serf doctor"';
+  const isPlugin = reader !== "" && reader !== programReader;
+  const remedy = isPlugin
+    ? `Run "serf plugin logs ${reader}" on ${member}`
+    : `Check the agent${member && ` on ${member}`}`;
   const after = `the drain was undone after ${formatDuration(routingMsMax)}`;
   return `${after}, because ${describeNotes(routing)}. ${remedy}. To accept failed requests, use -drain 0`;
 }

@@ -1,4 +1,4 @@
-import type { Reader, RouteQuestion } from "../../services/readers/routes.ts";
+import { programReader, type Reader, type RouteQuestion } from "../../services/readers/routes.ts";
 import type { ServiceClient } from "./service-client.ts";
 
 /** A program is a reader of the services for which it has called `service`. See `OwnReaders.find`. */
@@ -8,6 +8,6 @@ export async function findProgramReader(clients: ReadonlyMap<string, ServiceClie
   if (asked.length === 0) return undefined;
   return async (): Promise<Reader[]> => {
     const routes = asked.flatMap(([, client]) => client.routesTo(endpoints));
-    return [{ name: "program", state: "known", problem: "", routes }];
+    return [{ name: programReader, state: "known", problem: "", routes }];
   };
 }

@@ -17,6 +17,7 @@ const lb = (reader: Partial<Reader>, isBehind = false): MemberRoutes => ({
   readers: [{ name: "haproxy", state: "known", problem: "", routes: [], ...reader }],
 });
 const has = (...routes: Route[]) => lb({ routes });
+const program = lb({ name: "program", routes: [route("routed")] });
 const absent = (absence: "older" | "silent" | "failed" | "left"): MemberRoutes => ({
   member: "lb",
   absence,
@@ -68,8 +69,13 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
   ["is blocked", { 0: lb({ state: "silent" }) }, "stuck at 30, haproxy on lb has stopped answering"],
   ["loses its plugin", { 0: has(), 1: lb({ state: "blind" }) }, "stuck at 30, haproxy on lb has stopped answering"],
   ["is behind an agent that ends", { 0: has(), 1: undefined }, "stuck at 30, the local agent does not answer"],
-  ["fails", { 0: has(route("routed")), 8: absent("failed") }, "over at 8, lb is marked as failed"],
-  ["leaves", { 0: has(route("routed")), 8: absent("left") }, "over at 8"],
+  ["fails", { 0: has(), 1: absent("failed") }, "stuck at 30, lb has stopped answering: it is marked as failed"],
+  ["leaves", { 0: has(), 1: absent("left") }, "stuck at 30, lb has stopped answering: it has left"],
+  ["fails and returns", { 0: has(route("routed")), 8: absent("failed"), 20: has() }, "over at 20"],
+  ["had failed before", { 0: absent("failed") }, "over at 1, lb is marked as failed"],
+  ["had left before", { 0: absent("left") }, "over at 1"],
+  ["is a program that fails", { 0: program, 8: absent("failed") }, "over at 8, lb is marked as failed"],
+  ["is a program that leaves", { 0: program, 8: absent("left") }, "over at 8"],
   ["was never reached", { 0: absent("silent") }, "over at 1, lb was not reached"],
   ["is older", { 0: absent("older") }, "over at 1, lb is HashiCorp Serf or serf-ts before 0.6.0"],
   [
@@ -100,6 +106,14 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
   ],
 ])("a drain whose balancer %s", async (_, answers, ending) => {
   expect((await drain(answers)).ending).toBe(ending);
+});
+
+test("a balancer that the run itself has shut down does not hold up the next drain", async () => {
+  const answers = [has(), absent("failed")];
+  const readers = new Readers(async () => [answers.shift()!]);
+  await readers.judgeDrain({ ...question, draining: ["lb"] }, () => true);
+  const { routing, unconfirmed } = await readers.judgeDrain(question, () => true);
+  expect([routing, unconfirmed.map(describeNote)]).toEqual([[], ["lb is marked as failed"]]);
 });
 
 test.each<[Partial<LetGoPlan>, string]>([

@@ -1,6 +1,14 @@
 /** The readers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only those. */
 
-import type { Absence, MemberRoutes, Reader, Route, RouteAnswer, RouteQuestion } from "./routes.ts";
+import {
+  type Absence,
+  type MemberRoutes,
+  programReader,
+  type Reader,
+  type Route,
+  type RouteAnswer,
+  type RouteQuestion,
+} from "./routes.ts";
 
 /** Without `members`, it asks all. Resolves to undefined if the local agent does not answer, or cannot ask. */
 export type AskForRoutes = (
@@ -31,9 +39,10 @@ export interface Standing {
   readonly unconfirmed: ReaderNote[];
 }
 
-const absenceReasons: Readonly<Record<Exclude<Absence, "left">, string>> = {
+const absenceReasons: Readonly<Record<Absence, string>> = {
   older: "is HashiCorp Serf or serf-ts before 0.6.0",
   failed: "is marked as failed",
+  left: "has left",
   silent: "was not reached",
 };
 const endpointsNamedMax = 3;
@@ -44,8 +53,10 @@ export class Readers {
   private members: readonly string[] | undefined;
   /** The members that did not answer in the first round. */
   private unasked: readonly ReaderNote[] = [];
-  /** The readers that have ever been able to know their routes, by `keyOf`. */
-  private readonly sighted = new Set<string>();
+  /** By member, the readers that have ever been able to know their routes. */
+  private readonly sighted = new Map<string, Set<string>>();
+  /** The members that were drained. Their scripts may shut them down. */
+  private readonly drained = new Set<string>();
 
   constructor(askForRoutes: AskForRoutes) {
     this.askForRoutes = askForRoutes;
@@ -53,6 +64,7 @@ export class Readers {
 
   /** `counts` selects the routes that the drain concerns. */
   async judgeDrain(question: RouteQuestion, counts: (route: Route) => boolean): Promise<Standing> {
+    for (const member of question.draining) this.drained.add(member);
     const answers = await this.ask(question);
     const standing: Standing = { routing: [], doubtful: [], busy: [], requests: 0, unconfirmed: [...this.unasked] };
     if (answers === undefined) standing.routing.push({ member: "", reader: "", reason: "does not answer" });
@@ -60,8 +72,9 @@ export class Readers {
       const { member } = answer;
       if ("readers" in answer) {
         for (const reader of answer.readers) this.judgeReader(answer, reader, reader.routes.filter(counts), standing);
-      } else if (answer.absence === "silent") {
-        standing.routing.push({ member, reader: "", reason: `has stopped answering: ${answer.problem}` });
+      } else if (answer.absence === "silent" || this.mayHaveBalancer(member)) {
+        const cause = answer.absence === "silent" ? answer.problem : `it ${absenceReasons[answer.absence]}`;
+        standing.routing.push({ member, reader: "", reason: `has stopped answering: ${cause}` });
       } else if (answer.absence !== "left") {
         standing.unconfirmed.push({ member, reader: "", reason: absenceReasons[answer.absence] });
       }
@@ -73,12 +86,19 @@ export class Readers {
     return findUnserved((await this.ask(question)) ?? []);
   }
 
+  /** A balancer outlives its agent, with the servers that it had. A program ends with its member. */
+  private mayHaveBalancer(member: string): boolean {
+    const names = [...(this.sighted.get(member) ?? [])];
+    return names.some((name) => name !== programReader) && !this.drained.has(member);
+  }
+
   private async ask(question: RouteQuestion): Promise<readonly MemberRoutes[] | undefined> {
     if (this.members?.length === 0) return [];
     const answers = this.members ? await this.askForRoutes(question, this.members) : await this.askAll(question);
     for (const answer of answers ?? []) {
+      const { member } = answer;
       for (const { name, state } of "readers" in answer ? answer.readers : [])
-        if (state !== "blind") this.sighted.add(keyOf(answer.member, name));
+        if (state !== "blind") this.sighted.set(member, (this.sighted.get(member) ?? new Set<string>()).add(name));
     }
     return answers;
   }
@@ -107,7 +127,7 @@ export class Readers {
     });
     if (state === "blind" || state === "silent") {
       // A plugin that fails leaves its balancer running, with the servers that it had.
-      if (this.sighted.has(keyOf(member, name))) standing.routing.push(note("has stopped answering", problem));
+      if (this.sighted.get(member)?.has(name)) standing.routing.push(note("has stopped answering", problem));
       else standing.unconfirmed.push(note("cannot confirm", problem));
       return;
     }
@@ -167,8 +187,4 @@ function nameEndpoints(routes: readonly Route[]): string {
   const endpoints = [...new Set(routes.map(({ endpoint }) => endpoint))];
   const others = endpoints.length - endpointsNamedMax;
   return `${endpoints.slice(0, endpointsNamedMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
-}
-
-function keyOf(member: string, reader: string): string {
-  return JSON.stringify([member, reader]);
 }

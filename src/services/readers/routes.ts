@@ -56,8 +56,11 @@ export interface Route {
 export type ReaderState = (typeof readerStates)[number];
 const readerStates = ["known", "partial", "blind", "silent"] as const;
 
+/** The name of the reader that a program with `node.service` is. */
+export const programReader = "program";
+
 export interface Reader {
-  /** The instance of a plugin, or "program". */
+  /** The instance of a plugin, or `programReader`. */
   readonly name: string;
   readonly state: ReaderState;
   /** Why it does not know all routes, or why it cannot follow the members. Otherwise empty. */

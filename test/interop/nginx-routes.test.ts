@@ -192,8 +192,9 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     const machine = await startMachine(sandbox, "nginx", program!, "service");
     const port = await sandbox.port();
     expect(await machine.install("service=shop", "host=a.example", `bind=127.0.0.1:${port}`)).toMatch(/^0 /);
-    const routes = () => machine.command("plugin", "nginx", "routes", "lb");
+    const routes = (action = "routes") => machine.command("plugin", "nginx", action, "lb");
     expect(await routes()).toContain("routed");
+    expect(await routes("reach")).toMatch(/routed +yes/);
     const socket = connect(port, "127.0.0.1");
     cleanups.push(() => socket.destroy());
     socket.write("GET / HTTP/1.1\r\nHost: a.example\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n");

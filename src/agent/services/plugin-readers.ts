@@ -33,7 +33,7 @@ async function askPlugin(plugins: AgentPlugins, view: PluginInstanceView, questi
   const whyBlind = blindReaders.get(view.plugin);
   if (whyBlind !== undefined) return without("blind", whyBlind);
   if (view.state === "failed") return without("blind", `the plugin has failed: ${view.problem}`);
-  const call = () => plugins.perform("call", { name, action: "routes", words: wordsOf(question) });
+  const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(readerAnswerMsMax);
   try {
     const { result } = (await untilAborted(limit, call)) as { result: { json: Omit<Reader, "name"> } };
@@ -43,9 +43,9 @@ async function askPlugin(plugins: AgentPlugins, view: PluginInstanceView, questi
   }
 }
 
-function wordsOf({ draining, endpoints, services }: RouteQuestion): readonly string[] {
-  if (draining.length === 0) return ["-test", ...endpoints];
-  return [...endpoints, ...(services.length === 0 ? draining : [])];
+function actionOf({ draining, endpoints, services }: RouteQuestion) {
+  if (draining.length === 0) return { action: "reach", words: endpoints };
+  return { action: "routes", words: [...endpoints, ...(services.length === 0 ? draining : [])] };
 }
 
 function cut(text: string): string {

@@ -71,7 +71,12 @@ export class Balancer<O extends CommonOptions> {
     scheduler.every(watchMs, () => this.inTurn(() => this.watch()));
     const render = async () => renderer.render(await renderer.readInputs(), undefined, true);
     const routes = (words: readonly string[]) => this.findRoutes(words).then(routesReport);
-    return { actions: { render, routes, template: () => this.kind.template }, stop: (ending) => this.stop(ending) };
+    const reach = async (words: readonly string[]) => {
+      const found = await this.findRoutes(words);
+      return routesReport({ ...found, routes: await withReachability(found.routes, this.context) });
+    };
+    const actions = { render, routes, reach, template: () => this.kind.template };
+    return { actions, stop: (ending) => this.stop(ending) };
   }
 
   /** Reports the problem and plans the next attempt. */
@@ -145,11 +150,7 @@ export class Balancer<O extends CommonOptions> {
     if (found.kind === "stopped") return { state: "known", problem: `${kind.program.title} does not run`, routes: [] };
     const routes = routesOf(endpoints, found.servers, renderer.model(inputs()), inputs().template !== "");
     const problem = this.report.failure ?? (found.kind === "partial" ? found.why : "");
-    return {
-      state: found.kind,
-      problem,
-      routes: words.includes("-test") ? await withReachability(routes, context) : routes,
-    };
+    return { state: found.kind, problem, routes };
   }
 
   private async watch(): Promise<void> {

@@ -1,4 +1,4 @@
-/** The action `routes`: what the running load balancer does with some endpoints. */
+/** The actions `routes` and `reach`: what the running load balancer does with some endpoints. */
 
 import { parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
@@ -8,10 +8,10 @@ import { table } from "../text/table.ts";
 import type { PoolsModel } from "./pools.ts";
 import type { RunningServer } from "./program.ts";
 
-export const routesAction = {
-  usage: "[-test] ADDRESS:PORT|MEMBER...",
-  doc: "Shows which pools route to these servers, and their open requests. With -test, it also connects to them.",
-  open: true,
+const usage = "ADDRESS:PORT|MEMBER...";
+export const routeActions = {
+  routes: { usage, doc: "Shows which pools route to these servers, and their open requests.", open: true },
+  reach: { usage, doc: "Shows the routes, and tests whether the servers accept a connection.", open: true },
 } as const;
 
 /** One lost packet must not make a server count as unreachable. */

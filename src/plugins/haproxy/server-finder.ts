@@ -69,7 +69,10 @@ export class ServerFinder {
     // The sockets also refuse connections during a reload, or if their paths are wrong.
     const closed = await Promise.all(bindsOf(`${base}\n${text}`).map(isClosed));
     if (closed.length > 0 && !closed.includes(false)) return { kind: "stopped" };
-    return { kind: "blind", why: `the plugin cannot use ${paths.join(" or ")}. Check the path and the agent's rights` };
+    return {
+      kind: "blind",
+      why: `the plugin cannot use ${paths.join(" or ")}. Check that HAProxy runs, the path, and the agent's rights`,
+    };
   }
 
   /** Returns undefined if no socket leads to a worker. */

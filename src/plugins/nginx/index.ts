@@ -5,7 +5,7 @@ import { Balancer } from "../balancer/balancer.ts";
 import { childFolder } from "../balancer/child-program.ts";
 import { modelOf } from "../balancer/pools.ts";
 import { quoteForNginx } from "../balancer/quote.ts";
-import { routesAction } from "../balancer/routes.ts";
+import { routeActions } from "../balancer/routes.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
@@ -21,7 +21,7 @@ export const plugin = definePlugin({
   options: nginxOptions,
   actions: {
     render: { usage: "", doc: "Prints the file without writing it." },
-    routes: routesAction,
+    ...routeActions,
     template: { usage: "", doc: "Prints the built-in template, as a start for yours.", open: true },
   },
   checkOptions: checkNginxOptions,

@@ -65,8 +65,8 @@ export const differences: readonly Difference[] = [
         /\n\+ +server web2 /,
       ],
       ["test/interop/plugin-restarts.test.ts", "expected '2 servers in 2 pools' to be ''"],
-      // This test stops the disk for good as soon as the file has the new server.
-      ["test/interop/balancer-problems.test.ts > the problem of the haproxy plugin", "in vain for the problem"],
+      // These tests stop the disk for good as soon as the file has the new server. Both plugins then save a note of it.
+      ["test/interop/balancer-problems.test.ts > the problem of the", "in vain for the problem"],
     ],
   },
   {

@@ -19,8 +19,9 @@ const server = createServer((request, response) => {
     return;
   }
   response.writeHead(200, { "X-Backend": name, "X-Port": port, "X-Accel-Buffering": "no" });
-  if (request.url !== "/download") return response.end("complete");
-  let left = Number(seconds);
+  if (request.url === "/") return response.end("complete");
+  // A long request outlasts the minimum of a drain.
+  let left = Number(seconds) + (request.url === "/long" ? 20 : 0);
   const timer = setInterval(() => (--left > 0 ? response.write(".") : response.end("complete")), 1_000);
   response.on("close", () => clearInterval(timer)).write(".");
 }).listen(port, () => console.log("listening"));

@@ -1,4 +1,5 @@
 // Sends requests by each route, and prints a line of JSON for each. SIGINT lets the open ones end.
+// SIGUSR2 sends some long requests through the balancers.
 // Arguments: the site, requests a second, milliseconds between downloads (0: none), and the routes.
 
 import { Resolver } from "node:dns/promises";
@@ -52,14 +53,24 @@ async function open([place, ...others]) {
   }
 }
 
+/** The cookies that HAProxy has set. Every second request brings one back, each in turn. */
+const cookies = [];
+let turn = 0;
+const nextCookie = () => (++turn % 2 === 0 ? cookies[(turn / 2) % cookies.length] : undefined);
+
 async function ask(route, path) {
   const result = { route, path, beganMs: Date.now() };
+  const cookie = route === "haproxy" ? nextCookie() : undefined;
   try {
     const socket = await open(await places[route]());
     socket.on("timeout", () => socket.destroy(new Error("timeout")));
     const response = await new Promise((resolve, reject) => {
-      get({ path, host: site, createConnection: () => socket }, resolve).on("error", reject);
+      const headers = cookie === undefined ? {} : { cookie };
+      get({ path, host: site, headers, createConnection: () => socket }, resolve).on("error", reject);
     });
+    const given = response.headers["set-cookie"]?.[0].split(";")[0];
+    if (given !== undefined && !cookies.includes(given)) cookies.push(given);
+    if (cookie !== undefined && given === undefined) result.isSticky = true;
     result.backend = response.headers["x-backend"];
     result.port = response.headers["x-port"];
     let body = "";
@@ -75,6 +86,9 @@ async function ask(route, path) {
 
 const every = (ms, path) => routes.map((route) => setInterval(() => ask(route, path), ms));
 const timers = [...every(1_000 / perSecond, "/"), ...(downloadEveryMs > 0 ? every(downloadEveryMs, "/download") : [])];
+process.on("SIGUSR2", () => {
+  for (let count = 0; count < 12; count++) for (const route of ["haproxy", "nginx"]) ask(route, "/long");
+});
 process.once("SIGINT", () => {
   for (const timer of timers) clearInterval(timer);
 });

@@ -14,6 +14,8 @@ export interface Request {
   /** Undefined if no answer of a backend has begun. */
   readonly backend?: string;
   readonly port?: string;
+  /** HAProxy has chosen the backend by the request's cookie. */
+  readonly isSticky?: true;
   /** Undefined if it has succeeded. */
   readonly problem?: string;
 }
@@ -45,6 +47,10 @@ export class Clients {
 
   isServedBy(backend: string, sinceMs: number): boolean {
     return this.routesTo(backend, sinceMs).size === this.routes.length;
+  }
+
+  sendLongRequests(): void {
+    this.program.signal("SIGUSR2");
   }
 
   /** Waits for the open requests. */

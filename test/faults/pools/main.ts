@@ -44,6 +44,6 @@ const hasPassed = result.problems.length === 0;
 if (!hasPassed) console.log([...result.timeline, ...result.problems].join("\n"));
 console.log(
   `${hasPassed ? "passed" : "FAILED"}: --seed ${seed}, ${result.operations.length} operations, ${result.requests} requests, ` +
-    `of them ${result.downloads} downloads. ${result.excused} failed at a backend without power.`,
+    `of them ${result.downloads} downloads and ${result.sticky} sticky. ${result.excused} failed at a backend without power.`,
 );
 process.exit(hasPassed ? 0 : 1);

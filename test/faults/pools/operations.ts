@@ -132,6 +132,9 @@ export const replaceInstances: Operation = (stage) => {
   return plan(stage, name, [`agent ${name}`, "wall", "disk lb"], () => blog.replace(backend, 1 + random.below(3)));
 };
 
+export const stickyClients: Operation = (stage) =>
+  plan(stage, "lb", ["agent lb", "disk lb"], () => stage.site.makeSticky());
+
 /** Another backend stays in the pools. It has today's version, because a restart takes the former one out. */
 function takeOut(
   stage: Stage,

@@ -62,6 +62,26 @@ export const rollouts: Readonly<Record<string, Operation>> = {
     }),
 };
 
+/** Only the balancers' answers keep this deploy from cutting requests. The removal of a backend would not wait for them. */
+export const deployUnderLongRequests: Operation = (stage) =>
+  onTwo(stage, ["size"], async ({ deploy, start, targets }) => {
+    const sinceMs = Date.now();
+    stage.clients.sendLongRequests();
+    await expectEnd(start(`${deploy} -drain-timeout=2m deploy good`), 0, /^2 ok/m);
+    const long = stage.clients.requests.filter(({ beganMs, path }) => path === "/long" && beganMs >= sinceMs);
+    for (const { agent } of targets)
+      assert(
+        long.some(({ backend }) => backend === agent.name),
+        `no long request has reached ${agent.name}`,
+      );
+  });
+
+export const deployBehindStuckBalancer: Operation = (stage) =>
+  onTwo(stage, ["agent lb"], async ({ deploy, start }) => {
+    const mend = stage.site.breakNginx();
+    await expectEnd(start(`${deploy} deploy bad`), 1, /nginx on lb still routes to/).finally(mend);
+  });
+
 /** One of the two serves at all times. A balancer that cannot hear or write would not follow a drain. */
 function onTwo(stage: Stage, claims: readonly string[], act: (rollout: Rollout) => Promise<unknown>) {
   const { builds, claimed, site } = stage;

@@ -80,6 +80,24 @@ export class Site {
     return key;
   }
 
+  /** From now on HAProxy gives its clients a cookie that leads back to their backend. */
+  async makeSticky(): Promise<void> {
+    const times = ["timeout connect 5s", "timeout client 30s", "timeout server 30s"];
+    const cookies = ["cookie SERVER insert indirect nocache dynamic", "dynamic-cookie-key trial"];
+    const { server } = this.balancer;
+    const global = ["global", `stats socket ${server.disk}/admin.sock level admin expose-fd listeners`];
+    const base = server.write("base.cfg", [...global, "defaults", "mode http", ...times, ...cookies, ""].join("\n"));
+    await this.balancer.serf("plugin", "configure", "haproxy", `base_config=${base}`);
+  }
+
+  /** Puts a mistake into the configuration of nginx, so that no reload succeeds. Returns a function that mends it. */
+  breakNginx(): () => void {
+    const { server } = this.balancer;
+    const main = readFileSync(server.outside("nginx.conf"), "utf8");
+    server.write("nginx.conf", `${main} mistake;`);
+    return () => void server.write("nginx.conf", main);
+  }
+
   /** The sorted addresses in a pool. A server that HAProxy has but does not use is marked. */
   async pool(route: Route): Promise<readonly string[]> {
     const { server } = this.balancer;
@@ -134,7 +152,8 @@ export function newKey(): string {
 /** Starts an HAProxy without servers, whose master listens at master.sock. Returns the path of its file. */
 export async function startHaproxy(server: Server): Promise<string> {
   const config = server.write("haproxy.cfg", "frontend none\n  bind 127.0.0.1:8080\n  timeout client 1s\n");
-  const haproxy = server.start([requirePeer("haproxy")!, "-W", "-S", `${server.disk}/master.sock`, "-f", config]);
+  const files = ["-f", server.write("base.cfg", ""), "-f", config];
+  const haproxy = server.start([requirePeer("haproxy")!, "-W", "-S", `${server.disk}/master.sock`, ...files]);
   await waitFor(() => /Loading success|New worker/.test(haproxy.output), { what: "HAProxy", witnesses: [haproxy] });
   return config;
 }

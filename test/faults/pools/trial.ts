@@ -5,9 +5,10 @@ import type { Sandbox } from "../../support/sandbox.ts";
 import { sleep, waitFor } from "../../support/wait-for.ts";
 import { Blog } from "./blog.ts";
 import { Clients, type Request } from "./clients.ts";
-import { operations, replaceInstances } from "./operations.ts";
+import { operations, replaceInstances, stickyClients } from "./operations.ts";
+import { deployBehindStuckBalancer, deployUnderLongRequests } from "./rollouts.ts";
 import { Site } from "./site.ts";
-import { type Plan, patience, type Stage } from "./stage.ts";
+import { type Operation, type Plan, patience, type Stage } from "./stage.ts";
 import { isExcused } from "./verdict.ts";
 
 export interface PoolTrialOptions {
@@ -24,6 +25,8 @@ export interface PoolTrialOptions {
 export interface PoolTrialResult {
   readonly requests: number;
   readonly downloads: number;
+  /** The requests whose cookie chose their backend. */
+  readonly sticky: number;
   /** The requests that failed at a backend that the trial broke. */
   readonly excused: number;
   /** The names of the operations, in the order in which they began. */
@@ -36,6 +39,14 @@ export interface PoolTrialResult {
 
 const routes = ["haproxy", "nginx", "dns"] as const;
 const atOnceMax = 3;
+
+/** These come at fixed places between the drawn operations. They need a build with instances and confirmed drains. */
+const scheduled: readonly [name: string, operation: Operation, isDue: (begun: number) => boolean][] = [
+  ["replaced instances", replaceInstances, (begun) => begun % 7 === 2],
+  ["sticky clients", stickyClients, (begun) => begun === 10],
+  ["long requests", deployUnderLongRequests, (begun) => begun % 21 === 11],
+  ["stuck balancer", deployBehindStuckBalancer, (begun) => begun % 21 === 12],
+];
 
 export async function runPoolTrial(sandbox: Sandbox, options: PoolTrialOptions): Promise<PoolTrialResult> {
   const { builds, downloadSeconds, seed } = options;
@@ -57,8 +68,11 @@ export async function runPoolTrial(sandbox: Sandbox, options: PoolTrialOptions):
     .map((agent) => `an agent has ended\n${agent.describe()}`);
   const failed = requests.filter(({ problem }) => problem !== undefined);
   const caused = failed.filter((request) => !isExcused(request, stage.breakages));
+  const sticky = requests.filter(({ isSticky }) => isSticky).length;
+  if (course.begun.includes("sticky clients") && sticky === 0) course.problems.push("no client was sticky");
   return {
     requests: requests.length,
+    sticky,
     downloads: requests.filter(({ path }) => path !== "/").length,
     excused: failed.length - caused.length,
     operations: course.begun,
@@ -89,7 +103,8 @@ class Course {
     await Promise.all(this.running);
     if (!hasOneSite) await blog.open([...site.backends].filter(({ agent }) => agent.build === builds.current));
     while (this.begun.length < count && this.problems.length === 0) {
-      if (this.begun.length % 7 === 2) await this.begin("replaced instances", replaceInstances);
+      for (const [name, operation, isDue] of hasOneSite ? [] : scheduled)
+        if (isDue(this.begun.length)) await this.begin(name, operation);
       await sleep(random.below(3_000));
       await this.begin(names[random.below(names.length)]!);
     }

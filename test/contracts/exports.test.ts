@@ -38,7 +38,8 @@ const promised: Readonly<Record<string, string>> = {
   `,
   "./client": `
     type AgentEvent, type AgentMember, type AgentMetric, type AgentStats, type CheckView, type ClientEvent, type ClientEventOf,
-    type ConnectOptions, type ConnectionEnd, type Coordinate, type DeployOptions, type ErrorCode, type EventsOptions, type InstanceChange, type InstanceStanding, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
+    type ConnectOptions, type ConnectionEnd, type Coordinate, type DeployOptions,
+    type DrainReader, type DrainReport, type ErrorCode, type EventsOptions, type InstanceChange, type InstanceStanding, type KeyOperation, type KeyReport, KeysError, type ListedInstance, type ListedRun, type ListedService, type MemberFilter, type MetricKind, type MissedEvents, type Payload, type PluginActionInput,
     type PluginActionName, type PluginActionOutput, type PluginActions, type PluginChange, type PluginFound,
     type PluginInfo, type PluginInstanceView, type PluginOptionView, type PluginState, type QueryAnswer, type QueryParams,
     type ReceivedAnswer, type ReceivedQuery, type ReconnectOptions,

@@ -14,10 +14,12 @@ const skip = !isAtLeast(version, "0.3.0") || requirePeer("serf") === undefined |
 
 type Program = Pick<AgentOptions, "kind" | "command">;
 const builtIn = (path: string): Program => ({ kind: "ours", command: [process.execPath, join(path, "dist/serf.cjs")] });
+// A build blocks this process, so it must not begin while a test waits for an agent.
+const olderFolder = skip ? "" : buildRelease(releases.find((release) => release.version === "0.4.0")!);
 const formerPrograms = {
   "HashiCorp Serf": (): Program => ({ kind: "debian" }),
   // It announces 4 bytes, unless its predecessor had 16.
-  "0.4.0": () => builtIn(buildRelease(releases.find((release) => release.version === "0.4.0")!)),
+  "0.4.0": () => builtIn(olderFolder),
 };
 /** Beside a member that relays every address in 4 bytes, the way back needs a leave, and HashiCorp Serf needs -bind. */
 const shortens = version === "0.3.0";

@@ -40,6 +40,8 @@ async function startSite(onFinished: Finish, plugin: string, optionsIn: (folder:
   const serf = (...args: string[]) => serfCommand("ours", args, { SERF_RPC_ADDR: first.rpcAddress });
   expect(await serf("wait", "-service=shop", "-members=2")).toMatchObject({ code: 0 });
   expect(await serf("plugin", "install", plugin, ...options)).toMatchObject({ code: 0 });
+  // A child nginx would outlive the killed agent.
+  sandbox.onClose(() => serf("plugin", "remove", plugin));
   const client = await connectSerf({ address: first.rpcAddress });
   sandbox.onClose(async () => client.close());
   const get = async (path: string) => (await fetch(`http://127.0.0.1:${front}${path}`)).text();

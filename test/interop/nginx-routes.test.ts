@@ -2,6 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { text as readText } from "node:stream/consumers";
@@ -137,6 +138,18 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     await rm(`${folder}/workers.json`);
     await restart();
     expect(await routes()).toBe("web doubtful -");
+  });
+
+  test("a reload that does not end gives the last failure as the answer", async () => {
+    const { routes, setInPool, setReload, problem, folder, service, until } = await startSite("service");
+    await setReload("echo no room >&2; exit 1");
+    setInPool(false);
+    await waitFor(() => problem().includes("no room"), { what: "the problem" });
+    await setReload(`touch ${folder}/busy; until [ -e ${folder}/go ]; do sleep 0.1; done; ${service.reload}`);
+    await waitFor(() => existsSync(`${folder}/busy`), { what: "the next reload" });
+    await expect(routes()).rejects.toThrow("no room");
+    await writeFile(`${folder}/go`, "");
+    await until("");
   });
 
   test("a server stays routed while another site's broken file stops reloads, also after a restart", async () => {

@@ -1,5 +1,6 @@
 /** Decides when a load balancer is updated, lets its servers drain, and shows its status. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
 import type { Reader } from "../../services/readers/routes.ts";
@@ -22,6 +23,8 @@ const healthyMs = 60_000;
 /** How long to wait for unfinished work when the plugin stops. A plugin has ten seconds in total. */
 const settleMsMax = 2_000;
 const connectMsMax = 2_000;
+/** A reload that fails can take much longer. The agent then learns the cause, before it stops waiting for an answer. */
+const turnMsMax = 3_000;
 
 export class Balancer<O extends CommonOptions> {
   private readonly kind: BalancerKind<O>;
@@ -95,7 +98,7 @@ export class Balancer<O extends CommonOptions> {
 
   /** Waits for unfinished work before it stops the program. Otherwise that work would start the program again. */
   private async stop(ending: PluginEnding): Promise<void> {
-    await Promise.race([this.turn, new Promise((resolve) => setTimeout(resolve, settleMsMax).unref())]);
+    await Promise.race([this.turn, sleep(settleMsMax, undefined, { ref: false })]);
     await this.kind.program.process.stop();
     await this.kind.remove();
     if (ending === "removed") await Promise.all([forgetRefusal(this.context), this.updater.setRetired(true)]);
@@ -144,7 +147,9 @@ export class Balancer<O extends CommonOptions> {
     const inputs = () => reconciler.state.applied?.options ?? context.options;
     const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, inputs()));
     // An update under way may have been rendered from an earlier member list, and could still add a server.
-    const found = await this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running));
+    const finding = this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running));
+    const found = await Promise.race([finding, sleep(turnMsMax, "late" as const, { ref: false })]);
+    if (found === "late") throw new Error(this.report.failure ?? `an update of ${kind.program.title} has not ended`);
     if (found === undefined) throw new Error("the plugin is stopping");
     if (found.kind === "blind") return { state: "blind", problem: found.why, routes: [] };
     if (found.kind === "stopped") return { state: "known", problem: `${kind.program.title} does not run`, routes: [] };

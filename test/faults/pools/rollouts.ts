@@ -79,7 +79,11 @@ export const deployUnderLongRequests: Operation = (stage) =>
 export const deployBehindStuckBalancer: Operation = (stage) =>
   onTwo(stage, ["agent lb"], async ({ deploy, start }) => {
     const mend = stage.site.breakNginx();
-    await expectEnd(start(`${deploy} deploy bad`), 1, /nginx on lb still routes to/).finally(mend);
+    await expectEnd(
+      start(`${deploy} deploy bad`),
+      1,
+      /nginx on lb (still routes to|has stopped answering).*old configuration/,
+    ).finally(mend);
   });
 
 /** One of the two serves at all times. A balancer that cannot hear or write would not follow a drain. */

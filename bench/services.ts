@@ -1,4 +1,4 @@
-/** `npm run bench -- services [haproxy] [reader] [idle] [dns]`: instances of services, beside Consul if it is installed. */
+/** `npm run bench -- services [PART...]`: instances of services, beside Consul if it is installed. */
 
 import assert from "node:assert/strict";
 import { cpus } from "node:os";

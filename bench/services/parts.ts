@@ -1,6 +1,5 @@
 /** The measurements. Each takes the same steps for every system. */
 
-import { median } from "../../test/support/measuring/median.ts";
 import { ask, WebServer } from "../../test/support/network/web.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
 import { sleep, waitFor } from "../../test/support/wait-for.ts";
@@ -9,18 +8,17 @@ import { find } from "../run/peers.ts";
 import { cpuMs, residentMB } from "../support/process-figures.ts";
 import { withUnit } from "../support/table.ts";
 import { askByTcp, askByUdp, questionFor } from "./dns-client.ts";
+import { crowd, drain } from "./drains.ts";
+import { type Part, type Report, rounds, summarize } from "./part.ts";
 import type { Instance, Owner, System } from "./system.ts";
 
-type Report = (what: string, result: string) => void;
-type Part = (sandbox: Sandbox, system: System, report: Report) => Promise<void>;
+export const parts: Readonly<Record<string, Part>> = { haproxy, reader, drain, crowd, idle, churn, dns };
 
-export const parts: Readonly<Record<string, Part>> = { haproxy, reader, idle, dns };
-
-const rounds = 7;
 /** Longer than the time in which agents merge events. */
 const quietMs = 1_200;
 /** A multiple of the intervals of push/pulls (90 s) and of TCP keep-alives (60 s). */
 const idleMs = 180_000;
+const churnMs = 180_000;
 const members = 100;
 const instancesEach = 100;
 /** Consul closes a connection after 128. */
@@ -44,6 +42,7 @@ async function haproxy(sandbox: Sandbox, system: System, report: Report): Promis
       await owner.deregister(instance);
     }
     report(`a new instance gets its first request, by HAProxy's ${update}`, summarize(timesMs));
+    await sleep(quietMs);
     await sandbox.close();
   }
 }
@@ -90,6 +89,37 @@ async function idle(sandbox: Sandbox, system: System, report: Report): Promise<v
     await waitFor(async () => (await countInstances()) === members * instances.length, { what: "all instances" });
     await sandbox.close();
   }
+}
+
+async function churn(sandbox: Sandbox, system: System, report: Report): Promise<void> {
+  if (find("haproxy") === undefined) return;
+  const pool = { port: await sandbox.port(), update: "socket", check: true } as const;
+  const role = { name: "balancer", pool, dnsPort: await sandbox.port(), dashboardPort: await sandbox.port() };
+  const balancer = await system.start(sandbox, role);
+  const owner = await system.start(sandbox, { name: "owner", join: balancer });
+  const running: (Instance & { close(): Promise<void> })[] = [];
+  let [count, highestMB] = [0, 0];
+  const add = async (): Promise<void> => {
+    const server = await WebServer.start(`web-${count++}`);
+    const instance = { name: "web", id: server.name, port: server.port };
+    running.push({ ...instance, close: () => server.close() });
+    await owner.register([instance]);
+  };
+  sandbox.onClose(() => Promise.all(running.map((one) => one.close())));
+  while (running.length < 200) await add();
+  for (const endMs = performance.now() + churnMs; performance.now() < endMs; ) {
+    const turn = sleep(250);
+    const oldest = running.shift()!;
+    await Promise.all([add(), owner.deregister(oldest), ask(pool.port).catch(() => undefined), turn]);
+    await oldest.close();
+    highestMB = Math.max(highestMB, residentMB(balancer.pid));
+  }
+  const memory = `${withUnit(residentMB(balancer.pid), "MB")} (highest: ${withUnit(highestMB, "MB")})`;
+  report("4 of 200 instances are replaced each second: memory of the balancer's agent", memory);
+  report(
+    "4 of 200 instances are replaced each second: its CPU",
+    withUnit((1_000 * cpuMs(balancer.pid)) / churnMs, "ms/s"),
+  );
 }
 
 async function dns(sandbox: Sandbox, system: System, report: Report): Promise<void> {
@@ -140,8 +170,4 @@ async function timeChange(owner: Owner, instance: Instance, hasArrived: () => Pr
 
 function settle(): Promise<void> {
   return isOwnNetwork() ? trafficAtRest(members) : sleep(5_000);
-}
-
-function summarize(timesMs: readonly number[]): string {
-  return `${withUnit(median(timesMs), "ms")} (slowest: ${withUnit(Math.max(...timesMs), "ms")})`;
 }

@@ -1,11 +1,12 @@
-/** Agents of serf-ts with default timing. Those of a crowd run in this process. */
+/** Agents of serf-ts with default timing. */
 
+import { fork } from "node:child_process";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { formatEndpoint } from "../../src/base/address.ts";
 import { connectSerf } from "../../src/client/index.ts";
-import { LocalCluster } from "../../src/local-cluster/local-cluster.ts";
 import { loopback } from "../../test/support/network/loopback.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
+import type { CrowdOrder } from "./crowd-process.ts";
 import { gossipKey, type Instance, type System } from "./system.ts";
 
 export const serfTs: System = {
@@ -13,11 +14,12 @@ export const serfTs: System = {
   zone: "serf",
   updates: ["socket"],
 
-  async start(sandbox, { name, join, dnsPort, pool }) {
+  async start(sandbox, { name, join, dnsPort, dashboardPort, pool }) {
     const [plugins, data] = [await sandbox.folder(), await sandbox.folder()];
     const install = (plugin: string, options: object) =>
       writeFileSync(`${plugins}/${plugin}.json`, JSON.stringify({ plugin, enabled: true, options }));
     if (dnsPort) install("dns", { listen: [`${loopback}:${dnsPort}`] });
+    if (dashboardPort) install("dashboard", { listen: `${loopback}:${dashboardPort}` });
     if (pool) install("haproxy", { bind: [`${loopback}:${pool.port}`], service: "web", check: pool.check });
     const args = [`-plugin-dir=${plugins}`, `-data-dir=${data}`, "-log-level=info"];
     if (join) args.push(`-join=${join.address}`);
@@ -25,28 +27,21 @@ export const serfTs: System = {
     return { pid: agent.process.pid, ...(await control(sandbox, agent.address, agent.rpcAddress)) };
   },
 
-  async startCrowd(sandbox, nodes, instances) {
-    const any = { address: loopback, port: 0 };
-    const cluster = new LocalCluster({
-      nodes,
-      rpcNodes: nodes,
-      bind: any,
-      rpc: any,
-      profile: "lan",
-      tags: {},
-      encryptKey: gossipKey,
-    });
-    sandbox.onClose(() => cluster.stop());
-    await cluster.start();
-    const owners = await Promise.all(
-      cluster.nodes.map(({ endpoint, agent }) => control(sandbox, formatEndpoint(endpoint), agent.rpcAddress)),
-    );
-    // After the join, the gossip about that many new tags would take most of a minute.
-    if (instances.length > 0) for (const owner of owners) await owner.register(instances);
-    await cluster.join();
-    return { owner: owners[0]!, allGossip: true };
+  async startCrowd(sandbox, size, instances) {
+    const address = await startOthers(sandbox, { nodes: size - 1, instances, profile: "lan" });
+    const owner = await serfTs.start(sandbox, { name: "owner", join: { address } });
+    if (instances.length > 0) await owner.register(instances);
+    return { owner, allGossip: true };
   },
 };
+
+/** Resolves to the address of one of the members. */
+export async function startOthers(sandbox: Sandbox, order: CrowdOrder): Promise<string> {
+  const child = fork(new URL("crowd-process.ts", import.meta.url));
+  sandbox.onClose(async () => child.kill());
+  child.send(order);
+  return (await once(child, "message"))[0];
+}
 
 async function control(sandbox: Sandbox, address: string, rpcAddress: string) {
   const client = await connectSerf({ address: rpcAddress });

@@ -36,8 +36,10 @@ export interface Pool {
 export interface Role {
   readonly name: string;
   /** Without it, the agent begins a cluster, and is Consul's server. */
-  readonly join?: Owner;
+  readonly join?: Pick<Owner, "address">;
   readonly dnsPort?: number;
+  /** Only serf-ts has a dashboard to switch on. */
+  readonly dashboardPort?: number;
   readonly pool?: Pool;
 }
 

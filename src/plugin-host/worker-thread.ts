@@ -21,6 +21,8 @@ export interface ThreadListener {
 export type SpawnThread = (setup: ThreadSetup, listener: ThreadListener) => ThreadHandle;
 
 const heapMbMax = 256;
+/** A busy thread fills its young generation and keeps it, so this is a cost of every running plugin. */
+const youngMbMax = 4;
 
 /** Returns a function that starts threads with the module at `path`. Each thread has its own heap limit. */
 export function workerThreads(path: string | URL): SpawnThread {
@@ -28,7 +30,7 @@ export function workerThreads(path: string | URL): SpawnThread {
     const worker = new Worker(path, {
       workerData: setup,
       name: `plugin ${setup.instance}`,
-      resourceLimits: { maxOldGenerationSizeMb: heapMbMax, maxYoungGenerationSizeMb: 32 },
+      resourceLimits: { maxOldGenerationSizeMb: heapMbMax, maxYoungGenerationSizeMb: youngMbMax },
       execArgv: [],
       stdout: true,
       stderr: true,

@@ -5,7 +5,7 @@ import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 /** Events that wait for a slow plugin. Beyond this limit the oldest are dropped. */
 const eventsMax = 1024;
 /** Changes within this time are sent together. */
-const gatherMs = 10;
+const gatherMs = 1;
 
 export interface UpdateReceiver {
   /** Returns the current state of a member, or undefined if the agent has removed it. */

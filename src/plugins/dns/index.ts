@@ -25,7 +25,7 @@ import { Zone, type ZoneOptions } from "./zone.ts";
 const portDefault = 8600;
 const zoneBytesMax = 40;
 const hourMs = 3_600_000;
-/** Combines member changes into one new zone, at most 0.1 seconds late. */
+/** Combines member changes that follow each other into one new zone, at most 0.1 seconds late. */
 const rebuildTimes = { quietMs: 10, waitMaxMs: 100 };
 const saveTimes = { quietMs: 200, waitMaxMs: 5_000 };
 
@@ -186,10 +186,14 @@ class LiveZone {
       const note = this.silent.note || this.known.note || (this.isJoining ? `the agent ${notJoinedText()}` : "");
       setStatus(`${what}, ${this.current.memberCount} members${note === "" ? "" : `, ${note}`}`);
     };
-    const rebuild = scheduler.debounce(() => {
+    let builtMs = performance.now();
+    const rebuildNow = (): void => {
       this.current = this.build(this.current.serial);
+      builtMs = performance.now();
       showStatus();
-    }, rebuildTimes);
+    };
+    const rebuildLater = scheduler.debounce(rebuildNow, rebuildTimes);
+    const rebuild = () => (performance.now() - builtMs > rebuildTimes.waitMaxMs ? rebuildNow() : rebuildLater());
     this.known.onChange(rebuild);
     this.silent.onChange(rebuild);
     this.known.onChange(scheduler.debounce(() => this.known.save(), saveTimes));

@@ -28,8 +28,11 @@ export const drain: Part = async (sandbox, system, report) => {
       });
       let startedMs = 0;
       const deploy = client.deploy("shop", "2", {
-        ...{ ...deployOptions, nodes: [web.name] },
-        onProgress: ({ kind }) => void (kind === "started" && (startedMs = performance.now())),
+        ...deployOptions,
+        nodes: [web.name],
+        onProgress: ({ kind }) => {
+          if (kind === "started") startedMs = performance.now();
+        },
       });
       // The request must not end at the same point between two questions in every round.
       await sleep(1_500 + 7 * timesMs.length);

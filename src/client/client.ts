@@ -97,6 +97,11 @@ export class SerfClient extends InstanceCalls {
     return (await untilAborted(signal, () => this.link.call("join", request))).Num;
   }
 
+  /** @internal For the commands that the script of a deploy calls. */
+  get agentLink(): AgentLink {
+    return this.link;
+  }
+
   /** Makes the agent leave the cluster and exit. Resolves when it has left. */
   async leave(): Promise<void> {
     await this.link.call("leave", undefined);

@@ -10,7 +10,7 @@ import { body, byte, bytes, flag, int32, number, signed, text, textList, textMap
 import { deregister, maintenance, register } from "./bodies/instances.ts";
 import { keyChange, listKeys } from "./bodies/keys.ts";
 import { eventRecord, getCoordinate, memberList } from "./bodies/members.ts";
-import { run, runPayload } from "./bodies/runs.ts";
+import { cutover, run, runPayload } from "./bodies/runs.ts";
 import type { FrameValue } from "./framing.ts";
 
 export type { KeyReportRecord } from "./bodies/keys.ts";
@@ -63,7 +63,8 @@ export const commands = {
   auth: { request: body(v.object({ AuthKey: text })) },
   /** Only serf-ts has this command. `Checks` is JSON: see `rpc/checks`. */
   checks: { request: body(v.object({ Node: text })), response: body(v.object({ Checks: text })) },
-  /** Only serf-ts has `deregister`, `register` and `maintenance`. */
+  /** Only serf-ts has `cutover`, `deregister`, `register` and `maintenance`. */
+  cutover,
   deregister,
   event: { request: body(v.object({ Coalesce: flag, Name: text, Payload: bytes })) },
   /** Only serf-ts has this command. `Output` is JSON: see `rpc/examination`. */

@@ -11,6 +11,7 @@ import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const fileName = "instances";
 const reason = v.pipe(v.string(), v.maxLength(reasonLengthMax));
+const ids = v.array(v.string());
 const file = {
   what: "file of instances",
   schema: v.object({
@@ -27,6 +28,7 @@ const file = {
           handler: v.string(),
           port: v.number(),
           isConfigured: v.boolean(),
+          beside: v.optional(v.object({ version: v.string(), oldIds: ids, keptIds: ids })),
         }),
       ),
     ),

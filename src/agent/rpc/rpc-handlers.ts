@@ -220,6 +220,13 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return { error: "", body: { Output: JSON.stringify(answers) } };
   },
 
+  async cutover({ agent: { runs } }, request) {
+    if (runs === undefined) return { error: rpcErrors.unsupportedCommand };
+    const standing = await runs.cutOver(request);
+    const error = standing === undefined ? `the script of the deploy ${request.ID} does not run on this agent` : "";
+    return { error, body: { Output: JSON.stringify(standing ?? null) } };
+  },
+
   run(client, request, sequence) {
     const { agent, runPayload, streams } = client;
     const { runs } = agent;

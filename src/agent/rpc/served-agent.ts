@@ -6,6 +6,7 @@ import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { CheckView } from "../../rpc/checks.ts";
+import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { AgentMetric, AgentStats } from "../../rpc/views.ts";
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember, Tags } from "../../serf/members/member.ts";
@@ -46,6 +47,14 @@ export interface AgentPlugins {
   logs(instance: string): LogBuffer;
   /** Returns one line for each instance, by name. */
   summary(): Readonly<Record<string, string>>;
+}
+
+/** @internal Returns the names of the enabled instances of a built-in plugin. */
+export async function instancesOfPlugin(plugins: AgentPlugins, name: string): Promise<string[]> {
+  const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
+  return listed.plugins.flatMap((one) =>
+    one.plugin === name && one.from === "" && one.state !== "disabled" ? one.instance : [],
+  );
 }
 
 export interface ServedAgent {

@@ -11,10 +11,13 @@ import type { Serf } from "../../serf/serf.ts";
 import { type Drains, scopeOfRun } from "../../services/own/drains.ts";
 import { OwnVersions } from "../../services/own/own-versions.ts";
 import type { AgentConfig } from "../config/config.ts";
+import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { startScript } from "../scripts/script-process.ts";
+import { readContainers } from "../services/containers.ts";
 import type { OwnTags } from "../services/own-tags.ts";
 import { signersOf } from "./admission.ts";
 import { ClientHolds } from "./client-holds.ts";
+import { scopeOfCutover } from "./cutover.ts";
 import { KeptChannels } from "./kept-channels.ts";
 import { type AgentRuns, callRun } from "./run-caller.ts";
 import { runService } from "./run-messages.ts";
@@ -26,6 +29,7 @@ interface Served {
   readonly serf: Serf;
   readonly health: RunTargetDeps["health"];
   readonly ownTags: OwnTags;
+  readonly plugins: AgentPlugins | undefined;
   readonly rpcAddress: string;
 }
 
@@ -36,9 +40,10 @@ const pingMs = 2_000;
 /** Call it before the tags are first announced: a node that a run has drained stays out of its pools. */
 export function restoreRuns({ dataDir }: AgentConfig, drains: Drains, logger: Logger): RunRecords {
   const records = new RunRecords(dataDir, (message) => logger.log("WARN", `agent: ${escapeUnprintable(message)}`));
-  for (const { id, deploy, phase, plan } of records.all()) {
+  for (const { id, cutover, deploy, plan } of records.all().filter(({ phase }) => phase !== "done")) {
     try {
-      if (phase !== "done" && plan.drainMs > 0) drains.restore(id, scopeOfRun(deploy?.service));
+      if (cutover !== undefined) drains.restore(id, scopeOfCutover(cutover));
+      else if (plan.drainMs > 0) drains.restore(id, scopeOfRun(deploy?.service));
     } catch {
       // The configuration has more tags now, and no room for maintenance.
     }
@@ -68,6 +73,7 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
         if (changing.includes(request.Action) && record.Type !== "output") noteChange();
         receive(record);
       }),
+    cutOver: (request) => target.cutOver(request),
     release: (client) => holds.release(client),
     noteReady,
     stop: () => target.stop(),
@@ -86,6 +92,8 @@ function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: 
     records,
     serf,
     scripts,
+    instances,
+    readContainers: (service) => readContainers(agent.plugins, service),
     checks: instances.checks,
     drains: instances.drains,
     versions: new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined),

@@ -48,6 +48,8 @@ export type Rejection =
 export interface FormerVersion {
   readonly version: string;
   readonly isSaved: boolean;
+  /** The deploy needs no drain before its script. */
+  readonly startsFirst: boolean;
 }
 
 export type Answer =

@@ -9,18 +9,22 @@ import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { bootIdentity } from "../../host/processes/processes.ts";
 import { runHealthTimeoutMsDefault, runReasons } from "../../rpc/runs.ts";
+import { noteRedirect } from "../../services/own/deployed.ts";
 import type { Drains } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
+import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { OwnVersions } from "../../services/own/own-versions.ts";
 import type { HealthVerdict } from "../services/health.ts";
 import type { ScriptEnding } from "./adopted-script.ts";
 import type { Report } from "./answers.ts";
+import { Cutover, type CutoverDeps, scopeOfCutover } from "./cutover.ts";
 import type { StoredRun } from "./run-records.ts";
 import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps } from "./run-script.ts";
 
-export interface LocalRunDeps extends RunScriptDeps {
+export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readContainers"> {
   readonly drains: Drains;
-  readonly checks: Pick<InstanceChecks, "checkAnew">;
+  readonly instances: CutoverDeps["instances"] & Pick<OwnInstances, "judgedChecks" | "of">;
+  readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly health: {
     checks(): Promise<readonly unknown[]>;
@@ -38,9 +42,14 @@ type Start =
 
 /** After a failed script, a drained node waits this long for fresh verdicts. */
 const verdictMs = 5_000;
+/** The time in which the old instances must be gone after the script of a start-first deploy. */
+const removalMsMax = 5_000;
+const pollMs = 100;
 
 export class LocalRun {
   readonly record: StoredRun;
+  /** Only for a deploy. */
+  readonly cutover: Cutover | undefined;
   private readonly deps: LocalRunDeps;
   private readonly report: Report;
   private readonly script: RunScript;
@@ -55,6 +64,7 @@ export class LocalRun {
     this.deps = deps;
     this.report = report;
     this.script = new RunScript(record, deps);
+    this.cutover = record.deploy && new Cutover(record, deps);
   }
 
   get outputSoFar(): Uint8Array {
@@ -64,7 +74,7 @@ export class LocalRun {
   /** The steps of a run or deploy on this node. Resolves when the record has the result, or never if the agent stops. */
   async perform(start: Start): Promise<void> {
     const { record } = this;
-    const { checks, drains, versions } = this.deps;
+    const { drains, versions } = this.deps;
     const isDrained = record.plan.drainMs > 0;
 
     // From here on, the instances stay out of their pools even if the caller is lost.
@@ -72,22 +82,19 @@ export class LocalRun {
 
     // Before the script: save the record, and make the version unknown.
     let outcome = start.kind === "new" ? await this.saveFirstRecord() : ok;
-    if (start.kind === "new" && outcome === ok) outcome = attempt(() => versions.doubt(record));
+    if (start.kind === "new" && outcome === ok) outcome = attempt(() => this.prepare());
 
     // The script, and the restart of the agent if the run waits for one.
     if (outcome === ok) outcome = await (start.kind === "new" ? this.runScript(start) : this.adoptScript(start));
 
     // After the script, also if it has failed: the instances must prove their health.
-    if (hasStarted(outcome)) {
-      const waits = isDrained || (outcome === ok && record.plan.healthMs > 0);
-      if (waits) this.beginChecking(outcome);
-      checks.checkAnew(isDrained ? "after a drained script" : "after a script", record.deploy?.service);
-      if (waits) outcome = await this.awaitHealth(outcome);
-    }
+    if (hasStarted(outcome) && record.cutover) outcome = await this.concludeCutover(outcome);
+    if (hasStarted(outcome)) outcome = await this.checkAnew(outcome);
 
     // Back into the pools, with the new version. An instance that has not passed stays out by its check.
     drains.end(record.id);
     if (outcome === ok) outcome = this.confirmVersion();
+    else if (record.isFirst || record.cutover) attempt(() => versions.restore(record));
     if (isDrained || record.deploy) await this.announce();
 
     this.saveResult(outcome);
@@ -126,6 +133,12 @@ export class LocalRun {
     this.isSaved = isOnDisk || records.lastingFiles(record) !== undefined;
     await this.unlessStopping();
     return this.cancellation("skipped") ?? ok;
+  }
+
+  private prepare(): void {
+    const { cutover, id } = this.record;
+    this.deps.versions.doubt(this.record, { sparesOld: cutover !== undefined });
+    if (cutover) this.deps.drains.restore(id, scopeOfCutover(cutover));
   }
 
   private async runScript({ command, payload }: Extract<Start, { kind: "new" }>): Promise<Outcome> {
@@ -167,6 +180,39 @@ export class LocalRun {
     return this.cancellation("failed") ?? (ofScript === ok ? missed : ofScript);
   }
 
+  /** A successful script must have cut over, and removed the old instances. Otherwise they would get its version. */
+  private async concludeCutover(ofScript: Outcome): Promise<Outcome> {
+    const { record } = this;
+    const { readContainers, versions } = this.deps;
+    const { service } = record.deploy!;
+    const cutover = this.cutover!;
+    const isDone = record.cutover!.phase === "done";
+    await readContainers(service);
+    const waits = () => ofScript === ok && isDone && cutover.remainingIds.length > 0;
+    for (let waitedMs = 0; waits() && waitedMs < removalMsMax; waitedMs += pollMs) await this.wait(pollMs);
+    await this.unlessStopping();
+    cutover.checkPickedAnew();
+    if (ofScript !== ok) return ofScript;
+    if (!isDone) {
+      // The script may have replaced the old instances in place.
+      attempt(() => versions.doubt(record));
+      const reason = `${service} is in start_first, but the script has succeeded without "serf cutover". Call that after the start of the new instances`;
+      return { status: "failed", reason };
+    }
+    const left = cutover.remainingIds.join(", ");
+    const reason = `the script has left the old instances ${left}. It must stop and deregister those that "serf cutover" prints`;
+    return left === "" ? ok : { status: "failed", reason };
+  }
+
+  private async checkAnew(ofScript: Outcome): Promise<Outcome> {
+    const { deploy, plan } = this.record;
+    const isDrained = plan.drainMs > 0;
+    const waits = isDrained || (ofScript === ok && plan.healthMs > 0);
+    if (waits) this.beginChecking(ofScript);
+    this.deps.checks.checkAnew(isDrained ? "after a drained script" : "after a script", deploy?.service);
+    return waits ? this.awaitHealth(ofScript) : ofScript;
+  }
+
   /** The caller is not told after a failed script, whose result follows in a moment. */
   private beginChecking(ofScript: Outcome): void {
     this.record.phase = "checking";
@@ -195,13 +241,20 @@ export class LocalRun {
     const cancelled = this.cancellation("failed");
     if (cancelled !== undefined) return cancelled;
     if (serf.state !== "alive") return { status: "unknown", reason: "the agent stopped before its checks passed" };
-    if (!verdict.passed) return failed(`not healthy after ${formatDuration(limitMs)}: ${verdict.problem}`);
+    if (!verdict.passed) {
+      const cause = record.deploy ? await this.deps.readContainers(record.deploy.service) : "";
+      return failed(`not healthy after ${formatDuration(limitMs)}: ${verdict.problem}${cause && ` (${cause})`}`);
+    }
     return verdict.checks === 0 && record.plan.healthMs > 0 ? failed("the checks were removed during the run") : ok;
   }
 
   private confirmVersion(): Outcome {
+    const { cutover, deploy } = this.record;
+    const { instances, versions } = this.deps;
     try {
-      return { status: "ok", reason: this.deps.versions.confirm(this.record) };
+      const ofChecks = deploy && noteRedirect(instances.judgedChecks(deploy.service));
+      const remarks = [versions.confirm(this.record), cutover?.remark, ofChecks];
+      return { status: "ok", reason: remarks.filter(Boolean).join("; ") };
     } catch (error) {
       return { status: "failed", reason: `the new version runs, but cannot be noted: ${messageOf(error)}` };
     }

@@ -1,7 +1,8 @@
 /** The caller's end of a run on one member. */
 
 import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
-import { commands } from "../../rpc/commands.ts";
+import { commands, type RequestOf } from "../../rpc/commands.ts";
+import type { CutoverStanding } from "../../rpc/cutover.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, resultRecord, runVersions, whyTooOld } from "../../rpc/runs.ts";
@@ -20,6 +21,8 @@ export interface AgentRuns {
     payload: Uint8Array,
     receive: (record: RunRecord) => void,
   ): RunCall | undefined;
+  /** Takes a step for the script of a deploy on this node. Resolves to undefined if that script does not run. */
+  cutOver(request: RequestOf<"cutover">): Promise<CutoverStanding | undefined>;
   /** The connection of this client has ended. */
   release(client: object): void;
   /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */

@@ -11,6 +11,7 @@ import { emptyBytes, utf8Encode } from "../../base/bytes.ts";
 import { describeFileFailure } from "../../host/files/file-failure.ts";
 import { makePrivateDirectory, replaceFile } from "../../host/files/replace-file.ts";
 import type { ProcessFacts } from "../../host/processes/processes.ts";
+import { cutoverPhases } from "../../rpc/cutover.ts";
 import { hashOf } from "../../rpc/run-orders.ts";
 import { runStatuses } from "../../rpc/runs.ts";
 import { emptyNotes, findLasting, type LastingFiles } from "../scripts/lasting-script.ts";
@@ -21,6 +22,7 @@ const extensions = ["record", "output", "notes", "rest", "new"] as const;
 const mode = 0o600;
 
 const text = v.string();
+const texts = v.array(text);
 const number = v.number();
 const schema = v.object({
   version: v.literal(1),
@@ -58,6 +60,24 @@ const schema = v.object({
   problem: text,
   /** `former`: the last version that is known to have run before. */
   deploy: v.optional(v.object({ service: text, version: text, force: v.boolean(), former: text })),
+  /** The node did not have the service before this deploy. */
+  isFirst: v.optional(v.boolean()),
+  /** Only for a deploy that starts its instances beside the old ones. */
+  cutover: v.optional(
+    v.object({
+      phase: v.picklist(cutoverPhases),
+      asks: v.boolean(),
+      minimumMs: number,
+      requestsMs: number,
+      /** The deployed service, and others that the same instances provide. */
+      services: texts,
+      /** The instances that existed before the script. All others are new, unless the script names the new ones. */
+      oldIds: texts,
+      newIds: v.optional(texts),
+      /** What the result of a successful deploy says about its drain. */
+      remark: text,
+    }),
+  ),
   /** What still runs of a stopped script. */
   survivors: v.optional(v.object({ session: number, names: text })),
 });

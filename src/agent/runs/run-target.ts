@@ -9,10 +9,14 @@
 import { randomBytes } from "node:crypto";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
+import type { RequestOf } from "../../rpc/commands.ts";
+import type { CutoverStanding } from "../../rpc/cutover.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
 import { scopeOfRun } from "../../services/own/drains.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
+import { chooseHandler } from "./admission.ts";
 import type { Answer, FormerVersion, Order, Rejection, Report } from "./answers.ts";
+import { newCutover } from "./cutover.ts";
 import { type Hold, Holds } from "./holds.ts";
 import { LocalRun, type LocalRunDeps } from "./local-run.ts";
 import { type Admitted, OrderCheck, type OrderCheckDeps, refused } from "./order-check.ts";
@@ -40,12 +44,14 @@ export class RunTarget {
   private readonly holds: Holds;
   private readonly check: OrderCheck;
   private readonly log: RunLog;
+  private readonly isReady: Promise<void>;
   private readonly stopped = new AbortController();
   private readonly running = new Map<string, { readonly run: LocalRun; readonly ended: Promise<void> }>();
 
   /** Takes over the runs of the former process. `isReady` resolves when the agent has all its checks. */
   constructor(deps: RunTargetDeps, isReady: Promise<void>) {
     this.deps = deps;
+    this.isReady = isReady;
     this.holds = new Holds(() => deps.host.clock.monotonicMs());
     this.check = new OrderCheck(deps, this.holds);
     this.log = new RunLog(deps.host.logger);
@@ -107,6 +113,8 @@ export class RunTarget {
     const admitted = await this.admit(order);
     const renewed = admitted.kind === "admitted" ? this.renew(order) : admitted;
     if (renewed.kind !== "renewed") return renewed;
+    // A caller before 0.6.0 drains every target.
+    if (this.startsFirst(order)) return { kind: "draining", lastedMs: order.DrainMs };
     try {
       await drains.begin(order.ID, scopeOfRun(order.Deploy?.Service), runDrainLeaseMs(order.Targets));
     } catch (error) {
@@ -128,16 +136,23 @@ export class RunTarget {
   }
 
   start(order: Order, signer: string, payload: Uint8Array, report: Report): Started | Rejection {
-    const { drains, host, records } = this.deps;
+    const { drains, host, instances, records } = this.deps;
     const found = this.check.handlerToStart(order, signer, payload);
     if (found.kind !== "usable") return this.reject(order, found);
-    if (drains.lastedMs(order.ID) < order.DrainMs) return this.reject(order, refused({ kind: "drain-interrupted" }));
+    // A reload can add the service to `start_first` while it drains.
+    const startsFirst = this.startsFirst(order);
+    if (startsFirst) drains.undo(order.ID);
+    const drainMs = startsFirst ? 0 : order.DrainMs;
+    if (drains.lastedMs(order.ID) < drainMs) return this.reject(order, refused({ kind: "drain-interrupted" }));
+    const service = order.Deploy?.Service;
     const { handler } = found;
     const hold = this.holds.get(order.ID);
     if (hold !== undefined) hold.takesOrder = false;
     const record: StoredRun = {
       ...newRecord({ ...this.newHold(order, order.Nonce, false), signer }, host.clock.wallMs()),
-      plan: planOf(order, handler),
+      plan: { ...planOf(order, handler), drainMs },
+      ...(service !== undefined && instances.of(service).length === 0 && { isFirst: true }),
+      ...(startsFirst && { cutover: newCutover(order, instances.declaredOf(service!)) }),
       payloadBytes: payload.length,
       phase: "running",
       wasInMaintenance: this.deps.isInMaintenance(),
@@ -196,6 +211,13 @@ export class RunTarget {
     return { kind: "run", run: record, isHeld: false };
   }
 
+  /** Takes a step for the script of a deploy. Resolves to undefined if that script does not run here. */
+  async cutOver(request: RequestOf<"cutover">): Promise<CutoverStanding | undefined> {
+    await this.isReady;
+    const run = this.running.get(request.ID)?.run;
+    return run?.record.phase === "running" ? run.cutover?.take(request) : undefined;
+  }
+
   result(id: string): Answer {
     const { records } = this.deps;
     const run = records.get(id);
@@ -222,9 +244,16 @@ export class RunTarget {
     return Deploy?.Force === false && this.deps.versions.isHealthyWith(Deploy.Service, Deploy.Version, Name);
   }
 
-  private formerVersion({ Deploy }: Order): FormerVersion | undefined {
+  private formerVersion(order: Order): FormerVersion | undefined {
     const { records, versions } = this.deps;
-    return Deploy && { version: versions.lastKnown(Deploy.Service), isSaved: records.hasFolder };
+    if (order.Deploy === undefined) return undefined;
+    const version = versions.lastKnown(order.Deploy.Service);
+    return { version, isSaved: records.hasFolder, startsFirst: this.startsFirst(order) };
+  }
+
+  private startsFirst({ Deploy, Name }: Order): boolean {
+    const handler = chooseHandler(this.deps.scripts(), Name, this.deps.serf.localMember);
+    return Deploy !== undefined && typeof handler !== "string" && handler.startFirst?.includes(Deploy.Service) === true;
   }
 
   private newHold(order: Order, nonce: string, takesOrder: boolean): Hold {
@@ -280,10 +309,9 @@ export class RunTarget {
 }
 
 /** The shorter of the caller's and the handler's time limit counts. */
-function planOf(order: Order, handler: EventScript): StoredRun["plan"] {
+function planOf(order: Order, handler: EventScript): Omit<StoredRun["plan"], "drainMs"> {
   const timeouts = [order.TimeoutMs, handler.limits?.timeoutMs ?? 0].filter((ms) => ms > 0);
   return {
-    drainMs: order.DrainMs,
     healthMs: order.HealthTimeoutMs,
     restartMs: order.RestartTimeoutMs,
     timeoutMs: timeouts.length > 0 ? Math.min(...timeouts) : 0,

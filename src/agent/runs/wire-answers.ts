@@ -78,7 +78,10 @@ function readinessOf({ hasVersion }: { readonly hasVersion: boolean }): string {
 }
 
 function deployedField(former: FormerVersion | undefined): Partial<RunRecord> {
-  return former === undefined ? {} : { Deployed: { Saved: former.isSaved, Version: former.version } };
+  if (former === undefined) return {};
+  return {
+    Deployed: { Saved: former.isSaved, ...(former.startsFirst && { StartsFirst: true }), Version: former.version },
+  };
 }
 
 function holdRecord({ hold, phase }: Extract<Answer, { kind: "hold" }>): RunRecord {

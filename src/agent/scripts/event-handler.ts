@@ -9,6 +9,7 @@
  */
 
 import { compileMemberFilter } from "../../base/cluster/member-filter.ts";
+import { isServiceName } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import { parseDuration } from "../../base/go/duration.ts";
 import { nearestWord } from "../../base/text/nearest-word.ts";
@@ -24,6 +25,8 @@ export interface EventScript {
   readonly limits?: ScriptLimits;
   /** The path of OpenSSH's file of allowed signers. Runs must be signed by one of them. */
   readonly signers?: string;
+  /** The services whose new instances a deploy starts beside the old ones. */
+  readonly startFirst?: readonly string[];
   /**
    * Selects members. A member event must be about one of them. For user events, queries and runs, this node must be
    * one of them.
@@ -52,7 +55,7 @@ export interface InvalidScript {
   readonly hint?: string | undefined;
 }
 
-const keys = ["events", "script", "timeout", "concurrency", "tags", "signers"] as const;
+const keys = ["events", "script", "timeout", "concurrency", "tags", "signers", "start_first"] as const;
 /** Each running script is a shell with its own open files. */
 const concurrencyMax = 64;
 /** 24 hours, within the longest delay of Node's timers (24.8 days). */
@@ -101,13 +104,27 @@ function parseHandlerObject(text: string): readonly EventScript[] | InvalidScrip
   if ("problem" in limits) return limits;
   const about = readTags(handler["tags"]);
   if ("problem" in about) return about;
-  const { signers } = handler;
-  if (signers === undefined) return withFilters(events, { script, limits, ...about });
-  if (typeof signers !== "string" || signers === "") return { problem: '"signers" must be the path of a file' };
-  const scripts = withFilters(events, { script, limits, signers, ...about });
-  return "problem" in scripts || scripts.every(({ filter }) => filter.event === "run")
-    ? scripts
-    : { problem: '"signers" works only with "events" like "run:deploy". Every member can send events and queries' };
+  const ofRuns = readKeysOfRuns(handler);
+  if ("problem" in ofRuns) return ofRuns;
+  const scripts = withFilters(events, { script, limits, ...ofRuns, ...about });
+  if ("problem" in scripts || scripts.every(({ filter }) => filter.event === "run")) return scripts;
+  if (ofRuns.signers !== undefined)
+    return {
+      problem: '"signers" works only with "events" like "run:deploy". Every member can send events and queries',
+    };
+  return ofRuns.startFirst ? { problem: '"start_first" works only with "events" like "run:deploy"' } : scripts;
+}
+
+function readKeysOfRuns({
+  signers,
+  start_first: names,
+}: Readonly<Record<string, unknown>>): Pick<EventScript, "signers" | "startFirst"> | InvalidScript {
+  if (signers !== undefined && (typeof signers !== "string" || signers === ""))
+    return { problem: '"signers" must be the path of a file' };
+  const given = names === undefined ? [] : [names].flat().filter((name) => name !== "");
+  const startFirst = given.map((name) => (typeof name === "string" ? name.trim().toLowerCase() : ""));
+  if (!startFirst.every(isServiceName)) return { problem: '"start_first" must be a list of services, like ["shop"]' };
+  return { ...(signers !== undefined && { signers }), ...(startFirst.length > 0 && { startFirst }) };
 }
 
 function describeUnknown(key: string): string {

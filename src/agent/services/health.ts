@@ -6,12 +6,12 @@ import type { Timers } from "../../base/host.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts";
 import type { CheckView } from "../../rpc/checks.ts";
-import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
-import type { AgentPlugins } from "../rpc/served-agent.ts";
+import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
 import { askForChecks, serveChecks } from "./check-channel.ts";
+import { readContainers } from "./containers.ts";
 
 /** The outcome of waiting for the checks of a node. */
 export interface HealthVerdict {
@@ -71,7 +71,7 @@ export class AgentHealth {
    */
   async untilPassed(signal: AbortSignal, allowsMaintenance = false, service?: string): Promise<HealthVerdict> {
     const { plugins, serf } = this.agent;
-    if (service !== undefined && plugins !== undefined) await readContainers(plugins, signal);
+    if (service !== undefined) await readContainers(plugins, service, signal);
     const sinceMs = Date.now();
     // Times have whole milliseconds, and a check must begin in a later one.
     await sleep(2);
@@ -137,21 +137,6 @@ function problemOf(check: Check, sinceMs: number): string | undefined {
   if (passes !== undefined && passes.inRow < passes.needed)
     return `${name} has passed only ${passes.inRow} of ${passes.needed} checks in a row`;
   return undefined;
-}
-
-async function instancesOfPlugin(plugins: AgentPlugins, name: string): Promise<string[]> {
-  const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
-  return listed.plugins.flatMap((one) =>
-    one.plugin === name && one.from === "" && one.state !== "disabled" ? one.instance : [],
-  );
-}
-
-/** Reads the containers anew, because Docker's events can lag behind a script. Without an answer, the known ones count. */
-async function readContainers(plugins: AgentPlugins, signal: AbortSignal): Promise<void> {
-  for (const name of await instancesOfPlugin(plugins, "docker"))
-    await untilAborted(signal, () => plugins.perform("call", { name, action: "list", words: [] })).catch(
-      () => undefined,
-    );
 }
 
 /** An instance of the plugin `check` that does not answer counts as one check without a verdict. */

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { listServices } from "../../services/instances.ts";
 import type { Route } from "../../services/readers/routes.ts";
 import { Balancers } from "./balancers.ts";
@@ -17,12 +18,16 @@ function balancersWith(routes: readonly Route[], asked: string[] = []) {
       asked.push(...endpoints);
       return [{ member: "lb", isBehind: false, readers: [{ name: "haproxy", state: "known", problem: "", routes }] }];
     },
-    service: "shop",
+    services: ["shop"],
     requestsMs: 0,
     notify: () => undefined,
   });
 }
 
+const withoutA = (all: readonly ListedInstance[]) => ({
+  drained: all.filter(({ node }) => node === "a"),
+  others: all.filter(({ node }) => node !== "a"),
+});
 const unreachable = { isReachable: false };
 
 test.each<[string, Route[], string | RegExp]>([
@@ -70,8 +75,8 @@ test("a drain waits neither for another service at its port, nor for a server th
   const asked: string[] = [];
   const balancers = balancersWith([route(1, { service: "blog" })], asked);
   const { signal } = new AbortController();
-  await balancers.untilLetGo(["a"], listServices(members, "shop"), 0, signal);
+  await balancers.untilLetGo(["a"], withoutA(listServices(members, "shop")), 0, signal);
   const sharing = members.map((member) => ({ ...member, address: "10.0.0.9" }));
-  await balancers.untilLetGo(["a"], listServices(sharing, "shop"), 0, signal);
+  await balancers.untilLetGo(["a"], withoutA(listServices(sharing, "shop")), 0, signal);
   expect([asked, balancers.reports.map(({ state }) => state)]).toEqual([["10.0.0.1:80"], ["confirmed", "confirmed"]]);
 });

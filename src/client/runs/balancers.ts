@@ -20,9 +20,11 @@ const listedMax = 20;
 
 interface BalancersDeps {
   readonly askForRoutes: AskForRoutes;
-  /** Only for a deploy. A plain run drains all services of a member. */
-  readonly service: string | undefined;
+  /** Empty for a plain run, which drains all services of a member. */
+  readonly services: readonly string[];
   readonly requestsMs: number;
+  /** See `LetGoPlan`. */
+  readonly unconfirmedMs?: number | undefined;
   notify(notice: RunNotice): void;
 }
 
@@ -31,19 +33,17 @@ export class Balancers {
   readonly reports: DrainReport[] = [];
   private readonly deps: BalancersDeps;
   private readonly readers: Readers;
-  private readonly services: readonly string[];
   private lastWarning = "";
 
   constructor(deps: BalancersDeps) {
     this.deps = deps;
     this.readers = new Readers(deps.askForRoutes);
-    this.services = deps.service === undefined ? [] : [deps.service];
   }
 
   /** Resolves to a function that says why a balancer sends one of these instances no requests, if that is so. */
   async findUnserved(serving: readonly ListedInstance[]): Promise<(one: ListedInstance) => string | undefined> {
-    const endpoints = [...new Set(serving.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
-    const found = await this.readers.findUnserved({ endpoints, services: this.services, draining: [] });
+    const question = { endpoints: endpointsOf(serving), services: this.deps.services, draining: [] };
+    const found = await this.readers.findUnserved(question);
     const reasons = new Map(found.flatMap((one) => (one.hasOthers ? [[`${one.service} ${one.endpoint}`, one]] : [])));
     return (one) => {
       const note = reasons.get(`${one.service} ${formatEndpoint(one)}`) ?? reasons.get(` ${formatEndpoint(one)}`);
@@ -51,26 +51,27 @@ export class Balancers {
     };
   }
 
-  /** See `DrainSteps.untilLetGo`. `instances` are those of all members that the run counts. */
+  /** Resolves to the reason why the balancers could not do without the `old` instances yet, or to "". */
+  async whyUnready(old: readonly ListedInstance[], fresh: readonly ListedInstance[]): Promise<string> {
+    const question = { endpoints: endpointsOf([...old, ...fresh]), services: this.deps.services, draining: [] };
+    return describeNotes(await this.readers.findUnready(question, endpointsOf(fresh)));
+  }
+
+  /** See `DrainSteps.untilLetGo`. `others` are the instances that stay in their pools. */
   async untilLetGo(
     nodes: readonly string[],
-    instances: readonly ListedInstance[],
+    { drained, others }: Readonly<Record<"drained" | "others", readonly ListedInstance[]>>,
     minimumMs: number,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { notify, requestsMs, service } = this.deps;
-    const isDrained = ({ node }: ListedInstance) => nodes.includes(node);
-    const endpoints = drainedEndpoints(
-      instances.filter(isDrained),
-      instances.filter((one) => !isDrained(one)),
-    );
-    const question = { endpoints, services: this.services, draining: nodes };
+    const { notify, requestsMs, services, unconfirmedMs } = this.deps;
+    const question = { endpoints: drainedEndpoints(drained, others), services, draining: nodes };
     // Another service can share the port, as virtual hosts do, and keeps serving.
-    const counts = (route: Route) => service === undefined || route.service === "" || route.service === service;
+    const counts = ({ service }: Route) => services.length === 0 || service === "" || services.includes(service);
     const beganMs = performance.now();
     const waitedFor = new Map<string, ReaderNote>();
     const outcome = await untilLetGo(
-      { minimumMs, requestsMs },
+      { minimumMs, requestsMs, unconfirmedMs },
       {
         judge: () => this.readers.judgeDrain(question, counts),
         nowMs: () => performance.now(),
@@ -110,6 +111,10 @@ export class Balancers {
     if (reason !== "" && reason !== this.lastWarning) notify({ kind: "warning", reason });
     this.lastWarning = reason;
   }
+}
+
+function endpointsOf(instances: readonly ListedInstance[]): string[] {
+  return [...new Set(instances.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
 }
 
 function verdictOf(

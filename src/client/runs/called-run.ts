@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
+import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
 import { askForRoutes, membersWithInstances } from "../instances.ts";
@@ -26,6 +27,7 @@ export interface RunOrder {
   readonly options: RunOptions & { readonly user: string; readonly drainTimeoutMs: number };
   readonly targets: FoundTargets;
   readonly deploy?: RunRequest["Deploy"];
+  readonly cutover?: RunRequest["Cutover"];
 }
 
 /** An agent answers the requests of one connection in turn. So a silent reader must not share one with the renewals. */
@@ -53,6 +55,7 @@ export class CalledRun {
   private fallen = 0;
   /** The promises of `onProgress` that have not settled. */
   private unread = 0;
+  private hasWarnedOfOutage = false;
 
   constructor({ connection, side, toReaders }: RunLinks, order: RunOrder) {
     this.connection = connection;
@@ -79,7 +82,7 @@ export class CalledRun {
         untilAborted(this.stop.signal, () => toReaders.use((link) => askForRoutes(link, question, members))).catch(
           () => undefined,
         ),
-      service: order.deploy?.Service,
+      services: order.deploy ? [order.deploy.Service] : [],
       requestsMs: order.options.drainTimeoutMs,
       notify: deps.notify,
     });
@@ -137,8 +140,8 @@ export class CalledRun {
     const alive = targets.nodes.filter((node) => !targets.failed.has(node));
     const gate = batch !== undefined && (waitHealthy || drainMs) ? this.createGate() : undefined;
     const problem = await rollOut(alive, options, {
-      try: (node) => this.target(node).try(),
-      reserve: (node) => this.target(node).reserve(),
+      try: (node) => this.warnOfOutage(node, this.target(node).try()),
+      reserve: (node) => this.warnOfOutage(node, this.target(node).reserve()),
       run: (node) => this.target(node).run(),
       pause: async () => void (await wait(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
@@ -152,6 +155,19 @@ export class CalledRun {
     this.problem ||= problem;
   }
 
+  /** Passes on the answer to "try" or "reserve", which is the first that says how the target deploys. */
+  private async warnOfOutage<T extends RunResult | undefined>(node: string, asked: Promise<T>): Promise<T> {
+    const result = await asked;
+    const { deploy, targets } = this.order;
+    const wouldRun = result === undefined || kindOfResult(result) === "would-run";
+    if (!deploy || !targets.isOnlyOwner || !wouldRun || this.target(node).startsFirst || this.hasWarnedOfOutage)
+      return result;
+    this.hasWarnedOfOutage = true;
+    const reason = `${deploy.Service} runs only on ${node}, so it is down while the script replaces it. To avoid that, add it to "start_first" in the handler`;
+    this.notify({ kind: "warning", reason });
+    return result;
+  }
+
   private async sign(nodes: readonly string[], key: string): Promise<void> {
     const { signRun } = await import("./signing.ts");
     const proofs = nodes.map((node) => this.target(node).proof);
@@ -160,10 +176,16 @@ export class CalledRun {
 
   private drainSteps(gate: HealthGate): DrainSteps {
     return {
+      isNeeded: (node) => !this.target(node).startsFirst,
       begin: (node) => this.target(node).drain(),
       undo: (node) => this.target(node).undrain(),
-      untilLetGo: (nodes, minimumMs, signal) =>
-        this.balancers.untilLetGo(nodes, gate.instances, minimumMs, AbortSignal.any([signal, this.stop.signal])),
+      untilLetGo: (nodes, minimumMs, signal) => {
+        const [drained, others] = [true, false].map((is) =>
+          gate.instances.filter((one) => nodes.includes(one.node) === is),
+        );
+        const instances = { drained: drained!, others: others! };
+        return this.balancers.untilLetGo(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
+      },
       sleep: (ms) => wait(ms, this.stop.signal),
     };
   }
@@ -178,6 +200,7 @@ export class CalledRun {
       service,
       targets: new Set(this.targets.keys()),
       isDeploy: this.order.deploy !== undefined,
+      keepsServing: (node) => this.targets.get(node)?.startsFirst === true,
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
       members: () => side.use(membersWithInstances),
@@ -192,7 +215,9 @@ export class CalledRun {
         this.notify({ kind: "revised", result });
       },
       noteWait: (reason) => this.notify({ kind: "waiting", reason }),
-      warn: (reason) => this.notify({ kind: "warning", reason }),
+      warn: (reason) => {
+        if (!this.hasWarnedOfOutage) this.notify({ kind: "warning", reason });
+      },
     });
   }
 
@@ -273,7 +298,7 @@ export class CalledRun {
   }
 }
 
-function requestOf({ deploy, name, options, targets }: RunOrder): RunRequest {
+function requestOf({ cutover, deploy, name, options, targets }: RunOrder): RunRequest {
   const { drainMs = 0, healthTimeoutMs = runHealthTimeoutMsDefault, timeoutMs = 0, waitHealthy, waitRestart } = options;
   // Not a secret, and loading node:crypto would slow the start of every command.
   const id = Math.floor(Math.random() * 2 ** 48)
@@ -281,6 +306,7 @@ function requestOf({ deploy, name, options, targets }: RunOrder): RunRequest {
     .padStart(12, "0");
   return runRequest("run", id, {
     ...(deploy && { Deploy: deploy }),
+    ...(cutover && { Cutover: cutover }),
     DrainMs: Math.ceil(drainMs),
     HealthTimeoutMs: waitHealthy ? Math.ceil(healthTimeoutMs) : 0,
     Name: name,

@@ -8,6 +8,8 @@ const lookEveryMs = 200;
 const waitsMax = 3;
 
 export interface DrainSteps {
+  /** False for a target that keeps serving during its script. */
+  isNeeded?(node: string): boolean;
   /** Resolves to the time that the drain still needs, or to the result of a target that cannot drain. */
   begin(node: string): Promise<number | RunResult>;
   undo(node: string): Promise<unknown>;
@@ -31,18 +33,19 @@ export async function drainBatch(
   settle: (result: RunResult) => void,
   whyUndo: () => Promise<string | undefined>,
 ): Promise<DrainedBatch> {
-  const drained = new Set(batch);
+  const drained = new Set(batch.filter((node) => steps.isNeeded?.(node) ?? true));
+  const remaining = new Set(batch);
   for (let waits = 0; ; waits++) {
     // After a wait, this step shows whether each drain has lasted without a break.
     let leftMs = 0;
     await forEachTarget([...drained], async (node) => {
       const left = await steps.begin(node);
       if (typeof left === "number") leftMs = Math.max(leftMs, left);
-      else if (drained.delete(node)) settle(left);
+      else if (drained.delete(node) && remaining.delete(node)) settle(left);
     });
     const reason = await whyUndo();
     const isOver = drained.size === 0 || (waits > 0 && leftMs === 0) || waits === waitsMax;
-    if (reason === undefined && isOver) return { kind: "drained", nodes: [...drained] };
+    if (reason === undefined && isOver) return { kind: "drained", nodes: [...remaining] };
     const failure = reason === undefined ? await wait([...drained], leftMs, steps, whyUndo) : undone(reason);
     if (failure === undefined) continue;
     await forEachTarget([...drained], async (node) => void (await steps.undo(node)));

@@ -36,7 +36,7 @@ export function chooseBatch(all: readonly Tracked[], plan: Plan, pending: readon
   for (const one of pending.flatMap((name) => alive.get(name) ?? []).sort((a, b) => rankOf(a) - rankOf(b))) {
     const taken = [...one.seats].flatMap(([name, { available, mayServe }]) => {
       const pool = pools.get(name)!;
-      return mayServe ? { pool, left: pool.available - available } : [];
+      return mayServe && !plan.keepsServing?.(one.member.name) ? { pool, left: pool.available - available } : [];
     });
     const isRepair = isFix || (minAvailable === undefined && isBroken(one));
     const short = isRepair ? undefined : taken.find(({ pool, left }) => left < pool.minimum);

@@ -65,7 +65,13 @@ export class Runs {
       // If no other member can take the requests, a drain only makes the outage longer.
       const drainMs = targets.isAlone && given.minAvailable === undefined ? given.drainMs : options.drainMs;
       const drainTimeoutMs = given.drainTimeoutMs ?? given.drainMs ?? drainTimeoutMsDefault;
-      const order = { name, payload: bytes, options: { ...options, drainMs, drainTimeoutMs, user }, targets, deploy };
+      const cutover = deploy && {
+        Asks: given.drainMs !== 0,
+        MinimumMs: Math.ceil(given.drainMs ?? 0),
+        RequestsMs: Math.ceil(drainTimeoutMs),
+      };
+      const planned = { ...options, drainMs, drainTimeoutMs, user };
+      const order = { name, payload: bytes, options: planned, targets, deploy, cutover };
       try {
         return await new CalledRun({ connection, side, toReaders }, order).perform();
       } finally {

@@ -49,6 +49,11 @@ export class Target {
     this.deps = deps;
   }
 
+  /** For a deploy: the script starts new instances beside the old ones, and the target drains these itself. */
+  get startsFirst(): boolean {
+    return this.former?.StartsFirst === true;
+  }
+
   get isReserved(): boolean {
     return this.hold !== undefined;
   }

@@ -29,6 +29,8 @@ export interface Selected {
   readonly notes: readonly string[];
   /** There is one target, and no other member is known to have its service. */
   readonly isAlone?: boolean;
+  /** In addition, that target has the service already. */
+  readonly isOnlyOwner?: boolean;
 }
 
 export interface FoundTargets extends Selected {
@@ -91,6 +93,8 @@ export async function select(
   const missing = absent.length > 0 ? absent : listed.filter((name) => !isMember(name));
   const what = missing.length > 0 ? ` the name ${missing.map((name) => JSON.stringify(name)).join(" or ")}` : "";
   const leftOut = chosen.size === 0 ? [] : listed.filter((name) => byName.has(name) && !chosen.has(name));
+  const isAlone =
+    chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || has(one) === false || isInDoubt(has(one)));
   return {
     nodes: sortNaturally([...chosen]),
     failed: namesOf(targets.filter(({ Status }) => Status === "failed")),
@@ -100,8 +104,8 @@ export async function select(
       ...noteUnreached("because they have left", gone),
       ...noteUnreached(`and may have ${service}`, doubted),
     ],
-    isAlone:
-      chosen.size === 1 && everyone.every((one) => chosen.has(one.Name) || has(one) === false || isInDoubt(has(one))),
+    isAlone,
+    isOnlyOwner: isAlone && has(targets[0]!) === true,
   };
 }
 

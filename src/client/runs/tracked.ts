@@ -18,6 +18,8 @@ export interface Plan {
   readonly drains?: boolean;
   /** In a deploy, only `service` counts as a pool. */
   readonly isDeploy?: boolean;
+  /** Whether a target serves during its script, as in a start-first deploy. */
+  keepsServing?(node: string): boolean;
   readonly whyUnserved?: WhyUnserved | undefined;
 }
 

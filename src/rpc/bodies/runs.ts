@@ -2,7 +2,8 @@
 
 import * as v from "valibot";
 import { isServiceName, isVersion } from "../../base/cluster/services.ts";
-import { body, bytes, flag, label, natural, number, text, wallTime } from "./fields.ts";
+import { cutoverSteps } from "../cutover.ts";
+import { body, bytes, flag, label, natural, number, text, textList, wallTime } from "./fields.ts";
 
 const deployRecord = v.object({
   Force: flag,
@@ -43,6 +44,7 @@ export const run = {
         "stop",
         "list",
       ]),
+      Cutover: v.exactOptional(v.object({ Asks: flag, MinimumMs: natural, RequestsMs: natural })),
       Deploy: v.exactOptional(deployRecord),
       DrainMs: natural,
       HealthTimeoutMs: natural,
@@ -67,7 +69,7 @@ export const run = {
     v.object({
       Cancelled: flag,
       Cut: flag,
-      Deployed: v.exactOptional(v.object({ Saved: flag, Version: text })),
+      Deployed: v.exactOptional(v.object({ Saved: flag, StartsFirst: v.exactOptional(v.boolean()), Version: text })),
       DurationMs: number,
       ExitCode: number,
       Nonce: text,
@@ -80,6 +82,14 @@ export const run = {
       Version: natural,
     }),
   ),
+};
+
+/** `Output` is JSON: see `rpc/cutover`. */
+export const cutover = {
+  request: body(
+    v.object({ ID: label, NewIDs: textList, Remark: text, Services: textList, Step: v.picklist(cutoverSteps) }),
+  ),
+  response: body(v.object({ Output: text })),
 };
 
 export const runPayload = { request: body(v.object({ Append: flag, Payload: bytes })) };

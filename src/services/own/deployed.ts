@@ -2,7 +2,10 @@
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { unknownVersion, versionTag } from "../../base/cluster/services.ts";
+import type { HealthCheck } from "../../checks/health-check.ts";
+import { checkFields } from "../../checks/options.ts";
 import { isInOwnMaintenance, markInstance } from "../drain-marks.ts";
+import { isAvailable } from "../instances.ts";
 
 export interface Deployed {
   readonly service: string;
@@ -18,6 +21,17 @@ export interface Deployed {
   readonly port: number;
   /** The configuration declared the service. If it no longer does, the operator has retired the service. */
   readonly isConfigured: boolean;
+  /** Set while a start-first deploy is in doubt. */
+  readonly beside?: Beside | undefined;
+}
+
+/** A deploy that starts its instances beside the old ones, and has not succeeded. */
+export interface Beside {
+  readonly version: string;
+  /** The instances from before the first attempt with this version. */
+  readonly oldIds: readonly string[];
+  /** Those of them whose version was known. They keep it. */
+  readonly keptIds: readonly string[];
 }
 
 export const missingId = "missing";
@@ -45,8 +59,23 @@ export function withDeploys(
 function withVersion(one: AnnouncedInstance, last: Deployed): AnnouncedInstance {
   const declared = one.tags?.[versionTag];
   const hasChangedSince = declared !== undefined && !last.overrides.includes(declared);
-  if (hasChangedSince && !last.isInDoubt) return one;
-  return { ...one, tags: { ...one.tags, [versionTag]: last.isInDoubt ? unknownVersion : last.version } };
+  const isInDoubt = last.isInDoubt && !last.beside?.keptIds.includes(one.id);
+  if (!isInDoubt && (hasChangedSince || last.version === "")) return one;
+  return { ...one, tags: { ...one.tags, [versionTag]: isInDoubt ? unknownVersion : last.version } };
+}
+
+/**
+ * Marks the instances that a cutover picks, but only while another instance of their service serves. So no crash of a
+ * script or of an instance leaves a pool empty that could have a server.
+ */
+export function withCutover(
+  instances: readonly AnnouncedInstance[],
+  picks: (service: string, id: string) => boolean,
+): readonly AnnouncedInstance[] {
+  const serves = ({ maintenance, verdict, weight }: AnnouncedInstance) =>
+    isAvailable({ health: verdict }) && maintenance === undefined && weight !== 0;
+  const served = new Set(instances.flatMap((one) => (serves(one) && !picks(one.service, one.id) ? one.service : [])));
+  return instances.map((one) => (served.has(one.service) && picks(one.service, one.id) ? markInstance(one) : one));
 }
 
 /**
@@ -56,6 +85,15 @@ function withVersion(one: AnnouncedInstance, last: Deployed): AnnouncedInstance 
 export function judgedOf(instances: readonly AnnouncedInstance[]): readonly AnnouncedInstance[] {
   const active = instances.filter((one) => !isInOwnMaintenance(one));
   return active.length > 0 ? active : instances;
+}
+
+/** An application can redirect each request to HTTPS or to its login before it looks at its health. Returns a remark, or "". */
+export function noteRedirect(checks: readonly (readonly [{ readonly service: string }, HealthCheck])[]): string {
+  const [{ service = "" } = {}, check] =
+    checks.find(([, { options, result }]) => options.status === checkFields.status.default && /^HTTP 3/.test(result)) ??
+    [];
+  if (check === undefined) return "";
+  return `the check of ${service} passes only by a redirect, ${check.result}, so a broken version passes too. Check a path that answers 200 without HTTPS or a login`;
 }
 
 /** Returns the different versions of the instances, with "" for those that have none. */

@@ -13,6 +13,8 @@ export type DrainScope =
   | { readonly kind: "node" }
   /** A deploy: other members see the instances of the service in maintenance, also those that come later. */
   | { readonly kind: "service"; readonly service: string }
+  /** A start-first deploy: see `withCutover`. `picks` can change its answer while the drain lasts. */
+  | { readonly kind: "cutover"; readonly picks: (service: string, id: string) => boolean }
   /** A program: it has removed its instances for good, and waits for other members to follow. */
   | { readonly kind: "removed" };
 
@@ -92,7 +94,7 @@ export class Drains {
     });
   }
 
-  /** Takes over the drain of a run that the agent's former process has started. Throws TAGS_TOO_LARGE. */
+  /** Adds the drain of a script that runs already, such as one of the agent's former process. Throws TAGS_TOO_LARGE. */
   restore(owner: Owner, scope: DrainScope): void {
     this.add(owner, scope, "kept");
   }

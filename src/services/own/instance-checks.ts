@@ -17,7 +17,7 @@ export class InstanceChecks {
     this.deps = deps;
   }
 
-  checkOf(one: Declaration): HealthCheck | undefined {
+  checkOf(one: Pick<Declaration, "service" | "id">): HealthCheck | undefined {
     return this.watches.get(instanceKey(one))?.check;
   }
 
@@ -42,11 +42,14 @@ export class InstanceChecks {
 
   /** Makes the instances of a service, or all, prove their health again. */
   checkAnew(occasion: Occasion, service?: string): void {
-    for (const [key, watch] of this.watches) {
-      const { declaration } = watch;
-      if (service === undefined || declaration.service === service)
-        this.watches.set(key, this.anew(watch, declaration, occasion));
-    }
+    for (const [key, { declaration }] of this.watches)
+      if (service === undefined || declaration.service === service) this.checkOneAnew(occasion, key);
+  }
+
+  /** The same for one instance. */
+  checkOneAnew(occasion: Occasion, key: string): void {
+    const watch = this.watches.get(key);
+    if (watch !== undefined) this.watches.set(key, this.anew(watch, watch.declaration, occasion));
   }
 
   /** See `InstanceWatch.hurry`. */

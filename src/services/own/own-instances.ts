@@ -14,7 +14,7 @@ import { serveList } from "../list-channel.ts";
 import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, announce, checkRoom, needsList } from "./announced-tags.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
-import { judgedOf, withDeploys } from "./deployed.ts";
+import { judgedOf, withCutover, withDeploys } from "./deployed.ts";
 import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
@@ -88,6 +88,11 @@ export class OwnInstances {
     return this.instances.filter((one) => one.service === service);
   }
 
+  /** Like `of`, without the instance "missing". */
+  declaredOf(service: string): readonly AnnouncedInstance[] {
+    return this.declared.some((one) => one.service === service) ? this.of(service) : [];
+  }
+
   /** Returns the checks that must pass after a deploy of `service`, or without one after a run. */
   judgedChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
     const keys = service === undefined ? undefined : new Set(judgedOf(this.of(service)).map(instanceKey));
@@ -100,7 +105,7 @@ export class OwnInstances {
 
   /** Returns why a deployed service would not serve after its drain, or an empty string. */
   whyNotServing(service: string): string {
-    if (!this.declared.some((one) => one.service === service))
+    if (this.declaredOf(service).length === 0)
       return `${service} has no instance. Has its program or container exited?`;
     const missing = judgedOf(this.of(service)).filter(({ verdict }) => !isAvailable({ health: verdict }));
     return missing.map((one) => `${instanceKey(one)} is ${one.verdict}`).join("; ");
@@ -159,7 +164,8 @@ export class OwnInstances {
   }
 
   private get instances(): readonly AnnouncedInstance[] {
-    const own = this.declared.map((one) => this.checks.announcedOf(one));
+    let own: readonly AnnouncedInstance[] = this.declared.map((one) => this.checks.announcedOf(one));
+    for (const scope of this.drains.scopes) if (scope.kind === "cutover") own = withCutover(own, scope.picks);
     return withDeploys(own, this.current.sources.deployed, servicesIn(this.drains.scopes));
   }
 

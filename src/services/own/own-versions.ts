@@ -1,8 +1,8 @@
 /** The versions of this node's services, as deploys read and set them. */
 
-import { serviceNamesIn, unknownVersion } from "../../base/cluster/services.ts";
+import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";
-import { type Deployed, judgedOf, versionsIn } from "./deployed.ts";
+import { type Beside, type Deployed, judgedOf, versionsIn } from "./deployed.ts";
 import type { OwnInstances } from "./own-instances.ts";
 import { declaredIn, withDeployed } from "./sources.ts";
 
@@ -14,6 +14,8 @@ interface Run {
   readonly signer: string;
   /** `former` is the last version that is known to have run before. */
   readonly deploy?: { readonly service: string; readonly version: string; readonly former: string } | undefined;
+  /** The node did not have the service before this deploy. */
+  readonly isFirst?: boolean | undefined;
 }
 
 export class OwnVersions {
@@ -53,15 +55,17 @@ export class OwnVersions {
 
   /**
    * Makes the versions unknown that a run can change: before its script starts, and if its success is taken back. If
-   * that cannot be saved for a version that is known, it throws as `confirm` does.
+   * that cannot be saved for a version that is known, it throws as `confirm` does. With `sparesOld`, the instances that
+   * exist now keep their version.
    */
-  doubt(run: Run): void {
+  doubt(run: Run, { sparesOld = false } = {}): void {
     if (this.isProtectedFrom(run)) return;
     const { deploy, name: handler } = run;
     const affected = deploy ? [deploy] : this.instances.state.sources.deployed.filter((one) => one.handler === handler);
+    const beside = deploy && sparesOld ? this.describeBeside(deploy) : undefined;
     for (const { service } of affected) {
       try {
-        this.note({ service, version: deploy?.former ?? "", handler, isInDoubt: true });
+        this.note({ service, version: deploy?.former ?? "", handler, isInDoubt: true, ...(beside && { beside }) });
       } catch (error) {
         // A failed deploy that has filled the disk must not keep out the one that goes back.
         if (!this.lastDeploy(service)?.isInDoubt) throw error;
@@ -77,6 +81,37 @@ export class OwnVersions {
     return "";
   }
 
+  /** Returns the IDs of the instances that earlier attempts of this start-first deploy have left behind. */
+  leftBy({ deploy }: Run): string[] {
+    const beside = deploy && this.lastDeploy(deploy.service)?.beside;
+    if (beside === undefined || beside.version !== deploy!.version) return [];
+    return this.idsOf(deploy!.service).filter((id) => !beside.oldIds.includes(id));
+  }
+
+  /** Ends the doubt after a failed deploy that has changed no instance. Throws as `confirm` does. */
+  restore(run: Run): void {
+    const last = run.deploy && this.lastDeploy(run.deploy.service);
+    if (last === undefined || this.isProtectedFrom(run)) return;
+    const ids = this.idsOf(last.service);
+    const isUnchanged = ids.length === 0 ? run.isFirst : ids.every((id) => last.beside?.keptIds.includes(id));
+    if (!isUnchanged) return;
+    const { sources } = this.instances.state;
+    const restored = last.version === "" ? [] : { ...last, isInDoubt: false, beside: undefined };
+    const deployed = sources.deployed.flatMap((one) => (one === last ? restored : one));
+    this.instances.change({ sources: { ...sources, deployed } }, { mustSave: true });
+  }
+
+  private describeBeside({ service, version }: NonNullable<Run["deploy"]>): Beside {
+    const before = this.lastDeploy(service)?.beside;
+    const known = this.instances.declaredOf(service).filter(({ tags }) => tags?.[versionTag] !== unknownVersion);
+    const oldIds = before?.version === version ? before.oldIds : this.idsOf(service);
+    return { version, oldIds, keptIds: known.map(({ id }) => id) };
+  }
+
+  private idsOf(service: string): string[] {
+    return this.instances.declaredOf(service).map(({ id }) => id);
+  }
+
   /** If a handler with signers has set a version, a deploy without a signature runs its script, but leaves the version. */
   private isProtectedFrom({ deploy, name, signer }: Run): boolean {
     const last = deploy && this.lastDeploy(deploy.service);
@@ -87,7 +122,7 @@ export class OwnVersions {
     return this.instances.state.sources.deployed.find((one) => one.service === service);
   }
 
-  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt">): void {
+  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt" | "beside">): void {
     const { instances } = this;
     const { sources } = instances.state;
     const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;

@@ -13,6 +13,8 @@ const askEveryMs = 50;
 export interface LetGoPlan {
   /** The drain lasts at least this long. */
   readonly minimumMs: number;
+  /** A longer minimum, which applies if a reader cannot confirm. */
+  readonly unconfirmedMs?: number | undefined;
   /** The time for requests under way, from when the routing has stopped. Undefined if they do not count. */
   readonly requestsMs: number | undefined;
 }
@@ -36,7 +38,6 @@ export type LetGo =
 /** A drain is over only by a round that began after its minimum, because a reader can restart with an old pool. */
 export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFor }: LetGoDeps): Promise<LetGo> {
   const beganMs = nowMs();
-  const minimumEndMs = beganMs + plan.minimumMs;
   /** When the routing first stopped. A reader that routes again does not renew the time for requests. */
   let stoppedMs: number | undefined;
   /** Since when a reader has routed in every round. */
@@ -45,6 +46,7 @@ export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFo
     const askedMs = nowMs();
     const standing = await judge();
     const { doubtful, requests, routing, unconfirmed } = standing;
+    const minimumEndMs = beganMs + ((unconfirmed.length > 0 && plan.unconfirmedMs) || plan.minimumMs);
     const isPastMinimum = askedMs >= minimumEndMs;
     let pauseMs = askEveryMs;
     if (routing.length > 0) {

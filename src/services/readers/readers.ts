@@ -86,6 +86,18 @@ export class Readers {
     return findUnserved((await this.ask(question)) ?? []);
   }
 
+  /** Returns the readers whose pools do not use the `fresh` endpoints yet in the place of the question's other ones. */
+  async findUnready(question: RouteQuestion, fresh: readonly string[]): Promise<ReaderNote[]> {
+    const answers = await this.ask(question);
+    if (answers === undefined) return [{ member: "", reader: "", reason: "does not answer" }];
+    return answers.flatMap((answer) =>
+      ("readers" in answer ? answer.readers : []).flatMap(({ name, problem, routes }) => {
+        const reason = whyUnready(routes, question.services, fresh);
+        return reason ? { member: answer.member, reader: name, reason: `${reason}${problem && `: ${problem}`}` } : [];
+      }),
+    );
+  }
+
   /** A balancer outlives its agent, with the servers that it had. A program ends with its member. */
   private mayHaveBalancer(member: string): boolean {
     const names = [...(this.sighted.get(member) ?? [])];
@@ -154,8 +166,25 @@ export interface Unserved extends ReaderNote, Pick<Route, "service" | "endpoint"
   readonly hasOthers: boolean;
 }
 
+/** A pool that uses an old endpoint must use a new one. If it reaches no old one either, the deploy cannot harm it. */
+function whyUnready(all: readonly Route[], services: readonly string[], fresh: readonly string[]): string | undefined {
+  const routes = all.filter(({ service }) => service === "" || services.includes(service));
+  const [old, added] = [false, true].map((isNew) => routes.filter((one) => fresh.includes(one.endpoint) === isNew));
+  const missing = added!.filter(({ state }) => state === "missing");
+  if (missing.length > 0) return `lacks ${nameEndpoints(missing)}`;
+  for (const { pool } of old!.filter(isServed)) {
+    const inPool = added!.filter((one) => one.pool === pool && one.state === "routed");
+    if (inPool.length === 0) return `has no new instance in the pool ${pool}`;
+    if (!inPool.every(isServed)) return `cannot reach ${nameEndpoints(inPool.filter((one) => !isServed(one)))}`;
+  }
+  return undefined;
+}
+
+function isServed({ state, isReachable }: Route): boolean {
+  return state === "routed" && isReachable !== false;
+}
+
 export function findUnserved(answers: readonly MemberRoutes[]): Unserved[] {
-  const isServed = ({ state, isReachable }: Route) => state === "routed" && isReachable !== false;
   return answers.flatMap((answer) =>
     ("readers" in answer ? answer.readers : []).flatMap(({ name: reader, routes }) => {
       const servedPools = new Set(routes.filter(isServed).map(({ pool }) => pool));

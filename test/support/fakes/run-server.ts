@@ -22,13 +22,21 @@ const versions = {
   isHealthyWith: () => false,
   doubt: ignore,
   confirm: () => "",
+  leftBy: () => [],
+  restore: ignore,
+};
+const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
+const withoutInstances = {
+  instances: { of: () => [], declaredOf: () => [], judgedChecks: () => [], announceChanges: ignore },
+  readContainers: async () => "",
 };
 
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {
   const deps: RunTargetDeps = {
     records: new RunRecords("", ignore),
     drains: new Drains({ ...given.host, expectRoom: ignore, announce: (done) => done(), announceChanges: ignore }),
-    checks: { checkAnew: ignore },
+    checks,
+    ...withoutInstances,
     announce: async () => {},
     versions,
     scripts: () => [job],
@@ -130,7 +138,11 @@ export class TargetBench {
         announce: (done) => done(this.announceError ?? announce()),
         announceChanges: announce,
       }),
-      checks: { checkAnew: (occasion) => void (occasion === "after a drained script" && this.trace.push("forget")) },
+      ...withoutInstances,
+      checks: {
+        ...checks,
+        checkAnew: (occasion) => void (occasion === "after a drained script" && this.trace.push("forget")),
+      },
       announce: async () => announce(),
       scripts: () => this.scripts,
       health: {

@@ -1,0 +1,164 @@
+/**
+ * The agent's part of a start-first deploy: which instances are new, and which are out of their pools. The command in
+ * the script does the waiting, and asks for each step. All state is in the run's record.
+ */
+
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { explainResult } from "../../checks/health-check.ts";
+import type { RequestOf } from "../../rpc/commands.ts";
+import type { CutoverPhase, CutoverStanding, CutoverStep } from "../../rpc/cutover.ts";
+import { drainTimeoutMsDefault, type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { instancesMax } from "../../services/instance-list.ts";
+import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
+import type { DrainScope } from "../../services/own/drains.ts";
+import type { InstanceChecks } from "../../services/own/instance-checks.ts";
+import type { OwnInstances } from "../../services/own/own-instances.ts";
+import type { OwnVersions } from "../../services/own/own-versions.ts";
+import type { RunRecords, StoredRun } from "./run-records.ts";
+
+type State = NonNullable<StoredRun["cutover"]>;
+
+export interface CutoverDeps {
+  readonly serf: Pick<Serf, "localMember">;
+  readonly records: Pick<RunRecords, "save">;
+  readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
+  readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
+  readonly versions: Pick<OwnVersions, "leftBy">;
+  /** Reads the containers anew. Resolves to the problems that can concern the service, or to "". */
+  readContainers(service: string): Promise<string>;
+}
+
+const moves: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: CutoverPhase]>> = {
+  share: ["holding", "sharing"],
+  drain: ["sharing", "draining"],
+  finish: ["draining", "done"],
+};
+const remarkLengthMax = 1_000;
+
+/** A caller before 0.6.0 does not say whether its time of the drain is only a default. */
+export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): State {
+  const { Asks: asks = true, MinimumMs: minimumMs = DrainMs, RequestsMs = drainTimeoutMsDefault } = Cutover ?? {};
+  const [services, oldIds] = [[Deploy!.Service], old.map(({ id }) => id)];
+  return { phase: "holding", asks, minimumMs, requestsMs: RequestsMs, services, oldIds, remark: "" };
+}
+
+/** The scope follows the state. */
+export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutover" }> {
+  const picks = (service: string, id: string): boolean =>
+    state.services.includes(service) && state.phase !== "sharing" && isNew(state, id) === (state.phase === "holding");
+  return { kind: "cutover", picks };
+}
+
+export class Cutover {
+  private readonly record: StoredRun;
+  private readonly service: string;
+  private readonly state: State;
+  private readonly deps: CutoverDeps;
+
+  /** In a deploy that replaces its instances in place, a script can only look at those that it names. */
+  constructor(record: StoredRun, deps: CutoverDeps) {
+    this.record = record;
+    this.service = record.deploy!.service;
+    this.deps = deps;
+    const times = { asks: false, minimumMs: 0, requestsMs: 0 };
+    this.state = record.cutover ?? { ...times, phase: "holding", services: [this.service], oldIds: [], remark: "" };
+  }
+
+  /** The IDs of the old instances that are still declared. */
+  get remainingIds(): string[] {
+    return this.deps.instances.declaredOf(this.service).flatMap(({ id }) => (isNew(this.state, id) ? [] : id));
+  }
+
+  /** Each step can be repeated, because the script cannot know whether an agent that restarts has taken it. */
+  async take(request: RequestOf<"cutover">): Promise<CutoverStanding> {
+    const { record, service, state } = this;
+    const { instances, readContainers, records, serf } = this.deps;
+    const { Step: step } = request;
+    if (step === "retreat" && state.phase !== "done") state.phase = "holding";
+    const containerProblem = step === "begin" || step === "retreat" ? await readContainers(service) : "";
+    if (step === "begin" && state.phase === "holding") this.chooseNew(request);
+    const problem = this.whyNotReady();
+    const [from, to] = moves[step] ?? [];
+    if (state.phase === from && problem === "" && record.cutover !== undefined) state.phase = to!;
+    if (step === "finish") state.remark = request.Remark.slice(0, remarkLengthMax);
+    instances.announceChanges();
+    if (step !== "look") await records.save(record);
+    const listed = this.instances.map((one) => describeInstance(serf.localMember, one));
+    const { asks, minimumMs, phase, requestsMs } = state;
+    return {
+      ...(record.cutover && { plan: { asks, minimumMs, phase, requestsMs } }),
+      node: serf.localMember.name,
+      service,
+      healthMs: record.plan.healthMs || runHealthTimeoutMsDefault,
+      old: listed.filter(({ id }) => !isNew(state, id)),
+      fresh: listed.filter(({ id }) => isNew(state, id)),
+      problem,
+      hasFailed: this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one)),
+      containerProblem,
+    };
+  }
+
+  /** The script may have stopped the instances that are out of their pools. They return only by their checks. */
+  checkPickedAnew(): void {
+    const { picks } = scopeOfCutover(this.state);
+    for (const one of this.instances)
+      if (picks(one.service, one.id) && one.maintenance !== undefined)
+        this.deps.checks.checkOneAnew("after a drained script", instanceKey(one));
+  }
+
+  private get instances(): readonly AnnouncedInstance[] {
+    return this.state.services.flatMap((service) => this.deps.instances.declaredOf(service));
+  }
+
+  private get fresh(): readonly AnnouncedInstance[] {
+    return this.instances.filter(({ id }) => isNew(this.state, id));
+  }
+
+  /** A repeated script may find its instances running, and start none. Those of the earlier attempt are then the new. */
+  private chooseNew({ NewIDs, Services }: RequestOf<"cutover">): void {
+    const { state } = this;
+    if (NewIDs.length > 0) {
+      state.newIds = NewIDs.slice(0, instancesMax);
+      state.services = [...new Set([this.service, ...Services])].slice(0, instancesMax);
+    } else if (this.fresh.length === 0) {
+      const left = this.deps.versions.leftBy(this.record);
+      state.oldIds = state.oldIds.filter((id) => !left.includes(id));
+    }
+  }
+
+  private whyNotReady(): string {
+    return this.findAbsence() ?? this.fresh.flatMap((one) => this.whyNotUp(one) ?? []).join("; ");
+  }
+
+  private findAbsence(): string | undefined {
+    const { service, state } = this;
+    const ids = this.fresh.flatMap((one) => (one.service === service ? one.id : []));
+    const absent = state.newIds?.filter((id) => !ids.includes(id)) ?? [];
+    if (absent.length > 0) return `${absent.join(", ")} is not an instance of ${service}`;
+    return ids.length === 0
+      ? `${service} has no new instance. Start one with an ID that no old instance has`
+      : undefined;
+  }
+
+  /** One failed check is enough, whatever `fall` says. */
+  private hasFailed(one: AnnouncedInstance): boolean {
+    const check = this.deps.checks.checkOf(one);
+    return one.verdict === "down" || (check !== undefined && check.result !== "" && check.passedMs === undefined);
+  }
+
+  private whyNotUp(one: AnnouncedInstance): string | undefined {
+    const { checks } = this.deps;
+    const key = instanceKey(one);
+    const check = checks.checkOf(one);
+    if (check === undefined || check.hasRisen)
+      return isAvailable({ health: one.verdict }) ? undefined : `${key} is ${one.verdict}`;
+    checks.hurry(key);
+    if (check.passesInRow > 0) return `${key} has passed only ${check.passesInRow} of ${check.options.rise} checks`;
+    return check.result === "" ? `${key} has not been checked yet` : `${key} fails its check: ${explainResult(check)}`;
+  }
+}
+
+function isNew({ newIds, oldIds }: State, id: string): boolean {
+  return newIds === undefined ? !oldIds.includes(id) : newIds.includes(id);
+}

@@ -1,0 +1,40 @@
+/** What a deploy learns from the plugin `docker`. */
+
+import { untilAborted } from "../../api/abort.ts";
+import { messageOf } from "../../base/errors.ts";
+import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
+
+/** The plugin gives the engine 5 seconds for each of its requests. */
+const answerMsMax = 15_000;
+const namedMax = 3;
+
+interface ListedContainer {
+  readonly name: string;
+  readonly instances: readonly { readonly service: string }[];
+  readonly problems: readonly string[];
+}
+
+/**
+ * Reads the containers anew, because Docker's events can lag behind a script. Without an answer, the known ones count.
+ * Resolves to the problems that can concern the service, or to "". Never rejects.
+ */
+export async function readContainers(
+  plugins: AgentPlugins | undefined,
+  service: string,
+  signal = AbortSignal.timeout(answerMsMax),
+): Promise<string> {
+  const mayConcern = ({ instances }: ListedContainer) =>
+    instances.length === 0 || instances.some((one) => one.service === service);
+  const problems: string[] = [];
+  for (const name of plugins === undefined ? [] : await instancesOfPlugin(plugins, "docker").catch(() => [])) {
+    try {
+      const ask = () => plugins!.perform("call", { name, action: "list", words: [] });
+      const { result } = (await untilAborted(signal, ask)) as { result: { json: readonly ListedContainer[] } };
+      for (const one of result.json.filter(mayConcern))
+        problems.push(...one.problems.map((problem) => `container ${one.name}: ${problem}`));
+    } catch (error) {
+      problems.push(`plugin ${name}: ${messageOf(error)}`);
+    }
+  }
+  return problems.slice(0, namedMax).join("; ");
+}

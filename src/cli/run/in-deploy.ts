@@ -1,0 +1,48 @@
+/** What the commands share that only the script of a deploy can call. */
+
+import { messageOf } from "../../base/errors.ts";
+import type { ResolvedOptions } from "../../base/options/options.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import { CalledCutover, type CutoverOrder } from "../../client/runs/cutover.ts";
+import type { Terminal } from "../command.ts";
+import type { rpcOptions } from "../rpc-options.ts";
+import { withAgent } from "../with-agent.ts";
+
+/** An agent gets a minute for a restart, as from the caller of the deploy. */
+const reconnect = { delayMaxMs: 500, callWaitMs: 60_000 };
+
+export interface DeployScript {
+  readonly service: string;
+  /** Fires when the deploy is cancelled, or reaches its time limit. */
+  readonly signal: AbortSignal;
+  /** Prints a line to standard error. */
+  say(line: string): void;
+  cutover(order?: Partial<CutoverOrder>): CalledCutover;
+}
+
+/** Resolves to the exit code. Messages go to standard error, because a script takes standard output for IDs. */
+export async function inDeploy(
+  name: string,
+  options: ResolvedOptions<typeof rpcOptions>,
+  terminal: Terminal,
+  use: (script: DeployScript) => Promise<number>,
+): Promise<number> {
+  const { SERF_RUN_ID: id = "", SERF_RUN_SERVICE: service = "" } = terminal.environment;
+  const say = (line: string) => terminal.printError(escapeUnprintable(line));
+  if (id === "" || service === "") {
+    say(`serf ${name} works only in the script of "serf deploy". Behind sudo, keep the variables SERF_RUN_*.`);
+    return 1;
+  }
+  const stop = new AbortController();
+  terminal.onTerminate?.(() => stop.abort("the script is being stopped"));
+  const { signal } = stop;
+  const quiet = { ...terminal, print: terminal.printError };
+  const perform: Parameters<typeof withAgent>[3] = ({ agentLink }) => {
+    const cutover = (order = {}) => new CalledCutover(agentLink, { id, say, signal, ...order });
+    return use({ service, signal, say, cutover }).catch((error: unknown) => {
+      say(`Error: ${messageOf(error)}`);
+      return 1;
+    });
+  };
+  return withAgent(options, quiet, "Error", perform, reconnect);
+}

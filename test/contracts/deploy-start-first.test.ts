@@ -1,0 +1,81 @@
+/** Start-first deploys on several members, and what a deploy says about itself. `interop/start-first` has the balancers. */
+
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
+import type { RunNotice } from "../../src/client/index.ts";
+import { order, TargetBench, verdictOf } from "../support/fakes/run-server.ts";
+import { quick, startSites } from "./deploy-cluster.ts";
+import { start, statuses } from "./run-cluster.ts";
+
+const serf = `"${process.execPath}" "${process.cwd()}/dist/serf.cjs"`;
+const startFirst = `read -r v
+${serf} register '{"name": "shop", "id": "v'$v'", "port": 80, "check": {"command": "true"}}'
+for id in $(${serf} cutover); do ${serf} deregister -id $id shop; done`;
+
+describe.skipIf(process.platform === "win32")("start-first deploys", () => {
+  test("no member is drained before its script, or held back by a minimum", async () => {
+    const { client } = await start(startFirst, [{}, {}], { start_first: "shop" });
+    expect(statuses(await client.deploy("shop", "1", { handler: "job", nodes: ["web-1", "web-2"] }))).toBe("ok ok");
+    const notices: RunNotice[] = [];
+    const options = { handler: "job", minAvailable: 2, healthTimeoutMs: 5_000, onNotice: notices.push.bind(notices) };
+    expect(statuses(await client.deploy("shop", "2", options))).toBe("ok ok");
+    expect(notices.filter(({ kind }) => kind !== "waiting")).toEqual([]);
+    expect((await client.services("shop")).map(({ id, tags }) => id + tags["version"])).toEqual(["v22", "v22"]);
+  });
+
+  test("a service that is not in start_first cannot cut over", async () => {
+    const { client } = await startSites(`${serf} cutover`, 1, { start_first: ["blog"] });
+    const { results } = await client.deploy("shop", "2", quick);
+    expect(results).toMatchObject([{ status: "failed", output: expect.stringContaining('not in "start_first"') }]);
+  });
+
+  test("a caller before 0.6.0 is told that its drain is complete, and nothing is drained", async () => {
+    const bench = new TargetBench();
+    bench.scripts = [{ ...bench.scripts[0]!, startFirst: ["shop"] }];
+    const plan = { Deploy: { Force: false, Service: "shop", Version: "2" }, DrainMs: 10_000 };
+    const answer = await bench.target.drain(order("drain", plan));
+    expect([verdictOf(answer), answer.DurationMs, bench.drains.size]).toEqual(["skipped: draining", 10_000, 0]);
+    expect(bench.start(plan)).toBe("started");
+  });
+
+  test.each([
+    [{ events: "user:deploy", start_first: ["shop"] }, 'works only with "events" like "run:deploy"'],
+    [{ events: "run:deploy", start_first: true }, "must be a list of services"],
+    [{ events: "run:deploy", start_first: ["shop,blog"] }, "must be a list of services"],
+  ])("the handler %j is refused", (keys, problem) => {
+    const parsed = parseEventHandler(JSON.stringify({ script: "true", ...keys }));
+    expect(parsed).toEqual({ problem: expect.stringContaining(problem) });
+  });
+});
+
+describe.skipIf(process.platform === "win32")("a deploy tells the truth", () => {
+  test("a misspelt service leaves nothing behind, also after a restart", async () => {
+    const { client, restart, shown } = await startSites('test "$SERF_RUN_SERVICE" = shop', 1);
+    expect(statuses(await client.deploy("shpo", "2", { ...quick, drainMs: 0, nodes: ["web-1"] }))).toBe("failed");
+    expect(await shown("shpo")).toBe("");
+    await restart(0);
+    expect(await shown("shpo")).toBe("");
+  });
+
+  test.each([false, true])("the outage of an only instance is announced first, with dryRun %s", async (dryRun) => {
+    const { client, order: scripts } = await startSites("", 1);
+    const warnings: string[] = [];
+    const onNotice = (one: RunNotice) => one.kind === "warning" && warnings.push(`${scripts().length} ${one.reason}`);
+    await client.deploy("shop", "2", { handler: "job", dryRun, onNotice });
+    expect(warnings).toEqual([expect.stringMatching(/^0 shop runs only on web-1, .*"start_first"/)]);
+  });
+
+  test.each([
+    [{}, expect.stringContaining("passes only by a redirect, HTTP 301")],
+    [{ status: "301" }, ""],
+  ])("a check with %j that gets a redirect has the remark %j", async (keys, reason) => {
+    const server = createServer((_, response) => response.writeHead(301).end()).listen(0, "127.0.0.1");
+    onTestFinished(() => void server.close());
+    const { client } = await start("true", [{}]);
+    const { port } = server.address() as AddressInfo;
+    await client.register({ name: "shop", port, check: { http: "/", ...keys } });
+    expect((await client.deploy("shop", "2", { handler: "job" })).results).toMatchObject([{ status: "ok", reason }]);
+  });
+});

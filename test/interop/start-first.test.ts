@@ -1,0 +1,187 @@
+/** Start-first deploys with a script that registers its instances, behind a real HAProxy. */
+
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { describe, type ExpectStatic, test } from "vitest";
+import { connectSerf, type DeployOptions } from "../../src/client/index.ts";
+import { serfCommand } from "../support/agents/serf-command.ts";
+import { ask, Load, WebServer } from "../support/network/web.ts";
+import { requirePeer } from "../support/peers/peers.ts";
+import { Sandbox } from "../support/sandbox.ts";
+import { sleep } from "../support/wait-for.ts";
+
+interface Context {
+  readonly expect: ExpectStatic;
+  onTestFinished(cleanup: () => Promise<void>): void;
+}
+
+/** The port of each version is in a file of its name. The files `before` and `after` run around the cutover. */
+const script = `set -e
+read -r version
+serf register -id "v$version" "shop:$(cat "$version")/" >/dev/null
+. ./before
+old=$(serf cutover) || { [ $? != 1 ] || serf deregister -id "v$version" shop >/dev/null; exit 1; }
+echo "old: $old"
+. ./after
+for id in $old; do serf deregister -id "$id" shop >/dev/null; done`;
+
+/** One machine that serves version 1. Nothing listens for the version "broken". */
+async function startSite({ expect, onTestFinished }: Context) {
+  const sandbox = new Sandbox();
+  onTestFinished(() => sandbox.close());
+  const [folder, front] = [await sandbox.folder(), await sandbox.port()];
+  const write = (name: string, text: string | number) => writeFileSync(`${folder}/${name}`, String(text));
+  const webs = await Promise.all(["1", "2"].map((name) => WebServer.start(name)));
+  sandbox.onClose(() => Promise.all(webs.map((web) => web.close())));
+  for (const { name, port } of webs) write(name, port);
+  for (const [name, text] of Object.entries({ broken: await sandbox.port(), before: "", after: "" })) write(name, text);
+  const prelude = `cd ${folder}; serf() { "${process.execPath}" "${process.cwd()}/dist/serf.cjs" "$@"; }`;
+  const handler = { events: "run:deploy", script: `${prelude}\n${script}`, start_first: ["Shop"] };
+  const args = [`-data-dir=${folder}/data`, `-event-handler=${JSON.stringify(handler)}`];
+  const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
+  const start = () => sandbox.startAgent({ kind: "ours", name: "web-1", args, place });
+  let agent = await start();
+  const serf = (...words: string[]) => serfCommand("ours", words, { SERF_RPC_ADDR: agent.rpcAddress });
+  expect(await serf("plugin", "install", "haproxy", `bind=127.0.0.1:${front}`, "service=shop")).toMatchObject({
+    code: 0,
+  });
+  sandbox.onClose(() => serf("plugin", "remove", "haproxy"));
+  const client = await connectSerf({ address: agent.rpcAddress, reconnect: true });
+  sandbox.onClose(async () => client.close());
+  const deploy = async (version: string, options: DeployOptions = {}) => {
+    const [result] = (await client.deploy("shop", version, { nodes: ["web-1"], ...options })).results;
+    return `${result!.status}: ${result!.reason}\n${result!.output}`;
+  };
+  const shown = async () =>
+    (await client.services("shop")).map(({ health, id, tags }) => `${id} ${health} ${tags["version"]}`).join(", ");
+  expect(await deploy("1")).toBe("ok: \nold: \n");
+  expect(await ask(front)).toBe("1");
+  const crash = async () => {
+    await agent.process.kill();
+    agent = await start();
+  };
+  return { client, crash, deploy, folder, front, sandbox, serf, shown, webs: webs as [WebServer, WebServer], write };
+}
+
+describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", () => {
+  test("the old instance is printed only after its last request, and no request fails", async (context) => {
+    const { expect } = context;
+    const { deploy, folder, front, shown, webs, write } = await startSite(context);
+    write("after", "touch printed");
+    const slow = ask(front, "/slow");
+    await expect.poll(() => webs[0].heldCount).toBe(1);
+    const load = new Load(front, 1);
+    const onProgress: DeployOptions["onProgress"] = (progress) => {
+      if (progress.kind !== "output" || !progress.text.includes("has requests under way")) return;
+      write("early", String(existsSync(`${folder}/printed`)));
+      webs[0].release();
+    };
+    expect(await deploy("2", { onProgress })).toMatch(/^ok: \n.*old: v1\n$/s);
+    await load.stop();
+    expect([await slow, readFileSync(`${folder}/early`, "utf8"), load.failures]).toEqual(["1", "false", []]);
+    expect([await shown(), await ask(front)]).toEqual(["v2 up 2", "2"]);
+  });
+
+  test("after a broken version, the old instance serves and has its version", async (context) => {
+    const { deploy, front, shown } = await startSite(context);
+    const result = await deploy("broken", { healthTimeoutMs: 1_000 });
+    context.expect(result).toMatch(/^failed: exit status 1\n.*not healthy after 1s: shop\/vbroken fails its check/s);
+    context.expect([await shown(), await ask(front)]).toEqual(["v1 up 1", "1"]);
+    context.expect(await deploy("1")).toMatch(/^ok: skipped: it has this version/);
+  });
+
+  test("a healthy new instance gets no request while another one fails", async (context) => {
+    const { deploy, front, write } = await startSite(context);
+    write("before", 'serf register -id second "shop:$(cat broken)/"');
+    const load = new Load(front, 1);
+    const result = await deploy("2", { healthTimeoutMs: 2_000 });
+    await load.stop();
+    context.expect([result.split(":")[0], Object.keys(load.answers), load.failures]).toEqual(["failed", ["1"], []]);
+  });
+
+  test("if the new instance fails during the drain, its requests end before the cutover fails", async (context) => {
+    const { expect } = context;
+    const { client, deploy, front, shown, webs, write } = await startSite(context);
+    const second = await WebServer.start("second");
+    const check = { http: "/", interval: "200ms" };
+    write("before", `serf register '${JSON.stringify({ name: "shop", id: "second", port: second.port, check })}'`);
+    let hasEnded = false;
+    const deployed = deploy("2", { drainMs: 4_000, drainTimeoutMs: 20_000 }).finally(() => (hasEnded = true));
+    await expect.poll(shown).toMatch(/v1 maintenance/);
+    await client.setMaintenance("shop", true, { id: "second" });
+    await expect.poll(async () => [await ask(front), await ask(front), await ask(front)].join()).toBe("2,2,2");
+    const slow = ask(front, "/slow");
+    await expect.poll(() => webs[1].heldCount).toBe(1);
+    await second.close();
+    await expect.poll(() => ask(front)).toBe("1");
+    await sleep(5_000);
+    expect(hasEnded).toBe(false);
+    webs[1].release();
+    expect([await slow, await deployed]).toEqual([
+      "2",
+      expect.stringMatching(/^failed.*cutover has failed: shop\/second/s),
+    ]);
+  }, 60_000);
+
+  test.for([
+    ["before", /without "serf cutover"/, "v1 up ?, v2 up ?"],
+    ["after", /has left the old instances v1/, "v1 up 1, v2 up ?"],
+  ] as const)(
+    "a script that succeeds %s the cutover, and stops nothing, has failed",
+    async ([file, why, left], context) => {
+      const { deploy, shown, write } = await startSite(context);
+      write(file, "exit 0");
+      context.expect(await deploy("2")).toMatch(why);
+      await context.expect.poll(shown).toBe(left);
+    },
+  );
+
+  test.for(["before", "after"])(
+    "a script that is killed %s the cutover is finished by a repeat",
+    async (file, context) => {
+      const { deploy, front, shown, write } = await startSite(context);
+      const load = new Load(front, 1);
+      write(file, "kill -9 $$");
+      context.expect(await deploy("2")).toMatch(/^failed/);
+      await context.expect.poll(shown).toBe("v1 up 1, v2 up ?");
+      write(file, "");
+      context.expect(await deploy("2")).toMatch(/^ok: \n.*old: v1\n$/s);
+      await load.stop();
+      context.expect([await shown(), load.failures]).toEqual(["v2 up 2", []]);
+    },
+  );
+
+  test.runIf(process.platform === "linux")("a cutover goes on after a crash of the agent", async (context) => {
+    const { crash, deploy, front, shown } = await startSite(context);
+    const deployed = deploy("2", { drainMs: 3_000 });
+    await context.expect.poll(shown).toBe("v1 maintenance 1, v2 up ?");
+    await crash();
+    context.expect(await deployed).toMatch(/^ok.*old: v1\n$/s);
+    context.expect([await shown(), await ask(front)]).toEqual(["v2 up 2", "2"]);
+  });
+
+  test("with a reader that cannot confirm, the drain lasts 10 seconds, and the result says so", async (context) => {
+    const { deploy, sandbox, serf } = await startSite(context);
+    const installed = await serf("plugin", "install", "dns", `listen=127.0.0.1:${await sandbox.port()}`);
+    context.expect(installed).toMatchObject({ code: 0 });
+    const beganMs = performance.now();
+    context.expect(await deploy("2")).toMatch(/^ok: the drain is not confirmed, because dns on web-1 cannot/);
+    context.expect(performance.now() - beganMs).toBeGreaterThan(10_000);
+  }, 60_000);
+
+  test("a pool by tag that would lose its only server stops the cutover", async (context) => {
+    const { deploy, front, serf, webs } = await startSite(context);
+    await serf("tags", "-set", "role=web", "-set", `port=${webs[0].port}`);
+    await serf("plugin", "remove", "haproxy");
+    await serf("plugin", "install", "haproxy", `bind=127.0.0.1:${front}`, "tag=role=web", "start_wait=0s");
+    const result = await deploy("2", { healthTimeoutMs: 3_000 });
+    context.expect(result).toMatch(/^failed.*haproxy on web-1 has no new instance in the pool/s);
+    context.expect(await ask(front)).toBe("1");
+  });
+
+  test("serf cutover outside a deploy prints no ID, and says where it belongs", async (context) => {
+    const result = await serfCommand("ours", ["cutover"]);
+    context
+      .expect(result)
+      .toMatchObject({ code: 1, stdout: "", stderr: context.expect.stringContaining("only in the script") });
+  });
+});

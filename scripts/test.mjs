@@ -15,6 +15,7 @@ const parts = new Map([
 const checks = new Map([
   ["campaign", "test/simulation/campaign/main.ts"],
   ["deb", "test/package/deb.mjs"],
+  ["deploys", "test/deploys/main.ts"],
   ["differential", "test/interop/differential/main.ts"],
   ["engines", "test/engines/main.ts"],
   ["faults", "test/faults/main.ts"],

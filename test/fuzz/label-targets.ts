@@ -1,7 +1,8 @@
-/** Fuzzing of the labels of containers, which the author of an image can choose. */
+/** Fuzzing of the labels of containers, which the author of an image can choose, and of Compose's variables. */
 
 import { utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
+import { withVersion } from "../../src/cli/compose/env-file.ts";
 import { readLabels } from "../../src/plugins/docker/labels.ts";
 import { checkAt, readService } from "../../src/services/own/declaration.ts";
 import type { FuzzTarget } from "./fuzz.ts";
@@ -17,6 +18,20 @@ export const labelTargets: Readonly<Record<string, FuzzTarget>> = {
     decode,
     isRefusal: (problems) => (problems as string[]).length > 0,
     resultBytesMax: (bytes) => 1000 + 100 * bytes,
+  },
+  "compose-env-file": {
+    inputBytesMax: 4_096,
+    seeds: ["A=b\r\nexport VERSION = 1\r\n#VERSION=2", "DB_VERSION=9\n\n"].map(utf8Encode),
+    decode(input) {
+      const text = Buffer.from(input).toString("latin1");
+      const changed = withVersion(text, "1.2");
+      assert(/VERSION[ \t]*[=:]1\.2\r?$/m.test(changed), "the file has the version");
+      assert(withVersion(changed, "1.2") === changed, "a repeat changes nothing");
+      return changed.startsWith(text) ? undefined : changed;
+    },
+    // No line with a version was found.
+    isRefusal: (changed) => changed === undefined,
+    resultBytesMax: (bytes) => 1000 + 4 * bytes,
   },
 };
 

@@ -1,0 +1,85 @@
+/** Runs the commands `docker` and `docker compose` for one project. No shell reads their arguments. */
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface Container {
+  readonly name: string;
+  /** The service in the Compose file. */
+  readonly part: string;
+  readonly isStopped: boolean;
+  /** Only those that name services. */
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export class Docker {
+  private readonly folder: string;
+  private readonly environment: Environment;
+
+  constructor(folder: string, environment: Environment) {
+    this.folder = folder;
+    this.environment = environment;
+  }
+
+  with(variables: Environment): Docker {
+    return new Docker(this.folder, { ...this.environment, ...variables });
+  }
+
+  /** Shows the output to the caller of the deploy. Rejects if the command fails. */
+  async show(...args: string[]): Promise<void> {
+    const child = spawn("docker", args, { ...this.options, stdio: ["ignore", "inherit", "inherit"] });
+    const [code] = await once(child, "close").catch(explainStart);
+    if (code !== 0) throw new Error(`"docker ${args.join(" ")}" has failed`);
+  }
+
+  /** Rejects with the command's message if it fails. */
+  async read(args: readonly string[], signal?: AbortSignal): Promise<{ stdout: string; stderr: string }> {
+    const child = spawn("docker", args, { ...this.options, signal, stdio: ["ignore", "pipe", "pipe"] });
+    const ended = once(child, "close").catch(explainStart);
+    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+    // Compose prints its progress first, and can spread its error over several lines.
+    const error = stderr
+      .replace(/^ +(Image|Container|Network|Volume) .*/gm, "")
+      .trim()
+      .replace(/\s+/g, " ");
+    if (code !== 0) throw new Error(`"docker ${args.join(" ")}" has failed: ${error}`);
+    return { stdout, stderr };
+  }
+
+  /** Returns the containers of a project, without those of `docker compose run`. */
+  async list(project: string): Promise<Container[]> {
+    const filters = [`project=${project}`, "oneoff=False"].map((one) => `--filter=label=com.docker.compose.${one}`);
+    const format = '{{.Names}}\t{{.Label "com.docker.compose.service"}}\t{{.State}}\t{{json .Labels}}';
+    const { stdout } = await this.read(["ps", "--all", "--no-trunc", ...filters, "--format", format]);
+    return stdout.split("\n").flatMap((line) => {
+      const [names = "", part, state = "", labels = ""] = line.split("\t");
+      if (part === undefined) return [];
+      const found = [...labels.matchAll(/[",](serf\.service(?:\.[^=,]*)?)=([^,"]*)/g)];
+      return {
+        // Links add names such as "other/alias".
+        name: names.split(",").find((name) => !name.includes("/")) ?? names,
+        part,
+        isStopped: ["created", "exited", "dead"].includes(state),
+        labels: Object.fromEntries(found.map(([, key, value]) => [key, value])),
+      };
+    });
+  }
+
+  /** Returns those of the containers that `docker compose up` with these arguments would stop. */
+  async findStopped(containers: readonly Container[], ...args: string[]): Promise<Container[]> {
+    const { stdout, stderr } = await this.read(["compose", "--ansi=never", "--dry-run", "up", "--no-start", ...args]);
+    const names = [...(stdout + stderr).matchAll(/Container (\S+) +(?:Stopping|Recreate)/g)].map(([, name]) => name);
+    return containers.filter(({ name }) => names.includes(name));
+  }
+
+  private get options() {
+    return { cwd: this.folder, env: { ...this.environment, PWD: this.folder } };
+  }
+}
+
+function explainStart(error: NodeJS.ErrnoException): never {
+  throw error.code === "ENOENT" ? new Error("docker is not in the agent's PATH. Install Docker with Compose") : error;
+}

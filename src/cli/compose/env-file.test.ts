@@ -1,0 +1,24 @@
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { expect, onTestFinished, test } from "vitest";
+import { EnvFile, withVersion } from "./env-file.ts";
+
+test.each([
+  ["", "VERSION=2\n"],
+  ["PASSWORD=x\nVERSION=1\n", "PASSWORD=x\nVERSION=2\n"],
+  ["DB_VERSION=9\r\nPASSWORD=\xe4", "DB_VERSION=9\r\nPASSWORD=\xe4\r\nVERSION=2\r\n"],
+  ["\xef\xbb\xbfVERSION=1\r\nA=b\r\n", "\xef\xbb\xbfVERSION=2\r\nA=b\r\n"],
+  ['export VERSION="1"\n#VERSION=0\n VERSION = 1\n', "export VERSION=2\n#VERSION=0\n VERSION =2\n"],
+])("only the version changes in the variables %j", (before, after) => {
+  expect(withVersion(before, "2")).toBe(after);
+});
+
+test.skipIf(process.platform === "win32")("the file keeps its mode, and a passing version is taken back", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/serf-ts-`);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const read = () => readFileSync(`${folder}/.env`, "utf8");
+  writeFileSync(`${folder}/.env`, "VERSION=1\n", { mode: 0o640 });
+  const failing = new EnvFile(folder).whileVersion("2", () => Promise.reject(new Error(read())));
+  await expect(failing).rejects.toThrow("VERSION=2");
+  expect([read(), statSync(`${folder}/.env`).mode & 0o777]).toEqual(["VERSION=1\n", 0o640]);
+});

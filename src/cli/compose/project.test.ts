@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { planDeploy, readConfig, whyOnlyOne } from "./project.ts";
+
+const configOf = (services: object) => readConfig(JSON.stringify({ name: "shop", services }));
+const file = (version: string) =>
+  configOf({
+    web: {
+      image: `shop:${version}`,
+      deploy: { replicas: 3 },
+      labels: { "serf.service": "Shop:80/health", "serf.service.metrics": "metrics:81" },
+      depends_on: { migrate: { condition: "service_completed_successfully" } },
+    },
+    migrate: { image: `shop:${version}`, depends_on: { db: { condition: "service_healthy" } } },
+    db: { image: "postgres:16" },
+    cache: { image: "redis" },
+    worker: { image: `worker:${version}` },
+    admin: { image: `admin:${version}` },
+  });
+const running = (part: string, labels = {}) => ({ name: `shop-${part}-1`, part, isStopped: false, labels });
+
+test("a plan leaves a running database and another service alone, also if the version is in their image's name", () => {
+  const containers = [
+    running("web"),
+    running("db"),
+    running("worker"),
+    running("admin", { "serf.service": "admin:80" }),
+  ];
+  expect(planDeploy("shop", file("16"), file("160"), containers)).toEqual({
+    own: new Map([["web", 3]]),
+    services: ["shop", "metrics"],
+    migrations: ["migrate"],
+    followers: ["cache", "worker"],
+    untouched: ["db", "admin"],
+    strangers: ["admin"],
+    pulled: ["migrate", "worker"],
+  });
+});
+
+test("without a label, the part with the service's name is deployed, and without that, none", () => {
+  const config = configOf({ shop: { image: "shop:latest" }, worker: { image: "shop:latest" } });
+  expect(planDeploy("shop", config, config, [running("worker")])).toMatchObject({ followers: ["worker"] });
+  expect(() => planDeploy("blog", config, config, [])).toThrow("no service with the label serf.service: blog");
+});
+
+test.each([
+  [{ ports: [{ target: 80 }, { target: 81, published: "8000-8009" }, { target: 82, published: "0" }] }, undefined],
+  [{ ports: [{ target: 80, published: "8080" }] }, "has the fixed host port 8080"],
+  [{ container_name: "shop" }, "has a container_name"],
+  [{ network_mode: "host" }, "has the network_mode host, where two containers would need the same port"],
+  [{ networks: { default: null, back: { ipv4_address: "10.1.0.2" } } }, "has a fixed IP address"],
+])("a part with %j can run twice unless it %s", (part, why) => {
+  expect(whyOnlyOne(configOf({ part }).services["part"]!)?.split(". ")[0]).toBe(why);
+});

@@ -1,0 +1,184 @@
+/** The guide's files and `serf compose-deploy` on real Docker. Each test has a service of its own. */
+
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { beforeAll, expect, test } from "vitest";
+import { sh } from "../engines/programs.ts";
+import { ask } from "../support/network/web.ts";
+import { build, deploy, image, inGuide, projects, startMachine, writeProject } from "./machine.ts";
+
+const count = Number(process.env["DEPLOYS"]);
+const versioned = `${image}:\${VERSION}`;
+const ok = /^1 ok: web-1\nexit 0$/m;
+
+const web = (name: string, more = {}) => ({
+  image: versioned,
+  ports: ["8000"],
+  labels: { "serf.service": `${name}:8000/health` },
+  ...more,
+});
+const containers = async (name: string, format = "{{.Names}} {{.Image}}", flags = "--all") =>
+  (await sh(`docker ps ${flags} --filter name=^${name}- --format '${format}' | sort`))
+    .replaceAll(`${image}:`, "")
+    .split("\n");
+const versions = (name: string) => sh(`serf services ${name} | grep -o 'version=.*' | xargs`);
+
+beforeAll(async () => {
+  await startMachine(["full", "moved", "fixed", "hidden", "killed", "double"]);
+  for (const tag of ["1", "2", "exits", "fails"]) await build(tag);
+});
+
+test(
+  `${count} deploys behind HAProxy and nginx fail no request, although some versions are broken`,
+  async () => {
+    writeProject("shop", inGuide("yaml").replace("image: shop:", `image: ${image}:`));
+    const ports = { haproxy: 8080, nginx: 8081 };
+    for (const [name, port] of Object.entries(ports))
+      await sh(`serf plugin install ${name} bind=127.0.0.1:${port} service=shop`);
+    expect(await deploy("shop 1")).toMatch(ok);
+    const failures: string[] = [];
+    const requests: Promise<unknown>[] = [];
+    // Each container always has requests that are half answered, which no balancer can repeat elsewhere.
+    const load = setInterval(() => {
+      for (const [name, port] of Object.entries(ports))
+        requests.push(ask(port, "/cgi-bin/slow").catch((error) => failures.push(`${name}: ${error}`)));
+    }, 50);
+    let serving = "1";
+    for (let number = 0; number < count; number++) {
+      const broken = number % 5 === 1 && (number % 10 === 1 ? "exits" : "fails");
+      const version = broken || (serving === "1" ? "2" : "1");
+      const output = await deploy(`${broken === "fails" ? "-health-timeout=2s" : ""} shop ${version}`);
+      const failure =
+        broken === "exits"
+          ? / no database\n.*has exited with code 3.*exit 1$/s
+          : /starting fails\n.*HTTP 404.*exit 1$/s;
+      expect(output).toMatch(broken ? failure : ok);
+      if (!broken) serving = version;
+      for (const port of Object.values(ports)) expect(await ask(port, "/health")).toBe(`${serving}\n`);
+      expect([await containers("shop", "{{.Image}}"), await versions("shop")]).toEqual([
+        [serving],
+        `version=${serving}`,
+      ]);
+      expect([readFileSync(`${projects}/shop/.env`, "utf8"), failures]).toEqual([`VERSION=${serving}\n`, []]);
+    }
+    clearInterval(load);
+    await Promise.all(requests);
+    console.log(`${failures.length} of ${requests.length} requests failed`);
+    expect(failures).toEqual([]);
+  },
+  60_000 * count,
+);
+
+test("a migration runs first, a database and another service stay, and a worker follows", async () => {
+  const log = `${projects}/full/migrations`;
+  const services = {
+    web: web("full", {
+      scale: 2,
+      env_file: ".env",
+      depends_on: { migrate: { condition: "service_completed_successfully" } },
+    }),
+    migrate: {
+      image: versioned,
+      command: ["sh", "-c", "echo $$RELEASE >>/data/migrations; echo migrating $$RELEASE; [ $$RELEASE != fails ]"],
+      volumes: [".:/data"],
+      depends_on: ["db"],
+    },
+    db: { image: `${image}:1` },
+    worker: { image: versioned },
+  };
+  writeProject("full", { services });
+  writeFileSync(`${projects}/full/.env`, "PASSWORD=x\n");
+  expect(await deploy("full 1")).toMatch(ok);
+  const database = await containers("full-db", "{{.ID}}");
+  expect(await deploy("full fails")).toMatch(/migrating fails.*exit 1$/s);
+  expect(await deploy("full 2")).toMatch(ok);
+  expect(readFileSync(log, "utf8")).toBe("1\nfails\n2\n");
+  const running = ["full-db-1 1", "full-web-3 2", "full-web-4 2", "full-worker-1 2"];
+  expect([await containers("full", undefined, ""), await containers("full-db", "{{.ID}}")]).toEqual([
+    running,
+    database,
+  ]);
+  const before = await containers("full", "{{.ID}}");
+  await sh(`cd ${projects}/full; docker compose up --detach`);
+  expect(await containers("full", "{{.ID}}")).toEqual(before);
+
+  writeProject("full", { services: { ...services, admin: web("admin") } });
+  expect(await deploy("-force full 2")).toMatch(ok);
+  expect(await deploy("full 1")).toMatch(/admin keeps running, although it differs.*exit 0$/s);
+  expect(await containers("full-admin")).toEqual(["full-admin-1 2"]);
+});
+
+test("a forced deploy pulls a tag that has moved", async () => {
+  writeProject("moved", { services: { web: web("moved") } });
+  await build("latest", "new");
+  await sh(`docker push ${image}:latest`);
+  await build("latest", "old");
+  await sh(`cd ${projects}/moved; VERSION=latest docker compose up --detach; serf wait -service moved`);
+  expect(await deploy("-force moved latest")).toMatch(ok);
+  expect(await sh("docker exec moved-web-2 cat /health")).toBe("new");
+  expect(await deploy("moved absent")).toMatch(/"docker compose pull --quiet web" has failed.*exit 1$/s);
+  expect([await containers("moved"), await versions("moved")]).toEqual([["moved-web-2 latest"], "version=latest"]);
+});
+
+test("what cannot run twice is refused before anything changes", async () => {
+  writeProject("fixed", { services: { web: web("fixed") } });
+  expect(await deploy("fixed 1")).toMatch(ok);
+  const before = await containers("fixed", "{{.ID}} {{.State}}");
+  for (const [compose, remedy] of [
+    [{ services: { web: web("fixed", { ports: ["9000:8000"] }) } }, "fixed host port 9000. Write ports"],
+    [{ services: { web: web("fixed", { container_name: "fixed-web" }) } }, "container_name. Remove that"],
+    [{ services: { web: web("fixed") }, networks: { default: { driver_opts: { mtu: 1400 } } } }, "network a new name"],
+  ] as const) {
+    writeProject("fixed", compose);
+    expect(await deploy("fixed 2")).toContain(remedy);
+    expect([await containers("fixed", "{{.ID}} {{.State}}"), await versions("fixed")]).toEqual([before, "version=1"]);
+  }
+});
+
+test("a service outside start_first is replaced in place, after a warning", async () => {
+  writeProject("single", { services: { web: web("single", { ports: ["9001:8000"], container_name: "single-web" }) } });
+  expect(await deploy("single 1")).toMatch(ok);
+  expect(await deploy("single 2")).toMatch(/^Warning: single runs only on web-1, .*"start_first".*Recreate.*exit 0$/ms);
+  expect(await ask(9001, "/health")).toBe("2\n");
+  expect(await deploy("single exits")).toMatch(/no database\n.*has exited with code 3.*exit 1$/s);
+  expect(readFileSync(`${projects}/single/.env`, "utf8")).toBe("VERSION=2\n");
+});
+
+test("an unpublished port fails at once with its cause, and a misspelt service leaves nothing", async () => {
+  writeProject("hidden", { services: { web: web("hidden", { ports: [] }) } });
+  expect(await deploy("-health-timeout=10m hidden 1")).toMatch(/port 8000 is not published.*exit 1$/s);
+  expect(await deploy("hiden 1")).toMatch(/hiden is not a folder.*exit 1$/s);
+  expect([await containers("hidden"), existsSync(`${projects}/hidden/.env`)]).toEqual([[""], false]);
+  expect(await sh("serf services || true")).not.toMatch(/hid+en/);
+});
+
+test("a cancelled deploy removes its containers, and a repeat finishes a killed one", async () => {
+  writeProject("killed", { services: { web: web("killed") } });
+  expect(await deploy("killed 1")).toMatch(ok);
+  const interrupt = async (how: string) => {
+    const deployed = deploy("-drain=2s killed 2");
+    await expect.poll(() => sh("serf services killed"), { timeout: 30_000 }).toMatch(/maintenance.*version=1/);
+    await sh(how);
+    expect(await deployed).toMatch(/exit 1$/);
+  };
+  await interrupt("serf run -cancel $(serf run -list | grep -w running | grep -oE '[0-9a-f]{12}' | head -n 1)");
+  expect([await containers("killed"), await versions("killed")]).toEqual([["killed-web-1 1"], "version=1"]);
+  await interrupt("pkill -KILL -f '^(node )?\\S*serf compose-deploy'");
+  expect(await versions("killed")).toBe("version=1 version=?");
+  expect(await deploy("killed 2")).toMatch(ok);
+  expect([await containers("killed"), await versions("killed")]).toEqual([["killed-web-3 2"], "version=2"]);
+});
+
+test("a container's second service is drained with it", async () => {
+  const labels = { "serf.service": "double:8000/health", "serf.service.other": "other:8000/health" };
+  writeProject("double", { services: { web: web("double", { labels }) } });
+  expect(await deploy("double 1")).toMatch(ok);
+  const deployed = deploy("-drain=2s double 2");
+  await expect.poll(() => sh("serf services other"), { timeout: 30_000 }).toMatch(/maintenance.*double-web-1/);
+  expect(await deployed).toMatch(ok);
+});
+
+test("the guide's own script replaces its container, and removes a broken one", async () => {
+  for (const version of ["1", "2"]) expect(await deploy(`-handler=own own ${version}`)).toMatch(ok);
+  expect(await deploy("-handler=own -health-timeout=2s own fails")).toMatch(/HTTP 404.*exit 1$/s);
+  expect([await containers("own", "{{.Image}}"), await versions("own")]).toEqual([["2"], "version=2"]);
+});

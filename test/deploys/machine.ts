@@ -1,0 +1,68 @@
+/** One machine with Docker, a registry, and an agent with the handler of the guide. All of it ends with `isolate`. */
+
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { jsonFile, launch, sh, startDocker, until } from "../engines/programs.ts";
+
+export const image = "127.0.0.1:5000/shop";
+export const projects = join(tmpdir(), "srv");
+const guide = readFileSync("docs/guides/DEPLOY.md", "utf8");
+
+/** A web server that exits at once on SIGTERM. "/cgi-bin/slow" sends its answer in two halves. */
+const server = `trap exit TERM
+echo "starting $RELEASE"
+case $RELEASE in
+  exits*) sleep 0.5; echo "no database"; exit 3 ;;
+  fails*) ;;
+  *) echo "$RELEASE" >/health ;;
+esac
+httpd -f -p 8000 & wait`;
+const slow = '#!/bin/sh\necho "Content-Length: 4"; echo; printf sl; sleep 0.3; printf ow';
+
+export function inGuide(language: string): string {
+  return new RegExp(`^\`\`\`${language}\\n([^\`]+)`, "m").exec(guide)![1]!;
+}
+
+/** `startFirst` is added to the guide's list. */
+export async function startMachine(startFirst: readonly string[]): Promise<void> {
+  await sh("ip link add eth0 up type bridge; ip address add 10.0.0.1/24 dev eth0");
+  const { host } = await startDocker("deploys", "--bip 172.18.0.1/16");
+  const [bin, files] = [join(tmpdir(), "bin"), join(tmpdir(), "image")];
+  Object.assign(process.env, { DOCKER_HOST: host, PATH: `${bin}:${process.env["PATH"]}` });
+  const registry = { version: "0.1", storage: { inmemory: {} }, http: { addr: "127.0.0.1:5000" } };
+  launch(`docker-registry serve ${jsonFile("registry", registry)}`);
+  await sh(
+    `mkdir -p ${bin} ${files}/{bin,cgi-bin}; ln -s "$PWD/dist/serf.cjs" ${bin}/serf; cp "$(command -v busybox)" ${files}/bin`,
+  );
+  writeFileSync(`${files}/server`, server);
+  writeFileSync(`${files}/cgi-bin/slow`, slow, { mode: 0o755 });
+  await sh(`for name in sh sleep httpd cat; do ln -s busybox ${files}/bin/$name; done`);
+  const config = JSON.parse(inGuide("json").replace("/srv", projects));
+  config.event_handlers[0].start_first.push(...startFirst);
+  const script = /^#!\/bin\/sh\n[^`]+/m.exec(guide)![0].replace('"shop:$version"', `"${image}:$version"`);
+  config.event_handlers.push({
+    events: "run:own",
+    script: script.replaceAll(/shop(?=-|:8000)/g, "own"),
+    start_first: ["own"],
+  });
+  const flags = `-node=web-1 -bind=10.0.0.1 -data-dir=${tmpdir()}/data -config-file=${jsonFile("deploy", config)}`;
+  const agent = launch(`serf agent ${flags} -encrypt=$(serf keygen)`);
+  await until(`serf plugin install docker socket=${host.slice("unix://".length)}`, /docker/, agent);
+}
+
+/** Builds an image that answers with `release`. */
+export async function build(tag: string, release = tag): Promise<void> {
+  const changes = `-c 'CMD ["/bin/sh", "/server"]' -c 'ENV RELEASE=${release}'`;
+  await sh(`tar -C ${tmpdir()}/image -c . | docker import ${changes} - ${image}:${tag}`);
+}
+
+export function writeProject(name: string, compose: string | object): void {
+  mkdirSync(join(projects, name), { recursive: true });
+  writeFileSync(join(projects, name, "compose.yaml"), typeof compose === "string" ? compose : JSON.stringify(compose));
+}
+
+/** Resolves to the output, whose last line has the exit code. */
+export function deploy(words: string): Promise<string> {
+  return sh(`code=0; serf deploy -node web-1 ${words} 2>&1 || code=$?; echo "exit $code"`);
+}

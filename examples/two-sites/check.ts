@@ -10,12 +10,13 @@ import { eventually } from "../shared/hosts.ts";
 
 type Site = "shop" | "blog";
 
-const drain = process.argv.find((word) => word.startsWith("--drain=")) ?? "-drain 5s";
+const drain = process.argv.find((word) => word.startsWith("--drain=")) ?? "";
 const ca = readFileSync(process.env["CURL_CA_BUNDLE"] ?? "");
 const requests: Promise<unknown>[] = [];
 const failures: string[] = [];
 const two = ["shop-1.web-1", "shop-1.web-2"];
 const three = [...two, "shop-2.web-2"];
+const replaced = ["shop-2.web-1", "shop-3.web-2", "shop-4.web-2"];
 const blogs = ["blog-1.web-1", "blog-1.web-2"];
 
 await expectAnswers("shop", "1.0", two);
@@ -31,26 +32,25 @@ await run("on web-2 podman run -d -p 8000 --name shop-2 --hostname shop-2.web-2 
 await expectAnswers("shop", "1.0", three);
 
 await run(`serf deploy ${drain} shop 1.1`);
-await expectAnswers("shop", "1.1", three);
+await expectAnswers("shop", "1.1", replaced);
 assert.equal((await run("serf services shop")).match(/ up .*version=1\.1/g)?.length, 3);
 
 for (const [version, reason] of [
-  ["1.2", /1 failed: web-1 .*HTTP 500/],
-  ["1.3", /1 failed: web-1 .*shop has no instance/],
+  ["1.2", /HTTP 500.*1 failed: web-1/s],
+  ["1.3", /shop has no new instance.*1 failed: web-1/s],
 ] as const) {
-  const output = await run(`serf deploy ${drain} -health-timeout 15s shop ${version}`, 1);
+  const output = await run(`serf deploy ${drain} -health-timeout 8s shop ${version}`, 1);
   assert.match(output, reason);
-  await expectAnswers("shop", "1.1", three.slice(1));
-  await run(/To go back:\n +(.+)/.exec(output)?.[1] ?? assert.fail("the deploy printed no command that goes back"));
-  await expectAnswers("shop", "1.1", three);
+  await expectAnswers("shop", "1.1", replaced);
+  assert.equal((await run("serf services shop")).match(/ up .*version=1\.1/g)?.length, 3);
 }
 
-await run("on web-2 serf maint -enable -service shop -id shop-2");
-await expectAnswers("shop", "1.1", two);
+await run("on web-2 serf maint -enable -service shop -id shop-4");
+await expectAnswers("shop", "1.1", replaced.slice(0, 2));
 await Promise.all(requests);
-await run("on web-2 podman rm -f shop-2");
-await eventually("shop-2 to leave the list", async () => !(await run("serf services shop")).includes("shop-2"));
-await run("on web-2 serf maint -disable -service shop -id shop-2");
+await run("on web-2 podman rm -f shop-4");
+await eventually("shop-4 to leave the list", async () => !(await run("serf services shop")).includes("shop-4"));
+await run("on web-2 serf maint -disable -service shop -id shop-4");
 
 clearInterval(load);
 await Promise.all(requests);

@@ -21,7 +21,8 @@ import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
 import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/balancer/written-servers.ts";
 import { findSharedAddress } from "../../src/plugins/haproxy/config-text.ts";
-import { claimsIn, includesIn, listensOf, serversIn, upstreamsIn } from "../../src/plugins/nginx/config-text.ts";
+import { includesIn, listensOf, serversIn, upstreamsIn } from "../../src/plugins/nginx/config-text.ts";
+import { readHttpSection } from "../../src/plugins/nginx/http-section.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
 import { decodeList, encodeList } from "../../src/services/instance-list.ts";
@@ -107,7 +108,7 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
       'http { # include a;\n include "conf.d/*.conf"; include /b; server { listen 80; server_name a; } upstream u { server [::1]:80; } }',
     ].map(utf8Encode),
     decode: (input) =>
-      [includesIn, claimsIn, listensOf, serversIn, upstreamsIn].flatMap<unknown>((read) => read(utf8Decode(input))),
+      [includesIn, hostsIn, listensOf, serversIn, upstreamsIn].flatMap<unknown>((read) => read(utf8Decode(input))),
     isRefusal: (result) => (result as readonly string[]).length === 0,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
@@ -247,4 +248,11 @@ function readingFile(input: Uint8Array, read: () => unknown): unknown {
     if (error instanceof SerfError) return `${error.code} ${error.message}`;
     throw error;
   }
+}
+
+function hostsIn(given: string): string[] {
+  const text = `http { ${given}`;
+  const includes = includesIn(text).map((one) => ({ ...one, paths: ["main"] }));
+  const files = new Map([["main", { text, includes, isOwn: false }]]);
+  return readHttpSection({ main: "main", files }).servers.flatMap(({ hosts }) => hosts);
 }

@@ -2,6 +2,7 @@
 
 import { SerfError } from "../errors.ts";
 import { formatDuration } from "../go/duration.ts";
+import { parseJson } from "../text/json-problem.ts";
 import { nearestWord } from "../text/nearest-word.ts";
 import {
   addJson,
@@ -124,12 +125,20 @@ function unknownKey(declarations: OptionDeclarations, key: string): string {
 /** Returns the JSON form: a duration as a string, and a list of objects with keys instead of names. */
 function storedForm({ type }: Option<unknown>, value: unknown, text: string): unknown {
   if (fieldsOf(type) === undefined) return type.readJson === undefined ? value : text;
-  const json: unknown = JSON.parse(text);
-  // The command line accepts a single object as a list with one entry.
-  return Array.isArray(json) ? json : [json];
+  const json = readJsonList(text);
+  return "value" in json ? json.value : [];
 }
 
-function shownDefault({ type, default: value }: Option<unknown>): unknown {
+/** @internal Reads JSON that a shell has taken from a file. A single object counts as a list with one entry. */
+export function readJsonList(text: string): Checked<readonly unknown[]> {
+  if (text.startsWith("\ufffd\ufffd")) return { problem: "is UTF-16, which a command cannot take. Save it as UTF-8" };
+  const json = parseJson(text.replace(/^\ufeff/, ""));
+  return "problem" in json
+    ? { problem: `must be a JSON list of objects, and is ${json.problem}` }
+    : { value: [json.value].flat() };
+}
+
+function shownDefault({ type, default: given, shownDefault: value = given }: Option<unknown>): unknown {
   if (value === undefined) return "";
   return type.name === "duration" ? formatDuration(value as number) : value;
 }

@@ -1,7 +1,7 @@
 /** Option types for plugins, in addition to those of the agent. */
 
 import { messageOf } from "../errors.ts";
-import { readByKeys } from "./keyed-options.ts";
+import { readByKeys, readJsonList } from "./keyed-options.ts";
 import {
   type Checked,
   type OptionDeclarations,
@@ -40,15 +40,8 @@ export function records<const D extends OptionDeclarations>(fields: D, countMax 
     name: "list of objects",
     fields,
     readText: (text) => {
-      try {
-        const value: unknown = JSON.parse(text);
-        // Accept a single object as a list with one entry.
-        return readList(fields, Array.isArray(value) ? value : [value]);
-      } catch (error) {
-        // Only report the position: the engine's message quotes the text, which may contain a secret.
-        const where = / at position \d+/.exec(messageOf(error))?.[0] ?? "";
-        return { problem: `must be a JSON list of objects, and is not JSON${where}` };
-      }
+      const json = readJsonList(text);
+      return "problem" in json ? json : readList(fields, json.value);
     },
     readJson: (value) => readList(fields, value),
     check: (value) => {

@@ -38,6 +38,8 @@ export interface Option<T> {
   readonly flagNegates?: string | true;
   /** An empty flag, as from an unset shell variable, is an error, because the default would be dangerous. */
   readonly refusesEmpty?: true;
+  /** @internal What lists show as the default, if `default` is undefined so that a plugin can tell whether it was set. */
+  readonly shownDefault?: NoInfer<T>;
   /** @internal The options of a plugin that a command removes when it gives this list entries. */
   readonly replaces?: readonly string[];
 }

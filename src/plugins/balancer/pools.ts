@@ -259,9 +259,10 @@ export function line(): OptionType<string> {
   return withoutControls(text(4096), "must be one line, without control characters");
 }
 
-/** A list of such strings. */
+/** A list of such strings. JSON can also have one string. */
 export function lines(): OptionType<readonly string[]> {
-  return withoutControls(texts(undefined), "must be lines without control characters");
+  const type = withoutControls(texts(undefined), "must be lines without control characters");
+  return { ...type, check: (value) => type.check(typeof value === "string" ? [value].filter(Boolean) : value) };
 }
 
 function withoutControls<T extends string | readonly string[]>(type: OptionType<T>, problem: string): OptionType<T> {

@@ -11,11 +11,26 @@ import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
 import type { BalancerKind, CommonOptions } from "./program.ts";
 import { isSame } from "./reconciler.ts";
-import { isSite } from "./site-options.ts";
+import { isSite, type Site } from "./site-options.ts";
 import { mayServeOtherClients, readWrittenServers, type WrittenServers } from "./written-servers.ts";
 
 /** `SilentMembers` judges the applied pools beside the wanted ones. No pool's name has a colon. */
 const appliedMark = "applied:";
+
+/** Options that a template from before them would ignore, and the variables of which it must use one. */
+const templateNeeds = [
+  { what: "the options of sites", isUsedBy: isSite, variables: "blocks|frontends|host|certificate|forwarded" },
+  {
+    what: "trusted_proxies",
+    isUsedBy: (pool: Site) => pool.trustedProxies.length > 0,
+    variables: "blocks|proxyRules|trustedProxies",
+  },
+  {
+    what: "directives",
+    isUsedBy: (pool: Site) => "directives" in pool && String(pool.directives) !== "",
+    variables: "blocks|directives",
+  },
+];
 
 export class Renderer<O extends CommonOptions> {
   readonly silent: SilentMembers;
@@ -57,11 +72,10 @@ export class Renderer<O extends CommonOptions> {
   async readInputs(): Promise<Inputs<O>> {
     const { options, instance } = this.context;
     const template = options.template === "" ? this.kind.template : await readText(options.template);
-    if (
-      poolsOf(options, instance).some(isSite) &&
-      !/\{\{[^{}]*\b(frontends|host|certificate|forwarded)\b/.test(template)
-    )
-      throw new Error(`${options.template} ignores the options of sites. Copy the built-in template again`);
+    const mentions = (names: string) => new RegExp(`\\{\\{[^{}]*\\b(${names})\\b`).test(template);
+    const pools = poolsOf(options, instance);
+    const ignored = templateNeeds.find(({ isUsedBy, variables }) => pools.some(isUsedBy) && !mentions(variables));
+    if (ignored) throw new Error(`${options.template} ignores ${ignored.what}. Copy the built-in template again`);
     return { options, template, certificates: await this.readCertificates() };
   }
 

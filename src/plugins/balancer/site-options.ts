@@ -1,5 +1,6 @@
 /** The options by which pools share an address. Their values are plain words in both programs' configurations. */
 
+import { isIP } from "node:net";
 import { boolean, type OptionType, option, type ResolvedOptions } from "../../base/options/options.ts";
 
 const wordsMax = 64;
@@ -32,7 +33,12 @@ export const siteOptions = {
   forwarded: option<boolean | undefined>(
     boolean(),
     undefined,
-    "Send the client's address and scheme in `X-Forwarded-For` and `X-Forwarded-Proto`, and drop what the client claims. Default: true with any of the five options above.",
+    "Send the client's address and scheme in `X-Forwarded-For` and `X-Forwarded-Proto`, and drop what the client claims. Default: true with any other option of a site.",
+  ),
+  trustedProxies: option(
+    words(network()),
+    [],
+    'Addresses or networks of proxies before this load balancer, such as a cloud\'s: "10.0.0.0/24". Their `X-Forwarded-For` and `X-Forwarded-Proto` count. Repeatable.',
   ),
 } as const;
 
@@ -43,8 +49,10 @@ export interface Site extends ResolvedOptions<typeof siteOptions> {
 }
 
 /** Whether the pool uses any of these options. The text of other pools never depends on them. */
-export function isSite({ host, path, certificate, certificateKey, redirectFrom, forwarded }: Site): boolean {
-  return forwarded === true || [host, path, certificate, certificateKey, redirectFrom].some(({ length }) => length > 0);
+export function isSite(pool: Site): boolean {
+  const { host, path, certificate, certificateKey, redirectFrom, trustedProxies, forwarded } = pool;
+  const given = [host, path, certificate, certificateKey, redirectFrom, trustedProxies];
+  return forwarded === true || given.some(({ length }) => length > 0);
 }
 
 export function isForwarded(pool: Site): boolean {
@@ -67,6 +75,17 @@ function word(form: RegExp, what: string): OptionType<string> {
         ? { value }
         : { problem: `must be ${what}, is ${JSON.stringify(value)}` },
   };
+}
+
+function network(): OptionType<string> {
+  const check = (value: unknown) => {
+    const [, address = "", bits = 0] =
+      /^([\da-f.:]+)(?:\/(\d{1,3}))?$/i.exec(typeof value === "string" ? value : "") ?? [];
+    return isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128)
+      ? { value: value as string }
+      : { problem: `must be an IP address or a network such as "10.0.0.0/24", is ${JSON.stringify(value)}` };
+  };
+  return { name: "string", readText: (given) => ({ value: given }), check };
 }
 
 /** One string or a list. Commas separate entries too, and empty ones are ignored. */

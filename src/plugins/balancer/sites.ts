@@ -101,6 +101,8 @@ export function findSameClaim(routes: readonly Route[]): string | undefined {
 function siteProblem(pool: Site, frontends: readonly Frontend[]): string | undefined {
   const { name, certificate } = pool;
   if (pool.certificateKey !== "" && certificate === "") return `${name} has certificate_key, and needs certificate`;
+  if (pool.trustedProxies.length > 0 && (pool.forwarded === false || pool.mode === "tcp"))
+    return `${name} has trusted_proxies, which needs mode=http and no forwarded=false`;
   if (pool.mode === "tcp" && isSite({ ...pool, certificate: "", certificateKey: "" }))
     return `${name} needs mode=http for host, path, redirect_from and forwarded`;
   if (pool.bind.length === 0 && (pool.host.length > 0 || pool.path !== ""))

@@ -5,6 +5,11 @@ global
     stats socket {{{quoted.socket}}} mode 600 level admin expose-fd listeners
 
 {{/if}}
+{{#if raisesBuffer}}
+global
+    tune.bufsize 32768
+
+{{/if}}
 {{#unless hasBase}}
 global
     hard-stop-after {{options.hardStopMs}}ms
@@ -91,10 +96,18 @@ backend {{name}}
 {{#if checkPath}}
     option httpchk GET {{{checkRequest}}}
 {{/if}}
-{{#if isSite}}
-    timeout tunnel 1h
-{{/if}}
-{{#if isForwarded}}
+{{#each (lookup @root.timeouts name)}}
+    timeout {{this}}
+{{/each}}
+{{#if proxyRules}}
+{{#each proxyRules}}
+    {{{this}}}
+{{/each}}
+    http-request del-header {{{@root.forgeable}}} -m reg
+    http-request set-header X-Forwarded-For %[var(txn.serf_client)]
+    http-request set-header X-Real-IP %[var(txn.serf_client)]
+    http-request set-header X-Forwarded-Proto %[var(txn.serf_scheme)]
+{{else if isForwarded}}
     http-request del-header {{{@root.forgeable}}} -m reg
     http-request set-header X-Forwarded-For %[src]
     http-request set-header X-Real-IP %[src]

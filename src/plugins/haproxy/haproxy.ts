@@ -202,6 +202,12 @@ export class Haproxy implements BalancerProgram {
     return worker;
   }
 
+  /** Like `readBase`, but resolves to undefined if this user has never been able to read the files. */
+  async readKnownBase(): Promise<string | undefined> {
+    const base = await this.readBase();
+    return base === unknownBase ? undefined : base;
+  }
+
   /** Returns the text of the files in `baseConfig`, or the last one that this user could read. */
   private async readBase(): Promise<string> {
     try {

@@ -11,7 +11,15 @@ import { HaproxyChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { siteVariables } from "./frontends.ts";
 import { Haproxy, type HaproxyProcess } from "./haproxy.ts";
-import { checkHaproxyOptions, type HaproxyOptions, haproxyOptions, serverSettings, templatePools } from "./options.ts";
+import { limitVariables } from "./limits.ts";
+import {
+  checkHaproxyOptions,
+  type HaproxyOptions,
+  haproxyOptions,
+  idleMsDefault,
+  serverSettings,
+  templatePools,
+} from "./options.ts";
 import { saveNotes, takeSavedNotes } from "./roster-notes.ts";
 import { askSocket } from "./runtime-socket.ts";
 import { HaproxyService } from "./service.ts";
@@ -49,6 +57,7 @@ export const plugin = definePlugin({
           modelOf(members, templatePools(options, instance), serverSettings, further),
         variables: async (options, isShown) => ({
           ...variablesOf({ ...options, ...(isShown && options.statsAuth !== "" && { statsAuth: "(set)" }) }, process),
+          ...limitVariables(options, instance, await program.readKnownBase()),
           ...(await siteVariables(templatePools(options, instance), config)),
         }),
       },
@@ -78,7 +87,14 @@ function variablesOf(options: HaproxyOptions, process: HaproxyProcess) {
   const texts = Object.entries({ socket, statsPath, statsAuth, user, group });
   const quoted = Object.fromEntries(texts.map(([name, value]) => [name, quoteForHaproxy(value)]));
   const hasBase = options.baseConfig.length > 0;
-  return { options, hasBase, socket, quoted, opensSocket: socket !== "" && (isChild || !hasBase) };
+  const { timeoutClientMs = idleMsDefault, timeoutServerMs = idleMsDefault } = options;
+  return {
+    options: { ...options, timeoutClientMs, timeoutServerMs },
+    hasBase,
+    socket,
+    quoted,
+    opensSocket: socket !== "" && (isChild || !hasBase),
+  };
 }
 
 /** Returns the path of the configuration file, and the process that reads it. */

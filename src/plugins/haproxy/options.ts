@@ -14,6 +14,7 @@ import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPo
 import { quoteForHaproxy } from "../balancer/quote.ts";
 import { isForwarded, isSite } from "../balancer/site-options.ts";
 import { paceOptions } from "../files/file-options.ts";
+import { proxyRules } from "./trusted-proxies.ts";
 
 const poolFields = {
   ...poolOptions,
@@ -35,6 +36,13 @@ const poolFields = {
 
 export type HaproxyPool = ResolvedOptions<typeof poolFields>;
 
+export const idleMsDefault = 30_000;
+
+function idleOption(side: string) {
+  const doc = `Time limit for inactive ${side} connections. With \`mode=tcp\` it is one hour, unless you set \`timeout_client\` or \`timeout_server\`.`;
+  return { ...option<number | undefined>(durationMs(1, 86_400_000), undefined, doc), shownDefault: idleMsDefault };
+}
+
 export const haproxyOptions = {
   ...poolFields,
   pools: {
@@ -50,8 +58,8 @@ export const haproxyOptions = {
   statsAuth: option(secret(line()), "", 'User and password for the statistics page: "USER:PASSWORD".'),
   connectionsMax: option(integer(0, 10_000_000), 0, "Maximum number of client connections. 0: the system's limit."),
   timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
-  timeoutClientMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive client connections."),
-  timeoutServerMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive server connections."),
+  timeoutClientMs: idleOption("client"),
+  timeoutServerMs: idleOption("server"),
   user: option(line(), "", "User of HAProxy after it has opened its ports. Default: the agent's user."),
   group: option(line(), "", "Group of HAProxy after it has opened its ports. Default: the agent's group."),
   template: option(
@@ -137,6 +145,7 @@ export function templatePools(options: HaproxyOptions, instance: string) {
       frontend: `${pool.name}:in`,
       isSite: isSite(pool) && pool.mode === "http",
       isForwarded: isForwarded(pool),
+      proxyRules: proxyRules(pool.trustedProxies),
       checkRequest: path === "" ? "" : [quoteForHaproxy(path), ...words].join(" "),
     };
   });

@@ -2,10 +2,11 @@
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import type { Bind } from "../balancer/blocked-binds.ts";
-import { addressKey } from "../balancer/sites.ts";
 
-interface Directive {
+export interface Directive {
   readonly words: readonly string[];
+  /** As it is written. It ends with ";", with "{" if it opens a block, or with "}" if it only closes one. */
+  readonly text: string;
   readonly start: number;
   readonly end: number;
 }
@@ -50,31 +51,14 @@ export function includesIn(text: string) {
   );
 }
 
-/** Returns the hosts that the servers name, as "HOST ADDRESS". The host of a `default_server` is empty. */
-export function claimsIn(text: string): string[] {
-  const servers: { readonly listens: string[][]; readonly hosts: string[] }[] = [];
-  for (const [name, ...given] of directivesIn(text).map(({ words }) => words)) {
-    if (name === "server" && given.length === 0) servers.push({ listens: [], hosts: [] });
-    if (name === "listen") servers.at(-1)?.listens.push(given);
-    if (name === "server_name") servers.at(-1)?.hosts.push(...given.filter(Boolean));
-  }
-  return servers.flatMap(({ listens, hosts }) =>
-    listens.flatMap(([address = "", ...settings]) =>
-      [...hosts, ...(settings.includes("default_server") ? [""] : [])].map(
-        (host) => `${host.toLowerCase()} ${addressKey(address, settings.join(" "))}`,
-      ),
-    ),
-  );
-}
-
-function directivesIn(text: string): Directive[] {
+export function directivesIn(text: string): Directive[] {
   const directives: Directive[] = [];
   let words: string[] = [];
   let start = 0;
   for (const { 0: token, index } of text.matchAll(/#.*|"[^"]*"?|'[^']*'?|[;{}]|[^\s;{}]+/g)) {
     if (words.length === 0) start = index;
     if (/^[;{}]$/.test(token)) {
-      directives.push({ words, start, end: index + 1 });
+      directives.push({ words, text: text.slice(start, index + 1), start, end: index + 1 });
       words = [];
     } else if (!token.startsWith("#")) words.push(token.replace(/^["']|["']$/g, ""));
   }

@@ -40,85 +40,23 @@ upstream {{name}} {
     server 127.0.0.1:9 down; # nobody: nginx wants one
 {{/each}}
 }
-{{#if (lookup @root.ownBinds name)}}
-server {
-{{#each (lookup @root.ownBinds name)}}
-    listen {{{this}}};
 {{/each}}
-    location / {
-        proxy_pass http://{{name}};
-        proxy_http_version 1.1;
-        proxy_connect_timeout {{@root.options.timeoutConnectMs}}ms;
-        proxy_read_timeout {{@root.options.timeoutServerMs}}ms;
-        proxy_set_header Connection "";
-        # HTTP/1.0 allows requests without Host, but HTTP/1.1 does not.
-        set $serf_host $http_host;
-        if ($serf_host = "") {
-            set $serf_host {{name}};
-        }
-        proxy_set_header Host $serf_host;
-        proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
-        proxy_set_header X-Forwarded-Proto $scheme;
-    }
-}
-{{/if}}
-{{/each}}
-{{#each frontends}}
+{{#each blocks}}
 
+{{#each preamble}}
+{{{this}}}
+{{/each}}
 server {
-    listen {{{listen}}};
-{{#if host}}
-    server_name {{host}};
-{{/if}}
-{{#if certificate}}
-    ssl_certificate {{certificate}};
-    ssl_certificate_key {{certificateKey}};
-{{/if}}
-    # HTTP/1.0 allows requests without Host, but HTTP/1.1 does not.
-    set $serf_host $http_host;
-    if ($serf_host = "") {
-        set $serf_host {{@root.instance}};
-    }
+{{#each lines}}
+    {{{this}}}
+{{/each}}
 {{#each locations}}
-    location {{match}} {
-{{#if redirect}}
-        return 308 {{redirect}};
-{{else}}
-{{#if isWebSocket}}
-        proxy_read_timeout 1h;
-        proxy_set_header Upgrade websocket;
-        proxy_set_header Connection upgrade;
-{{else}}
-        # WebSockets have a location of their own, for a longer time limit.
-        error_page 418 = @{{pool}};
-        if ($http_upgrade ~* ^websocket$) {
-            return 418;
-        }
-        proxy_read_timeout {{@root.options.timeoutServerMs}}ms;
-        proxy_set_header Connection "";
-{{/if}}
-        proxy_pass http://{{pool}};
-        proxy_http_version 1.1;
-        proxy_connect_timeout {{@root.options.timeoutConnectMs}}ms;
-        proxy_set_header Host $serf_host;
-        proxy_set_header X-Forwarded-Proto $scheme;
-{{#if isForwarded}}
-        proxy_set_header X-Forwarded-For $remote_addr;
-        proxy_set_header X-Real-IP $remote_addr;
-{{#each @root.forgeable}}
-        proxy_set_header {{this}} "";
+    location {{{match}}} {
+{{#each lines}}
+        {{{this}}}
 {{/each}}
-{{else}}
-        proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
-{{/if}}
-{{/if}}
     }
 {{/each}}
-{{#unless hasDefault}}
-    location / {
-        return 404;
-    }
-{{/unless}}
 }
 {{/each}}
 {{#if folder}}

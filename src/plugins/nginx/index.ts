@@ -7,10 +7,11 @@ import { modelOf } from "../balancer/pools.ts";
 import { quoteForNginx } from "../balancer/quote.ts";
 import { routeActions } from "../balancer/routes.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
+import { blocksOf } from "./blocks.ts";
 import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { siteVariables } from "./frontends.ts";
-import { Nginx } from "./nginx.ts";
+import { Nginx, type NginxProcess } from "./nginx.ts";
 import { checkNginxOptions, type NginxOptions, nginxOptions, serverSettings, templatePools } from "./options.ts";
 import { NginxService } from "./service.ts";
 
@@ -37,18 +38,34 @@ export const plugin = definePlugin({
         declarations: nginxOptions,
         model: (members, options, further) =>
           modelOf(members, templatePools(options, instance), serverSettings, further),
-        variables: (options) => ({
-          folder: process.folder,
-          // The option can contain two words, the user and the group.
-          quoted: { user: options.user.split(" ").map(quoteForNginx).join(" ") },
-          ...siteVariables(templatePools(options, instance)),
-        }),
+        variables: (options) => variablesOf(options, instance, process),
       },
       context,
     );
+    const limited = templatePools(context.options, instance).flatMap(({ maxconn, name }) => (maxconn > 0 ? name : []));
+    if (limited.length > 0)
+      context.logger.warn(
+        `nginx has no queue, so requests beyond maxconn of ${limited.join(", ")} get status 502. Use haproxy to let them wait`,
+      );
     return balancer.start();
   },
 });
+
+/** Returns the variables of the template besides the pools. Only older templates use those of `siteVariables`. */
+async function variablesOf(options: NginxOptions, instance: string, process: NginxProcess) {
+  const pools = templatePools(options, instance);
+  const sites = siteVariables(pools);
+  const hasServers = pools.some(({ bind }) => bind.length > 0);
+  const inherited = (hasServers && (await process.readInherited?.())) || [];
+  return {
+    options: { ...options, failuresMax: options.failuresMax ?? pools[0]!.failuresMax },
+    folder: process.folder,
+    // The option can contain two words, the user and the group.
+    quoted: { user: options.user.split(" ").map(quoteForNginx).join(" ") },
+    ...sites,
+    blocks: blocksOf(pools, sites, { inherited, instance, options }),
+  };
+}
 
 /** Returns the path of the configuration file, and the process that reads it. */
 async function findProcess(context: PluginContext<NginxOptions>, ended: (why: string) => void) {

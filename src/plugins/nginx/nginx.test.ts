@@ -1,10 +1,11 @@
 import { describe, expect, test } from "vitest";
+import { readByKeys } from "../../base/options/keyed-options.ts";
 import { resolveOptions } from "../../base/options/options.ts";
 import { modelOf } from "../balancer/pools.ts";
 import type { PluginMember } from "../plugin.ts";
 import { createPluginBench } from "../runtime/bench.ts";
 import { plugin } from "./index.ts";
-import { nginxOptions, serverSettings, templatePools } from "./options.ts";
+import { type NginxOptions, nginxOptions, serverSettings, templatePools } from "./options.ts";
 
 const member = (name: string, tags: Record<string, string>): PluginMember => ({
   name,
@@ -35,7 +36,18 @@ test("nginx servers get their weight from a tag, and weight 0 marks a server as 
   expect(pools).toHaveLength(1);
   expect(pools[0]).toMatchObject({ name: "web", method: "least_conn" });
   expect(pools[0]?.servers.map(({ settings }) => settings)).toEqual([
-    "weight=3 max_fails=1 fail_timeout=10s max_conns=9",
-    "down max_fails=1 fail_timeout=10s max_conns=9",
+    "weight=3 max_fails=0 fail_timeout=10s max_conns=9",
+    "down max_fails=0 fail_timeout=10s max_conns=9",
   ]);
+});
+
+test.each([
+  [{}, 0],
+  [{ failures_max: 3 }, 3],
+  [{ fail_pause: "1m" }, 1],
+  [{ template: "/own" }, 1],
+  [{ template: "/own", failures_max: 0 }, 0],
+])("with the options %j, nginx sets a server aside after %i failures", (given, failuresMax) => {
+  const { value } = readByKeys(nginxOptions, given) as { value: NginxOptions };
+  expect(templatePools(value, "web")).toMatchObject([{ failuresMax }]);
 });

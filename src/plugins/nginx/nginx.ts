@@ -12,7 +12,7 @@ import { describeFailure } from "../files/file-commands.ts";
 import type { NoteFolder } from "../files/notes.ts";
 import type { PluginContext } from "../plugin.ts";
 import type { Test } from "./check.ts";
-import { listensOf } from "./config-text.ts";
+import { type Directive, listensOf } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
 import { WorkerRecords } from "./running-servers.ts";
 import { explain } from "./workers.ts";
@@ -32,6 +32,8 @@ export interface NginxProcess extends BalancerProcess {
   /** Resolves to an empty list if nginx is stopped, and to undefined if it may run out of sight. */
   findMasters(): Promise<readonly number[] | undefined>;
   whyNotServing?(running: string): Promise<string | undefined>;
+  /** Resolves to the operator's directives in the section `http`, as far as the agent can read them. */
+  readInherited?(): Promise<readonly Directive[]>;
 }
 
 /** nginx for the common code of load balancers. */

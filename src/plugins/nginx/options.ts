@@ -1,8 +1,18 @@
 import { records } from "../../base/options/option-types.ts";
 import { choice, durationMs, integer, option, type ResolvedOptions, text } from "../../base/options/options.ts";
 import { keepSilentOption } from "../../services/view/silent-members.ts";
-import { line, type PoolServer, poolOptions, poolsOf, poolsProblem, replacedByPools } from "../balancer/pools.ts";
+import {
+  line,
+  lines,
+  type PoolServer,
+  poolOptions,
+  poolsOf,
+  poolsProblem,
+  replacedByPools,
+} from "../balancer/pools.ts";
 import { paceOptions } from "../files/file-options.ts";
+
+const failPauseMsDefault = 10_000;
 
 const poolFields = {
   ...poolOptions,
@@ -11,13 +21,25 @@ const poolFields = {
     "roundrobin",
     "How nginx chooses a server for a request.",
   ),
-  failuresMax: option(
-    integer(0, 1_000),
-    1,
-    "Failed requests after which a server gets no requests for `fail_pause`. 0: failures do not count.",
-  ),
-  failPauseMs: option(durationMs(1_000, 86_400_000), 10_000, "How long a failed server gets no requests."),
+  maxconn: {
+    ...poolOptions.maxconn,
+    doc: "Maximum number of connections from each worker to one server. nginx has no queue: further requests get status 502. 0: no limit.",
+  },
+  failuresMax: {
+    ...option<number | undefined>(
+      integer(0, 1_000),
+      undefined,
+      "Failed requests after which a server gets no requests for `fail_pause`. Then one broken page can stop the site. 0: failures do not count. With your own `template` or `fail_pause`, the default is 1.",
+    ),
+    shownDefault: 0,
+  },
+  failPauseMs: option(durationMs(1_000, 86_400_000), failPauseMsDefault, "How long a failed server gets no requests."),
   serverOptions: option(line(), "", 'Additional settings for each `server` line of nginx: "max_fails=3".'),
+  directives: option(
+    lines(),
+    [],
+    'Directives for the `location` of the pool: "client_max_body_size 50m;". Repeatable. They replace those of the plugin.',
+  ),
 } as const;
 
 export type NginxPool = ResolvedOptions<typeof poolFields>;
@@ -82,15 +104,23 @@ const methods = { roundrobin: "", leastconn: "least_conn", random: "random", sou
 
 /** Returns the pools with nginx's directive for `balance`, which is empty for the default. */
 export function templatePools(options: NginxOptions, instance: string) {
-  return poolsOf<NginxPool>(options, instance).map((pool) => ({ ...pool, method: methods[pool.balance] }));
+  return poolsOf<NginxPool>(options, instance).map((pool) => ({
+    ...pool,
+    method: methods[pool.balance],
+    failuresMax: pool.failuresMax ?? Number(options.template !== "" || pool.failPauseMs !== failPauseMsDefault),
+    // Directives beside `pools` apply to those that have none.
+    directives: pool.directives.length > 0 ? pool.directives : options.directives,
+  }));
 }
+
+export type TemplatePool = ReturnType<typeof templatePools>[number];
 
 /** Returns the part of a server's line after the address. */
 export function serverSettings({ weight }: PoolServer, pool: NginxPool): string {
   const parts = [
     // nginx does not support the weight 0.
     weight === 0 ? "down" : `weight=${weight}`,
-    `max_fails=${pool.failuresMax} fail_timeout=${Math.ceil(pool.failPauseMs / 1_000)}s`,
+    `max_fails=${pool.failuresMax ?? 0} fail_timeout=${Math.ceil(pool.failPauseMs / 1_000)}s`,
     ...(pool.maxconn > 0 ? [`max_conns=${pool.maxconn}`] : []),
     ...(pool.serverOptions === "" ? [] : [pool.serverOptions]),
   ];

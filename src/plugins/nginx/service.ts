@@ -8,8 +8,9 @@ import { routesOf } from "../balancer/sites.ts";
 import { runOn } from "../files/file-commands.ts";
 import type { PluginContext } from "../plugin.ts";
 import { type Test, testAlone, testWhole } from "./check.ts";
-import { claimsIn } from "./config-text.ts";
+import type { Directive } from "./config-text.ts";
 import { type ConfigTree, placeIn, readTree } from "./config-tree.ts";
+import { findRivalServer, readHttpSection } from "./http-section.ts";
 import type { NginxProcess } from "./nginx.ts";
 import type { NginxOptions } from "./options.ts";
 import { ownAmong, readMasters } from "./own-master.ts";
@@ -37,6 +38,7 @@ export class NginxService implements NginxProcess {
   private defaultConfig: Promise<string | undefined> | undefined;
   /** Reading all processes and files is costly, so the result stands while nginx has the same workers. */
   private lastLook: Look | undefined;
+  private inherited: readonly Directive[] = [];
 
   constructor(options: NginxOptions, processes: PluginContext["processes"]) {
     this.options = options;
@@ -111,13 +113,17 @@ export class NginxService implements NginxProcess {
 
   private findRivalServer(tree: ConfigTree | undefined): string | undefined {
     const routes = this.options.template === "" ? poolsOf(this.options, "").flatMap(routesOf) : [];
-    for (const [path, { text, isOwn }] of tree?.files ?? []) {
-      const claims = new Set(isOwn ? [] : claimsIn(text));
-      const route = routes.find(({ host, key }) => claims.has(`${host} ${key}`));
-      if (route !== undefined)
-        return `${path} also claims ${route.host || "all requests"} at ${route.address}. Remove that server and reload nginx, or choose another host`;
-    }
-    return undefined;
+    return tree && findRivalServer(readHttpSection(tree), routes);
+  }
+
+  async readInherited(): Promise<readonly Directive[]> {
+    const { config, reload } = this.options;
+    const place = placeIn(reload, await this.findDefaultConfig());
+    const named = place && (await readTree(place.main, config));
+    const tree = named?.hasOwn ? named : ownAmong(await this.readMasters())[0]?.tree;
+    // While nginx is stopped or out of sight, the file must not change for that reason.
+    if (tree !== undefined) this.inherited = readHttpSection(tree).directives;
+    return this.inherited;
   }
 
   /**

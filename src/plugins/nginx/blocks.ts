@@ -1,0 +1,65 @@
+/** The blocks `server` of the built-in template, for sites and for the own addresses of other pools. */
+
+import { digestOf } from "../members/known-members.ts";
+import type { siteVariables } from "./frontends.ts";
+import { type Location, PoolLocations, type Surroundings } from "./locations.ts";
+import type { TemplatePool } from "./options.ts";
+
+interface Block {
+  /** What must stand before the block. */
+  readonly preamble: readonly string[];
+  readonly lines: readonly string[];
+  readonly locations: readonly Location[];
+}
+
+export function blocksOf(
+  pools: readonly TemplatePool[],
+  sites: ReturnType<typeof siteVariables>,
+  around: Surroundings,
+): Block[] {
+  const { inherited, instance } = around;
+  // Names of variables are global in nginx, and their length has a limit.
+  const schemeOf = ({ name }: TemplatePool) => `$serf_${digestOf(`${instance} ${name}`).slice(0, 10)}`;
+  const locationsOf = new Map(pools.map((pool) => [pool.name, new PoolLocations(pool, schemeOf(pool), around)]));
+  const common = (host: string) => [
+    ...(inherited.some(({ words }) => words[0] === "large_client_header_buffers")
+      ? []
+      : ["large_client_header_buffers 4 32k;"]),
+    "# HTTP/1.0 allows requests without Host, but HTTP/1.1 does not.",
+    "set $serf_host $http_host;",
+    `if ($serf_host = "") { set $serf_host ${host}; }`,
+  ];
+  const plain = pools.flatMap(({ name }) => {
+    const listens = sites.ownBinds[name]!.map((bind) => `listen ${bind};`);
+    return listens.length === 0
+      ? []
+      : { lines: [...listens, ...common(name)], locations: locationsOf.get(name)!.plain() };
+  });
+  const ofSites = sites.frontends.map(({ certificate, certificateKey, hasDefault, host, listen, locations }) => ({
+    lines: [
+      `listen ${listen};`,
+      ...(host ? [`server_name ${host};`] : []),
+      ...(certificate ? [`ssl_certificate ${certificate};`, `ssl_certificate_key ${certificateKey};`] : []),
+      ...common(instance),
+    ],
+    locations: [
+      ...locations.flatMap(({ isWebSocket, match, pool, redirect }) => {
+        if (redirect) return { match, lines: [`return 308 ${redirect};`] };
+        return isWebSocket ? locationsOf.get(pool)!.namedOfSite() : locationsOf.get(pool)!.entryOfSite(match);
+      }),
+      ...(hasDefault ? [] : [{ match: "/", lines: ["return 404;"] }]),
+    ],
+  }));
+  const preamble = pools.flatMap((pool) => (pool.trustedProxies.length > 0 ? schemeMaps(pool, schemeOf(pool)) : []));
+  return [...plain, ...ofSites].map((block, index) => ({ ...block, preamble: index === 0 ? preamble : [] }));
+}
+
+/** Defines `scheme` as the last scheme that a trusted proxy names, or else as that of the connection. */
+function schemeMaps({ trustedProxies }: TemplatePool, scheme: string): string[] {
+  const networks = [...new Set(trustedProxies)].map((network) => `${network} 1;`).join(" ");
+  const claims = ["https", "http"].map((name) => `"~*^1 (.*, *)?${name}$" ${name};`).join(" ");
+  return [
+    `geo $realip_remote_addr ${scheme}_trust { default 0; ${networks} }`,
+    `map "${scheme}_trust $http_x_forwarded_proto" ${scheme} { default $scheme; ${claims} }`,
+  ];
+}

@@ -7,6 +7,7 @@ import type { JoinStatus } from "../base/cluster/join-state.ts";
 import { expectKeysDone, type KeyOperation, type KeyReport } from "../base/cluster/key-report.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import type { Host, Logger } from "../base/host.ts";
+import { ContainerNetworks } from "../host/network/container-networks.ts";
 import { commandRefusal, isSeedCommand } from "../memberlist/sync/join-address.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { SerfEvent } from "../serf/events/events.ts";
@@ -69,7 +70,7 @@ export abstract class ClusterNode extends CallingNode {
 
   /** @internal The view of the cluster's instances. */
   get catalog(): Catalog {
-    this.view ??= new Catalog(this.serf, this.viewHost);
+    this.view ??= new Catalog(this.serf, this.viewHost, new ContainerNetworks());
     return this.view;
   }
 

@@ -115,7 +115,15 @@ export const commands = {
   "remove-key": keyChange,
   /** Only serf-ts has this command. `Output` is JSON: see `services/readers/routes`. */
   routes: {
-    request: body(v.object({ Draining: textList, Endpoints: textList, Nodes: textList, Services: textList })),
+    request: body(
+      v.object({
+        Draining: textList,
+        Endpoints: textList,
+        Nodes: textList,
+        Owner: v.exactOptional(text),
+        Services: textList,
+      }),
+    ),
     response: body(v.object({ Output: text })),
   },
   /** Only serf-ts has `run` and `run-payload`. */

@@ -371,3 +371,58 @@ test("invalid events are skipped, and an endless one makes the plugin subscribe 
   await expect.poll(() => bench.advance(1000).then(() => engine.subscribers.length), { timeout: 5000 }).toBe(2);
   expect(bench.failure).toBeUndefined();
 });
+
+test("a worker without a port is an instance only by its HEALTHCHECK", async () => {
+  const { engine, bench } = await setUp();
+  engine.add("checked", { "serf.service": "Worker" }).State.Health.Status = "healthy";
+  engine.add("unchecked", { "serf.service": "worker" });
+  await bench.start();
+  expect(bench.services).toEqual([{ name: "worker", id: "checked", port: 0, health: "up", tags: {} }]);
+  expect(bench.problem).toMatch(/^container unchecked: .*needs a HEALTHCHECK$/);
+});
+
+test("serf.check.host gives only HTTP checks their Host header", async () => {
+  const { engine, bench } = await setUp();
+  engine.add("blue", { "serf.service.2": "raw:8000", "serf.check.host": "shop.example" });
+  await bench.start();
+  expect(bench.services.map(({ check }) => check)).toEqual([
+    { fall: 2, http: "/health", host: "shop.example" },
+    { fall: 2 },
+  ]);
+});
+
+test("a container in another one's network follows the port that this one publishes", async () => {
+  const { engine, bench, soon } = await setUp();
+  const tunnel = engine.add("tunnel", { "serf.service": "" });
+  Object.assign(engine.add("shop"), { HostConfig: { NetworkMode: "container:tunnel" }, NetworkSettings: {} });
+  await bench.start();
+  expect(bench.services).toMatchObject([{ id: "shop", port: 32_000 }]);
+  tunnel.NetworkSettings.Ports["8000/tcp"] = [];
+  engine.emit("start", "tunnel");
+  await soon(() => bench.problem).toContain("is not published. Run tunnel, whose network it uses, with -p");
+  tunnel.State.Status = "exited";
+  engine.emit("die", "tunnel");
+  await soon(() => bench.problem).toContain("whose network it uses is gone");
+});
+
+test("a container without a network gets no advice to publish a port", async () => {
+  const { engine, bench } = await setUp();
+  engine.add("shop").HostConfig.NetworkMode = "none";
+  await bench.start();
+  expect(bench.problem).toMatch(/^container shop: it has no network(?!.*-p )/);
+});
+
+test("a container is a problem from its third crash on, also while it is up", async () => {
+  const { engine, bench } = await setUp();
+  const container = Object.assign(engine.add("shop"), { RestartCount: 40 });
+  await bench.start();
+  const problems = [];
+  for (; container.RestartCount < 44; container.RestartCount++)
+    problems.push(await bench.action("list").then(() => bench.problem));
+  expect(problems).toEqual([
+    undefined,
+    undefined,
+    undefined,
+    expect.stringContaining("shop: it crashes again and again"),
+  ]);
+});

@@ -23,7 +23,7 @@ const containers = async (name: string, format = "{{.Names}} {{.Image}}", flags 
 const versions = (name: string) => sh(`serf services ${name} | grep -o 'version=.*' | xargs`);
 
 beforeAll(async () => {
-  await startMachine(["full", "moved", "fixed", "hidden", "killed", "double"]);
+  await startMachine(["full", "moved", "fixed", "hidden", "killed", "double", "worker"]);
   for (const tag of ["1", "2", "exits", "fails"]) await build(tag);
 });
 
@@ -175,6 +175,36 @@ test("a container's second service is drained with it", async () => {
   const deployed = deploy("-drain=2s double 2");
   await expect.poll(() => sh("serf services other"), { timeout: 30_000 }).toMatch(/maintenance.*double-web-1/);
   expect(await deployed).toMatch(ok);
+});
+
+test("a worker without a port is deployed by its HEALTHCHECK", async () => {
+  const healthcheck = { test: "cat /health", interval: "200ms", retries: 1 };
+  writeProject("worker", {
+    services: { job: { image: versioned, labels: { "serf.service": "worker" }, healthcheck } },
+  });
+  for (const version of ["1", "2"]) expect(await deploy(`worker ${version}`)).toMatch(ok);
+  expect(await deploy("-health-timeout=2s worker fails")).toMatch(/worker-job-3 is down.*exit 1$/s);
+  expect([await containers("worker"), await versions("worker")]).toEqual([["worker-job-2 2"], "version=2"]);
+});
+
+test("a renamed container keeps its maintenance, and a new one with its name has none", async () => {
+  const run = `docker run --detach --name named-a -p 8000 -l serf.service=named:8000/health ${image}:1`;
+  const shown = () => sh("serf plugin docker list >/dev/null; serf services named | awk '{ print $4, $5 }' | xargs");
+  await sh(
+    `${run}; serf wait -service named; serf maint -enable -service named -id named-a; docker rename named-a named-b; ${run}`,
+  );
+  await expect.poll(shown, { timeout: 10_000 }).toBe("up id=named-a maintenance id=named-b");
+});
+
+test("a script can give the old container's name to the new one", async () => {
+  for (const version of ["1", "2"]) expect(await deploy(`-handler=swap swap ${version}`)).toMatch(ok);
+  expect([await containers("swap"), await versions("swap")]).toEqual([["swap-web 2"], "version=2"]);
+});
+
+test("a container in another one's network serves at that one's port", async () => {
+  await sh(`docker run --detach --name tunnel -p 9002:8000 ${image}:1 sleep 600
+    docker run --detach --name sidecar --network container:tunnel -l serf.service=sidecar:8000/health ${image}:1`);
+  await expect.poll(() => sh("serf services sidecar || true"), { timeout: 10_000 }).toMatch(/10.0.0.1:9002 +up/);
 });
 
 test("the guide's own script replaces its container, and removes a broken one", async () => {

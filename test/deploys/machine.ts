@@ -46,6 +46,10 @@ export async function startMachine(startFirst: readonly string[]): Promise<void>
     script: script.replaceAll(/shop(?=-|:8000)/g, "own"),
     start_first: ["own"],
   });
+  const swap = `read -r version; docker rename swap-web swap-old
+    docker run -d --name swap-web -p 8000 -l serf.service=swap:8000/health ${image}:$version
+    for name in $(serf cutover); do docker rm -f $name; done`;
+  config.event_handlers.push({ events: "run:swap", script: swap, start_first: ["swap"] });
   const flags = `-node=web-1 -bind=10.0.0.1 -data-dir=${tmpdir()}/data -config-file=${jsonFile("deploy", config)}`;
   const agent = launch(`serf agent ${flags} -encrypt=$(serf keygen)`);
   await until(`serf plugin install docker socket=${host.slice("unix://".length)}`, /docker/, agent);

@@ -211,9 +211,9 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return requestKeys(agent, "remove", Key);
   },
 
-  async routes({ agent }, { Draining, Endpoints, Nodes, Services }) {
+  async routes({ agent }, { Draining, Endpoints, Nodes, Owner, Services }) {
     if (agent.askForRoutes === undefined) return { error: rpcErrors.unsupportedCommand };
-    const question = readQuestion({ draining: Draining, endpoints: Endpoints, services: Services });
+    const question = readQuestion({ draining: Draining, endpoints: Endpoints, owner: Owner, services: Services });
     if (question === undefined)
       return { error: `Give at most ${endpointsMax} endpoints, such as 10.0.0.2:8000`, body: { Output: "null" } };
     const answers = await agent.askForRoutes(question, Nodes.length > 0 ? [...new Set(Nodes)] : undefined);

@@ -15,6 +15,7 @@ import type { DrainScope } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { OwnVersions } from "../../services/own/own-versions.ts";
+import { type Renames, renamed } from "../../services/own/sources.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
 
 type State = NonNullable<StoredRun["cutover"]>;
@@ -47,7 +48,12 @@ export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readon
 export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutover" }> {
   const picks = (service: string, id: string): boolean =>
     state.services.includes(service) && state.phase !== "sharing" && isNew(state, id) === (state.phase === "holding");
-  return { kind: "cutover", picks };
+  // A script can rename an old container, and give its name to a new one.
+  const follow = (renames: Renames): void => {
+    state.oldIds = state.oldIds.map((id) => renamed(renames, state.services[0]!, id));
+    state.newIds &&= state.newIds.map((id) => renamed(renames, state.services[0]!, id));
+  };
+  return { kind: "cutover", picks, follow };
 }
 
 export class Cutover {

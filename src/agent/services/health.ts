@@ -87,8 +87,9 @@ export class AgentHealth {
       const problem =
         checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") ||
         (service === undefined ? this.tagProblem(allowsMaintenance) : this.instances.whyNotServing(service));
+      const count = checks.length + (service === undefined ? 0 : this.instances.countCheckedByPlugins(service));
       if (problem === "" || signal.aborted || serf.state !== "alive")
-        return { passed: problem === "", checks: checks.length, problem };
+        return { passed: problem === "", checks: count, problem };
       await sleep(pollMs);
     }
   }

@@ -9,7 +9,13 @@ import type { Serf } from "../../serf/serf.ts";
 import { type Declaration, readServices } from "../../services/own/declaration.ts";
 import { OwnInstances, type OwnState } from "../../services/own/own-instances.ts";
 import { probeInstance } from "../../services/own/probe.ts";
-import { declaredIn, type Sources, withConfigured, withPlugin } from "../../services/own/sources.ts";
+import {
+  declaredIn,
+  type PluginInstance,
+  type Sources,
+  withConfigured,
+  withPlugin,
+} from "../../services/own/sources.ts";
 import type { Catalog } from "../../services/view/catalog.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { OwnFiles } from "./own-files.ts";
@@ -112,9 +118,10 @@ export class OwnTags {
   }
 
   /** See `withPlugin`. Throws TAGS_TOO_LARGE. */
-  setPluginInstances(plugin: string, given: readonly Pick<Declaration, "health">[]): readonly string[] {
-    const { sources, problems } = withPlugin(this.instances.state.sources, plugin, given);
-    this.changeInstances(() => sources);
+  setPluginInstances(plugin: string, given: readonly PluginInstance[]): readonly string[] {
+    const { sources, problems, renames } = withPlugin(this.instances.state.sources, plugin, given);
+    this.instances.change({ sources }, { renames });
+    this.instances.announceChanges();
     return problems;
   }
 

@@ -88,9 +88,10 @@ export function planDeploy(service: string, config: Config, other: Config, conta
 }
 
 /** Returns why a second container of this part cannot run beside the first, with the remedy. */
-export function whyOnlyOne({ container_name, network_mode, networks, ports }: Part): string | undefined {
+export function whyOnlyOne({ container_name, labels, network_mode, networks, ports }: Part): string | undefined {
+  const isWorker = /^[^:]+$/.test(labels["serf.service"] ?? "");
   if (container_name) return "has a container_name. Remove that";
-  if (network_mode && !["bridge", "default", "none"].includes(network_mode))
+  if (network_mode && !isWorker && !["bridge", "default", "none"].includes(network_mode))
     return `has the network_mode ${network_mode}, where two containers would need the same port. Remove that, and publish the port`;
   const fixed = ports.find(({ published }) => /^[1-9]\d*$/.test(String(published)));
   if (fixed)

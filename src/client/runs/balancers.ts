@@ -53,7 +53,13 @@ export class Balancers {
 
   /** Resolves to the reason why the balancers could not do without the `old` instances yet, or to "". */
   async whyUnready(old: readonly ListedInstance[], fresh: readonly ListedInstance[]): Promise<string> {
-    const question = { endpoints: endpointsOf([...old, ...fresh]), services: this.deps.services, draining: [] };
+    const { services } = this.deps;
+    const question = {
+      endpoints: endpointsOf([...old, ...fresh]),
+      services,
+      draining: [],
+      owner: fresh[0]?.node ?? "",
+    };
     return describeNotes(await this.readers.findUnready(question, endpointsOf(fresh)));
   }
 

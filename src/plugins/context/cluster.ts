@@ -19,8 +19,10 @@ export interface PluginMember extends KnownInstances {
 
 /** An instance of a service that a plugin declares. */
 export interface PluginServiceOptions extends ServiceOptions {
-  /** The plugin's own verdict, if it has one. With "up", `check` must pass too. */
+  /** The plugin's own verdict, if it has one. With "up", `check` must pass too. With a verdict, `port` can be 0 for none. */
   readonly health?: "starting" | "up" | "down" | undefined;
+  /** @internal Its ID in the last call, if that was another. The instance keeps its verdict, maintenance and version. */
+  readonly formerId?: string | undefined;
 }
 
 /** The instances of services that a plugin adds to this node. */

@@ -3,6 +3,7 @@
 import { messageOf } from "../../base/errors.ts";
 import type { PluginScheduler } from "../plugin.ts";
 import { stateOf } from "./container.ts";
+import { Crashes } from "./crashes.ts";
 import type { Container, Engine, EngineEvent } from "./engine.ts";
 import { isLabelled } from "./labels.ts";
 
@@ -31,6 +32,7 @@ export class ContainerWatch {
   /** The IDs of the containers that need no new inspection. */
   private readonly current = new Set<string>();
   private readonly signals = new Map<string, Map<number, number>>();
+  private readonly crashes = new Crashes();
   private events = { destroyed: true };
   private reading = Promise.resolve();
   private nextReading: Promise<void> | undefined;
@@ -55,6 +57,8 @@ export class ContainerWatch {
     return [...this.known]
       .map(([id, one]) => ({
         ...one,
+        id,
+        isCrashing: this.crashes.isCrashing(id, Date.now()),
         state: one.container ? stateOf(one.container, this.signals.get(id), this.listedMs) : "unknown",
       }))
       .sort((a, b) => (a.container?.Created ?? 0) - (b.container?.Created ?? 0) || (a.name < b.name ? -1 : 1));
@@ -107,7 +111,9 @@ export class ContainerWatch {
 
   private async inspect(id: string, name: string): Promise<Known> {
     const before = this.known?.get(id);
-    if (before && this.current.has(id)) return { ...before, name };
+    // The events of another container can change the ports of one that uses its network.
+    const isIndependent = !before?.container?.HostConfig.NetworkMode.startsWith("container:");
+    if (before && isIndependent && this.current.has(id)) return { ...before, name };
     this.current.add(id);
     try {
       const container = await this.engine.inspect(id);
@@ -115,6 +121,7 @@ export class ContainerWatch {
       // After a restart with live-restore, newer Dockers restart the health check too (moby#47051).
       if (is?.Health.Status === "starting" && was?.StartedAt === is.StartedAt && was.Health.Status)
         is.Health = was.Health;
+      this.crashes.note(id, container?.RestartCount ?? 0, Date.now());
       return { name, container };
     } catch (error) {
       // If the whole engine has failed, so has the reading.

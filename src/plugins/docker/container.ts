@@ -1,6 +1,6 @@
 /** From what the engine reports about one container to its state and its instances. */
 
-import { constants } from "node:os";
+import { constants, networkInterfaces } from "node:os";
 import type { Checked } from "../../base/options/options.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import type { PluginServiceOptions } from "../plugin.ts";
@@ -34,17 +34,31 @@ export function instancesIn(container: Container, id: string, state: string, nod
   const { services, problems } = readLabels(container.Config.Labels);
   const instances: PluginServiceOptions[] = [];
   for (const service of state === "running" || state in verdicts ? services : []) {
-    const found = findEndpoint(container, service.port, nodeAddress);
+    const found =
+      service.port === 0 ? withoutPort(service.name, state) : findEndpoint(container, service.port, nodeAddress);
     if ("problem" in found) problems.push(found.problem);
     else instances.push({ ...service, ...found.value, id, health: verdicts[state] });
   }
   return { instances, problems };
 }
 
+function withoutPort(service: string, state: string): Checked<{ port: number }> {
+  if (state in verdicts) return { value: { port: 0 } };
+  return {
+    problem: `invalid label for ${service}: use NAME:PORT/PATH or NAME:PORT. A worker without a port needs a HEALTHCHECK`,
+  };
+}
+
 /** Without an address, the instance follows that of the node. */
 function findEndpoint(container: Container, port: number, node: string): Checked<{ address?: string; port: number }> {
-  if (container.HostConfig.NetworkMode === "host") return { value: { port } };
-  const { Networks, Ports } = container.NetworkSettings;
+  const { networkOwner } = container;
+  const { HostConfig, NetworkSettings } = networkOwner ?? container;
+  const { Networks, Ports } = NetworkSettings;
+  if (HostConfig.NetworkMode === "host") return { value: { port } };
+  if (HostConfig.NetworkMode === "none")
+    return { problem: "it has no network. Give it one, or leave the port out of its label, and give it a HEALTHCHECK" };
+  if (HostConfig.NetworkMode.startsWith("container:"))
+    return { problem: "the container whose network it uses is gone. Start that one, and then this one again" };
   const network = container.Config.Labels["serf.network"];
   if (network) {
     const address = Networks[network]?.IPAddress || Networks[network]?.GlobalIPv6Address;
@@ -60,9 +74,18 @@ function findEndpoint(container: Container, port: number, node: string): Checked
   const other = bindings.find(({ HostIp }) => !["0.0.0.0", "::"].includes(HostIp) && !isLocalAddress(HostIp));
   if (other) return { value: { address: other.HostIp, port: Number(other.HostPort) } };
   const how = bindings[0] ? `published only on ${bindings[0].HostIp}` : "not published";
-  return {
-    problem: `the container's port ${port} is ${how}. Run it with -p ${host}::${port}, or set the label serf.network`,
-  };
+  const publisher = networkOwner ? `${networkOwner.name}, whose network it uses,` : "it";
+  const ifNat = isOwnAddress(node) ? "" : `, or with -p ${port} if ${node} is not an address of its machine`;
+  return { problem: `the container's port ${port} is ${how}. Run ${publisher} with -p ${host}::${port}${ifNat}` };
+}
+
+/** Docker cannot publish a port on an address that only a NAT has. */
+function isOwnAddress(wanted: string): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === wanted));
+  } catch {
+    return false;
+  }
 }
 
 /** Accepts "3", "QUIT", "SIGQUIT" and "SIGRTMIN+3". */

@@ -16,7 +16,9 @@ const strings = v.nullish(v.record(v.string(), v.string()), {});
 const timeMs = v.pipe(v.string(), v.transform(Date.parse));
 const listSchema = v.array(v.object({ Id: v.string(), Names: v.nullish(v.array(v.string()), []), Labels: strings }));
 const containerSchema = v.object({
+  Name: text,
   Created: timeMs,
+  RestartCount: v.nullish(v.number(), 0),
   State: v.object({ Status: text, StartedAt: timeMs, Health: v.nullish(v.object({ Status: text }), {}) }),
   Config: v.object({ Labels: strings, StopSignal: text, StopTimeout: v.nullish(v.number(), 10) }),
   HostConfig: v.object({ NetworkMode: text }),
@@ -31,7 +33,9 @@ const eventSchema = v.object({
   timeNano: v.number(),
 });
 
-export type Container = v.InferOutput<typeof containerSchema>;
+type Inspected = v.InferOutput<typeof containerSchema>;
+/** `networkOwner` is the container whose network this one uses, as with `network_mode: service:NAME`. */
+export type Container = Inspected & { readonly networkOwner?: Inspected & { readonly name: string } };
 export type EngineEvent = v.InferOutput<typeof eventSchema>;
 
 export class Engine {
@@ -57,11 +61,12 @@ export class Engine {
   }
 
   /** Resolves to undefined if the container has been removed. */
-  inspect(id: string): Promise<Container | undefined> {
-    return this.json(`/containers/${encodeURIComponent(id)}/json`, containerSchema).catch((error) => {
-      if (error.code !== 404) throw error;
-      return undefined;
-    });
+  async inspect(id: string): Promise<Container | undefined> {
+    const container = await this.inspectOne(id);
+    const ownerId = /^container:(.+)/.exec(container?.HostConfig.NetworkMode ?? "")?.[1];
+    const owner = ownerId === undefined ? undefined : await this.inspectOne(ownerId);
+    if (owner?.State.Status !== "running") return container;
+    return { ...container!, networkOwner: { ...owner, name: owner.Name.slice(1) || ownerId! } };
   }
 
   /** Resolves when the engine has accepted the subscription. */
@@ -87,6 +92,13 @@ export class Engine {
     if (code === "ENOENT" || code === "ECONNREFUSED")
       return `no container engine listens at ${this.socket}. Start Docker, or set the option socket. For Podman, run "sudo systemctl enable --now podman.socket", and set socket=/run/podman/podman.sock`;
     return `cannot read the container engine at ${this.socket}: ${messageOf(error)}`;
+  }
+
+  private inspectOne(id: string): Promise<Inspected | undefined> {
+    return this.json(`/containers/${encodeURIComponent(id)}/json`, containerSchema).catch((error) => {
+      if (error.code !== 404) throw error;
+      return undefined;
+    });
   }
 
   private json<S extends v.GenericSchema>(path: string, schema: S): Promise<v.InferOutput<S>> {

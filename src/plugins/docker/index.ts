@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { formatEndpoint } from "../../base/address.ts";
 import { option, text } from "../../base/options/options.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
-import { announcedBy } from "../../services/instances.ts";
+import { announcedBy, hasPort } from "../../services/instances.ts";
 import { definePlugin, type PluginContext, type PluginServiceOptions } from "../plugin.ts";
 import { table } from "../text/table.ts";
 import { instancesIn } from "./container.ts";
@@ -38,6 +38,8 @@ export const plugin = definePlugin({
 });
 
 interface Entry {
+  /** The engine's ID, which outlasts a rename. */
+  readonly id: string;
   readonly name: string;
   readonly state: string;
   readonly startedMs: number;
@@ -65,7 +67,10 @@ class Registrar {
     if (this.watch.problem !== undefined) throw new Error(this.watch.problem);
     const json = this.describe();
     const rows = json.flatMap(({ name, state, instances, problems }) => {
-      const lines = [...instances.map((one) => `${one.service} at ${formatEndpoint(one)}`), ...problems];
+      const lines = [
+        ...instances.map((one) => `${one.service} ${hasPort(one) ? `at ${formatEndpoint(one)}` : "without a port"}`),
+        ...problems,
+      ];
       return (lines.length > 0 ? lines : ["-"]).map((line) => [name, state, line].map(escapeUnprintable));
     });
     const head = ["Container", "State", "Instance or problem"];
@@ -74,26 +79,40 @@ class Registrar {
 
   private async register(): Promise<void> {
     const { members, services, signal } = this.context;
-    const entries = this.watch.containers?.map(({ name, state, container, failure }): Entry => {
+    const entries = this.watch.containers?.map(({ id, name, state, container, failure, isCrashing }): Entry => {
       const { instances = [], problems = [] } = container
         ? instancesIn(container, name, state, members.self().address)
         : {};
+      const crashing = isCrashing ? `it crashes again and again. "docker logs ${name}" shows why` : [];
       return {
+        id,
         name,
         state,
         startedMs: container?.State.StartedAt ?? 0,
         instances,
-        problems: problems.concat(failure ?? []),
+        problems: problems.concat(failure ?? [], crashing),
       };
     });
     if (entries === undefined || signal.aborted) return;
     if (this.refusals.size === 0 && isDeepStrictEqual(entries, this.entries)) return;
-    // A container that has restarted between two readings must not inherit the verdict of its former process.
+    const before = new Map(this.entries?.map((entry) => [entry.id, entry]));
+    const declare = (some: readonly Entry[]) =>
+      some.flatMap(({ id, instances, name }) => {
+        const formerId = before.get(id)?.name ?? name;
+        return formerId === name ? instances : instances.map((one) => ({ ...one, formerId }));
+      });
+    // A container that has restarted between two readings must not inherit the verdict of its former process. Nor must
+    // a new one with the name of another.
     const starts = new Map(this.entries?.map(({ name, startedMs }) => [name, startedMs]));
-    const lasting = entries.filter(({ name, startedMs }) => (starts.get(name) ?? startedMs) === startedMs);
-    if (lasting.length < entries.length) await services!.set(lasting.flatMap(({ instances }) => instances));
+    const lasting = entries.filter(
+      ({ id, name, startedMs }) => (before.get(id)?.startedMs ?? starts.get(name) ?? startedMs) === startedMs,
+    );
+    if (lasting.length < entries.length) {
+      await services!.set(declare(lasting));
+      for (const { id } of lasting) before.delete(id);
+    }
     const all = entries.flatMap(({ instances }) => instances);
-    const problems = await services!.set(all);
+    const problems = await services!.set(declare(entries));
     this.refusals = new Map(problems.flatMap((problem, index) => (problem ? [[all[index]!, problem]] : [])));
     this.entries = entries;
   }

@@ -2,7 +2,7 @@
 
 import type { ServiceOptions } from "../../base/cluster/service-instance.ts";
 import { weightMax } from "../../services/instances.ts";
-import { readService } from "../../services/own/declaration.ts";
+import { readFields, readService } from "../../services/own/declaration.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -19,28 +19,35 @@ export function isLabelled(labels: Labels): boolean {
   return ownLabels(labels).length > 0 && labels["com.docker.compose.oneoff"] !== "True";
 }
 
-/** The services have the ports inside the container. */
+/** The services have the ports inside the container, or 0 if they have none. */
 export function readLabels(labels: Labels): { services: ServiceOptions[]; problems: string[] } {
   const own = ownLabels(labels);
   const weight = labels["serf.weight"];
   if (weight && !(/^\d+$/.test(weight) && Number(weight) <= weightMax))
     return { services: [], problems: [`invalid label serf.weight: use a whole number from 0 to ${weightMax}`] };
+  const host = labels["serf.check.host"]?.trim();
   const tags = own.flatMap(([key, value]) => (/^serf\.tag\../.test(key) ? [[key.slice(9), value]] : []));
   const shared = { tags: Object.fromEntries(tags), ...(weight && { weight: Number(weight) }) };
   const services: ServiceOptions[] = [];
   const problems: string[] = [];
   for (const [key, value] of own) {
     if (/^serf\.service($|\.)/.test(key)) {
-      const read = /^[^{:]*:\d+(\/\S*)?$/.test(value)
-        ? readService(value)
-        : { problem: "use NAME:PORT/PATH or NAME:PORT" };
+      const read = readServiceLabel(value);
       if ("problem" in read) problems.push(`invalid label ${key}=${value.slice(0, 80)}: ${read.problem}`);
       else {
         const { service: name, port, check } = read.value;
-        services.push({ name, port, check: { fall, ...(check && { http: check.http }) }, ...shared });
+        const http = check && { http: check.http, ...(host && { host }) };
+        services.push({ name, port, ...(port !== 0 && { check: { fall, ...http } }), ...shared });
       }
-    } else if (!/^serf\.(weight$|network$|tag\..)/.test(key))
-      problems.push(`unknown label ${key}: use serf.service, serf.weight, serf.tag.KEY or serf.network`);
+    } else if (!/^serf\.(weight$|network$|check\.host$|tag\..)/.test(key))
+      problems.push(
+        `unknown label ${key}: use serf.service, serf.weight, serf.tag.KEY, serf.network or serf.check.host`,
+      );
   }
   return { services, problems };
+}
+
+function readServiceLabel(value: string): ReturnType<typeof readService> {
+  if (/^[\w-]+$/.test(value)) return readFields({ name: value }, { needsPort: false });
+  return /^[^{:]*:\d+(\/\S*)?$/.test(value) ? readService(value) : { problem: "use NAME:PORT/PATH or NAME:PORT" };
 }

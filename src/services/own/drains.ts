@@ -7,6 +7,7 @@
  */
 
 import type { Host, Timer } from "../../base/host.ts";
+import type { Renames } from "./sources.ts";
 
 export type DrainScope =
   /** A run: other members see the node in maintenance. */
@@ -14,7 +15,11 @@ export type DrainScope =
   /** A deploy: other members see the instances of the service in maintenance, also those that come later. */
   | { readonly kind: "service"; readonly service: string }
   /** A start-first deploy: see `withCutover`. `picks` can change its answer while the drain lasts. */
-  | { readonly kind: "cutover"; readonly picks: (service: string, id: string) => boolean }
+  | {
+      readonly kind: "cutover";
+      readonly picks: (service: string, id: string) => boolean;
+      follow(renames: Renames): void;
+    }
   /** A program: it has removed its instances for good, and waits for other members to follow. */
   | { readonly kind: "removed" };
 

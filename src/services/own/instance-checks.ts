@@ -5,6 +5,7 @@ import type { HealthCheck } from "../../checks/health-check.ts";
 import { instanceKey } from "../instances.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
 import { InstanceWatch, type WatchDeps } from "./instance-watch.ts";
+import type { Renames } from "./sources.ts";
 
 /** A time at which the program of an instance may have been replaced. */
 export type Occasion = "after maintenance" | "after a drained script" | "after a script";
@@ -28,8 +29,15 @@ export class InstanceChecks {
   }
 
   /** Starts the checks of new instances, and stops those of instances that are gone. */
-  set(declared: readonly Declaration[]): void {
-    const former = this.watches;
+  set(declared: readonly Declaration[], renames: Renames = new Map()): void {
+    const former = new Map([...this.watches].filter(([key]) => !renames.has(key)));
+    for (const [key, id] of renames) {
+      const watch = this.watches.get(key);
+      if (watch === undefined) continue;
+      const next = instanceKey({ service: watch.declaration.service, id });
+      former.get(next)?.stop();
+      former.set(next, watch);
+    }
     this.watches = new Map();
     for (const one of declared) {
       const watch = former.get(instanceKey(one));

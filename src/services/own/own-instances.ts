@@ -18,7 +18,7 @@ import { judgedOf, withCutover, withDeploys } from "./deployed.ts";
 import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
-import { declaredIn, type Sources } from "./sources.ts";
+import { declaredIn, type Renames, type Sources } from "./sources.ts";
 
 /** Each announcement of a list costs every reader a fetch. Verdicts that follow one within this time go together. */
 const gatherMs = 50;
@@ -103,6 +103,11 @@ export class OwnInstances {
     });
   }
 
+  /** Counts the instances of a service that only their plugin checks, as with a container's HEALTHCHECK. */
+  countCheckedByPlugins(service: string): number {
+    return this.declared.filter((one) => one.service === service && one.health && !one.check).length;
+  }
+
   /** Returns why a deployed service would not serve after its drain, or an empty string. */
   whyNotServing(service: string): string {
     if (this.declaredOf(service).length === 0)
@@ -137,13 +142,14 @@ export class OwnInstances {
    * Checks a change, saves it, and then applies it. The caller announces it. If it throws TAGS_TOO_LARGE,
    * INVALID_OPTION or STATE_FILE_FAILED, nothing has changed.
    */
-  change(parts: Partial<OwnState>, { mustSave = false } = {}): void {
+  change(parts: Partial<OwnState>, { mustSave = false, renames = new Map() as Renames } = {}): void {
     const next = { ...this.current, ...parts };
     this.expectRoom(next, this.drains.scopes);
     this.deps.save?.(this.current, next, mustSave);
     this.current = next;
     this.declared = declaredIn(next.sources);
-    if (this.isRunning) this.checks.set(this.declared);
+    for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.follow(renames);
+    if (this.isRunning) this.checks.set(this.declared, renames);
   }
 
   /** Resolves when the tags have spread. Rejects with NOT_RUNNING, or with TIMEOUT while the node still sends them. */

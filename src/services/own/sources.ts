@@ -5,7 +5,7 @@ import type { Checked } from "../../base/options/options.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
 import { instancesMax, reasonLengthMax } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
-import { type Declaration, expectFewInstances, readService, serviceToJson } from "./declaration.ts";
+import { type Declaration, expectFewInstances, readFields, readService, serviceToJson } from "./declaration.ts";
 import type { Deployed } from "./deployed.ts";
 import { serviceToText } from "./service-text.ts";
 
@@ -26,6 +26,15 @@ export interface Sources {
   readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
   readonly deployed: readonly Deployed[];
 }
+
+/** An instance as a plugin gives it. Its other fields are not checked yet. */
+export type PluginInstance = Pick<Declaration, "health"> & {
+  readonly port?: number;
+  readonly formerId?: string | undefined;
+};
+
+/** The new IDs of instances, by their former keys. */
+export type Renames = ReadonlyMap<string, string>;
 
 export const noSources: Sources = {
   configured: [],
@@ -107,21 +116,45 @@ export function withMaintenance(sources: Sources, choice: InstanceChoice, reason
 }
 
 /** Replaces the instances of a plugin. Each gets a problem, which is empty if it is accepted. */
-export function withPlugin(sources: Sources, plugin: string, given: readonly Pick<Declaration, "health">[]) {
+export function withPlugin(sources: Sources, plugin: string, given: readonly PluginInstance[]) {
+  const former = new Set(sources.plugins.get(plugin)?.map(instanceKey));
+  const renames = new Map<string, string>();
   const accepted: Declaration[] = [];
   const plugins = new Map(sources.plugins).set(plugin, accepted);
   const taken = new Set(declaredIn({ ...sources, plugins }).map(instanceKey));
-  const problems = given.map(({ health, ...fields }) => {
+  const problems = given.map(({ formerId, health, ...fields }) => {
     if (taken.size >= instancesMax) return `this node already has ${instancesMax} instances`;
     if (![undefined, "starting", "up", "down"].includes(health)) return "health must be starting, up or down";
-    const read = readService(serviceToText(fields));
+    const isWorker = fields.port === 0 && health !== undefined;
+    const read = isWorker
+      ? readFields({ ...fields, port: null }, { needsPort: false })
+      : readService(serviceToText(fields));
     if ("problem" in read) return read.problem;
     if (taken.has(instanceKey(read.value))) return `this node already has the instance ${instanceKey(read.value)}`;
     taken.add(instanceKey(read.value));
     accepted.push({ ...read.value, health });
+    const formerKey = instanceKey({ service: read.value.service, id: formerId ?? "" });
+    if (former.has(formerKey)) renames.set(formerKey, read.value.id);
     return "";
   });
-  return { sources: { ...sources, plugins }, problems };
+  return { sources: withRenames({ ...sources, plugins }, renames), problems, renames };
+}
+
+function withRenames(sources: Sources, renames: Renames): Sources {
+  if (renames.size === 0) return sources;
+  const maintenance = sources.maintenance.map((one) => ({ ...one, id: renamed(renames, one.service, one.id) }));
+  const deployed = sources.deployed.map((one) => {
+    const follow = (ids: readonly string[]) => ids.map((id) => renamed(renames, one.service, id));
+    const { beside } = one;
+    return beside
+      ? { ...one, beside: { ...beside, oldIds: follow(beside.oldIds), keptIds: follow(beside.keptIds) } }
+      : one;
+  });
+  return { ...sources, maintenance, deployed };
+}
+
+export function renamed(renames: Renames, service: string, id: string): string {
+  return renames.get(instanceKey({ service, id })) ?? id;
 }
 
 export function isChosen(one: InstanceChoice, { service, id }: InstanceChoice): boolean {

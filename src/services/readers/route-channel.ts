@@ -1,6 +1,6 @@
 /** Carries the question about endpoints to members, and gives this node's answer. */
 
-import { formatEndpoint } from "../../base/address.ts";
+import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { utf8Encode } from "../../base/bytes.ts";
 import { isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
 import type { Timers } from "../../base/host.ts";
@@ -44,7 +44,8 @@ export function serveRoutes(serf: Serf, own: OwnReaders): void {
     const ask = await own.find(question);
     // Readers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
     const isBehind = ask !== undefined && !hasSeenDrain(serf, own.catalog(), question);
-    const answer: RouteAnswer = { isBehind, readers: (await ask?.()) ?? [] };
+    const readers = ((await ask?.()) ?? []).map((reader) => withoutMisleading(serf, own.catalog(), question, reader));
+    const answer: RouteAnswer = { isBehind, readers };
     return utf8Encode(JSON.stringify(answer));
   });
 }
@@ -83,6 +84,14 @@ async function askMember(
     return { member: name, absence: reply.isUnknown ? "older" : "silent", problem: reply.problem };
   const answer = decodeAnswer(reply.answer);
   return { member: name, ...(answer ?? { absence: "silent", problem: "its answer is invalid" }) };
+}
+
+/** Leaves out the endpoints that mean another server on this machine than on their owners'. */
+function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQuestion, reader: Reader): Reader {
+  const owners = [...question.draining, question.owner ?? ""].flatMap((name) => serf.member(name)?.address ?? []);
+  const isOther = (endpoint: string) =>
+    owners.length > 0 && owners.every((owner) => addresses.isMisleading(parseEndpoint(endpoint)!.address, owner));
+  return { ...reader, routes: reader.routes.filter(({ endpoint }) => !isOther(endpoint)) };
 }
 
 /** An instance that is merely down in this node's view could still come up there, before the drain arrives. */

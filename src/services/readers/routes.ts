@@ -23,6 +23,8 @@ export interface RouteQuestion {
    * count too. If no member drains, the question is whether balancers can reach the endpoints.
    */
   readonly draining: readonly string[];
+  /** The member of the endpoints, if none drains. On another machine, an address such as 127.0.0.1 is another server. */
+  readonly owner?: string;
 }
 
 /**
@@ -88,12 +90,13 @@ export function decodeQuestion(bytes: Uint8Array): RouteQuestion | undefined {
 }
 
 export function readQuestion(json: unknown): RouteQuestion | undefined {
-  const { endpoints, services, draining } = Object(json);
+  const { endpoints, services, draining, owner = "" } = Object(json);
   const isValid =
     isListOf(endpoints, endpointsMax, isEndpoint) &&
     isListOf(services, endpointsMax, isText) &&
-    isListOf(draining, endpointsMax, isText);
-  return isValid ? { endpoints, services, draining } : undefined;
+    isListOf(draining, endpointsMax, isText) &&
+    isText(owner);
+  return isValid ? { endpoints, services, draining, ...(owner !== "" && { owner }) } : undefined;
 }
 
 /** Returns undefined if the message is invalid. Drops the fields of later versions. */

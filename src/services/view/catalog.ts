@@ -7,6 +7,7 @@ import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { announcedBy, describeInstance, instanceKey, isAvailable, servicesOf } from "../instances.ts";
 import { fetchList } from "../list-channel.ts";
+import { ForeignAddresses, type OwnNetworks } from "./foreign-addresses.ts";
 import { MemberLists } from "./member-lists.ts";
 import { Restarts } from "./restarts.ts";
 
@@ -20,6 +21,7 @@ export class Catalog {
   ownList: () => readonly AnnouncedInstance[] | undefined = () => undefined;
   /** Returns whether a pool of this node keeps that endpoint of a silent member. */
   isKept: (endpoint: string) => boolean = () => false;
+  readonly addresses: ForeignAddresses;
   private readonly serf: Serf;
   private readonly host: Pick<Host, "timers" | "logger">;
   private readonly lists: MemberLists;
@@ -29,7 +31,7 @@ export class Catalog {
   private readonly listeners = new Set<(name: string) => void>();
   private readers = 0;
 
-  constructor(serf: Serf, host: Pick<Host, "timers" | "logger">) {
+  constructor(serf: Serf, host: Pick<Host, "timers" | "logger">, networks?: OwnNetworks) {
     const { timers, logger } = host;
     const changed = (name: string) => this.review(name);
     const after = (delayMs: number, fire: () => void) => {
@@ -38,6 +40,13 @@ export class Catalog {
     };
     this.serf = serf;
     this.host = host;
+    this.addresses = new ForeignAddresses({
+      timers,
+      logger,
+      changed,
+      networks,
+      ownAddress: () => serf.localMember.address,
+    });
     this.restarts = new Restarts({ after }, changed);
     this.lists = new MemberLists({
       timers,
@@ -109,6 +118,7 @@ export class Catalog {
     const { awaited } = this.lists;
     this.lists.stop();
     this.restarts.stop();
+    this.addresses.stop();
     for (const { name } of awaited) this.notify(name);
   }
 
@@ -120,8 +130,12 @@ export class Catalog {
   private review(name: string): void {
     if (this.serf.state === "shutdown") return;
     const member = this.serf.membership.member(name);
-    const shown = member && this.show(this.withList(member), this.pooled.get(name));
-    if (member === undefined) this.restarts.end(name);
+    const usable = member && this.addresses.withoutMisleading(this.withList(member));
+    const shown = usable && this.show(usable, this.pooled.get(name));
+    if (member === undefined) {
+      this.restarts.end(name);
+      this.addresses.forget(name);
+    }
     if (shown === undefined || (shown === member && this.readers === 0)) this.pooled.delete(name);
     else this.pooled.set(name, shown);
     this.notify(name);

@@ -1,0 +1,78 @@
+/** Finds the addresses of other members' instances that lead to something else on this machine. */
+
+import type { Host, Timer } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import { isLocalAddress } from "../instance-list.ts";
+import type { ServiceProvider } from "../instances.ts";
+
+const refreshMs = 1_000;
+
+/** See `ContainerNetworks`. */
+export interface OwnNetworks {
+  refresh(): boolean;
+  hides(address: string, owner: string): boolean;
+}
+
+interface Deps extends Pick<Host, "timers" | "logger"> {
+  readonly networks: OwnNetworks | undefined;
+  ownAddress(): string;
+  /** The instances of this member must be judged again. */
+  changed(name: string): void;
+}
+
+export class ForeignAddresses {
+  private readonly deps: Deps;
+  /** The members with instances at other addresses than theirs, and whether the log has named one of these. */
+  private readonly watched = new Map<string, boolean>();
+  private timer: Timer | undefined;
+
+  constructor(deps: Deps) {
+    this.deps = deps;
+  }
+
+  /** Whether an address that the member at `owner` announces would reach this machine or one of its containers. */
+  isMisleading(address: string, owner: string): boolean {
+    const isNeighbour = isLocalAddress(owner) || owner === this.deps.ownAddress();
+    return !isNeighbour && (isLocalAddress(address) || this.deps.networks?.hides(address, owner) === true);
+  }
+
+  /** Returns the member as this machine's pools may use it. */
+  withoutMisleading<M extends ServiceProvider>(member: M): M {
+    const { instances = [], name } = member;
+    const elsewhere = instances.filter(({ address = member.address }) => address !== member.address);
+    if (elsewhere.length === 0) {
+      this.forget(name);
+      return member;
+    }
+    if (this.timer === undefined) this.refresh();
+    const misleading = new Set(elsewhere.filter(({ address }) => this.isMisleading(address!, member.address)));
+    const [first] = misleading;
+    if (first !== undefined && !this.watched.get(name)) {
+      const what = `Pools here leave out ${first.service} of ${name}: ${first.address} belongs to a network of this machine's containers`;
+      this.deps.logger.log(
+        "WARN",
+        escapeUnprintable(`serf: ${what}. Publish its port, and remove the label serf.network`),
+      );
+    }
+    this.watched.set(name, first !== undefined);
+    return first === undefined ? member : { ...member, instances: instances.filter((one) => !misleading.has(one)) };
+  }
+
+  forget(name: string): void {
+    this.watched.delete(name);
+    if (this.watched.size === 0) this.stop();
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.timer = undefined;
+  }
+
+  /** Docker creates a network at any time. */
+  private refresh(): void {
+    const { changed, networks, timers } = this.deps;
+    if (networks === undefined) return;
+    this.timer = timers.after(refreshMs, () => this.refresh());
+    if (networks.refresh()) for (const name of [...this.watched.keys()]) changed(name);
+  }
+}

@@ -37,6 +37,8 @@ export interface CutoverStanding {
   readonly healthMs: number;
   readonly old: readonly ListedInstance[];
   readonly fresh: readonly ListedInstance[];
+  /** Where the balancers of the last cutover took their clients. */
+  readonly formerFronts: readonly { readonly member: string; readonly address: string; readonly port: number }[];
   /** Why the new instances cannot take over yet, or "". */
   readonly problem: string;
   /** A new instance is gone or down. Otherwise `problem` only says that checks are under way, as after a restart of the agent. */

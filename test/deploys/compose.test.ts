@@ -22,8 +22,10 @@ const containers = async (name: string, format = "{{.Names}} {{.Image}}", flags 
     .split("\n");
 const versions = (name: string) => sh(`serf services ${name} | grep -o 'version=.*' | xargs`);
 
+let crashAgent: () => Promise<void>;
+
 beforeAll(async () => {
-  await startMachine(["full", "moved", "fixed", "hidden", "killed", "double", "worker"]);
+  crashAgent = await startMachine(["full", "moved", "fixed", "hidden", "killed", "double", "worker", "team", "crash"]);
   for (const tag of ["1", "2", "exits", "fails"]) await build(tag);
 });
 
@@ -48,9 +50,7 @@ test(
       const version = broken || (serving === "1" ? "2" : "1");
       const output = await deploy(`${broken === "fails" ? "-health-timeout=2s" : ""} shop ${version}`);
       const failure =
-        broken === "exits"
-          ? / no database\n.*has exited with code 3.*exit 1$/s
-          : /starting fails\n.*HTTP 404.*exit 1$/s;
+        broken === "exits" ? / no database\n.*has exited.*exit 1$/s : /starting fails\n.*HTTP 404.*exit 1$/s;
       expect(output).toMatch(broken ? failure : ok);
       if (!broken) serving = version;
       for (const port of Object.values(ports)) expect(await ask(port, "/health")).toBe(`${serving}\n`);
@@ -103,7 +103,7 @@ test("a migration runs first, a database and another service stay, and a worker 
 
   writeProject("full", { services: { ...services, admin: web("admin") } });
   expect(await deploy("-force full 2")).toMatch(ok);
-  expect(await deploy("full 1")).toMatch(/admin keeps running, although it differs.*exit 0$/s);
+  expect(await deploy("full 1")).toMatch(/admin keeps running, although.*exit 0$/s);
   expect(await containers("full-admin")).toEqual(["full-admin-1 2"]);
 });
 
@@ -115,6 +115,12 @@ test("a forced deploy pulls a tag that has moved", async () => {
   await sh(`cd ${projects}/moved; VERSION=latest docker compose up --detach; serf wait -service moved`);
   expect(await deploy("-force moved latest")).toMatch(ok);
   expect(await sh("docker exec moved-web-2 cat /health")).toBe("new");
+  await build("latest", "exits");
+  await sh(
+    `docker push ${image}:latest; docker tag $(docker inspect --format '{{.Image}}' moved-web-2) ${image}:latest`,
+  );
+  expect(await deploy("-force moved latest")).toMatch(/exit 1$/);
+  await sh(`cd ${projects}/moved; docker compose up --detach`);
   expect(await deploy("moved absent")).toMatch(/"docker compose pull --quiet web" has failed.*exit 1$/s);
   expect([await containers("moved"), await versions("moved")]).toEqual([["moved-web-2 latest"], "version=latest"]);
 });
@@ -126,7 +132,7 @@ test("what cannot run twice is refused before anything changes", async () => {
   for (const [compose, remedy] of [
     [{ services: { web: web("fixed", { ports: ["9000:8000"] }) } }, "fixed host port 9000. Write ports"],
     [{ services: { web: web("fixed", { container_name: "fixed-web" }) } }, "container_name. Remove that"],
-    [{ services: { web: web("fixed") }, networks: { default: { driver_opts: { mtu: 1400 } } } }, "network a new name"],
+    [{ services: { web: web("fixed") }, networks: { default: { driver_opts: { mtu: 1400 } } } }, "at a quiet time"],
   ] as const) {
     writeProject("fixed", compose);
     expect(await deploy("fixed 2")).toContain(remedy);
@@ -177,6 +183,28 @@ test("a container's second service is drained with it", async () => {
   expect(await deployed).toMatch(ok);
 });
 
+test("a deploy follows a renamed part, and fails for a worker that crashes or a database in another network", async () => {
+  const db = { image: `${image}:1` };
+  writeProject("team", { services: { first: web("team"), db } });
+  expect(await deploy("team 1")).toMatch(ok);
+  const worker = {
+    image: versioned,
+    restart: "always",
+    command: ["sh", "-c", "[ $$RELEASE = 2 ] || { echo no queue; exit 4; }; sleep 600"],
+  };
+  writeProject("team", { services: { second: web("team"), db, worker } });
+  expect(await deploy("team 2")).toMatch(ok);
+  expect(await containers("team")).toEqual(["team-db-1 1", "team-second-1 2", "team-worker-1 2"]);
+  expect(await deploy("team 1")).toMatch(/no queue\n.*team-worker-1 has exited.*exit 1$/s);
+  const networks = ["back"];
+  writeProject("team", {
+    services: { second: web("team", { networks }), db: { ...db, networks } },
+    networks: { back: {} },
+  });
+  expect(await deploy("team 2")).toMatch(/would not reach team-db-1.*exit 1$/s);
+  await sh("docker rm --force team-worker-1");
+});
+
 test("a worker without a port is deployed by its HEALTHCHECK", async () => {
   const healthcheck = { test: "cat /health", interval: "200ms", retries: 1 };
   writeProject("worker", {
@@ -211,4 +239,14 @@ test("the guide's own script replaces its container, and removes a broken one", 
   for (const version of ["1", "2"]) expect(await deploy(`-handler=own own ${version}`)).toMatch(ok);
   expect(await deploy("-handler=own -health-timeout=2s own fails")).toMatch(/HTTP 404.*exit 1$/s);
   expect([await containers("own", "{{.Image}}"), await versions("own")]).toEqual([["2"], "version=2"]);
+});
+
+test("a crash of the agent during the drain does not reject a healthy version", async () => {
+  writeProject("crash", { services: { web: web("crash") } });
+  expect(await deploy("crash 1")).toMatch(ok);
+  const deployed = deploy("-drain=3s crash 2");
+  await expect.poll(() => sh("serf services crash"), { timeout: 30_000 }).toMatch(/maintenance.*version=1/);
+  await crashAgent();
+  expect(await deployed).toMatch(/exit 0$/);
+  expect([await containers("crash"), await versions("crash")]).toEqual([["crash-web-2 2"], "version=2"]);
 });

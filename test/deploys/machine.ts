@@ -24,8 +24,8 @@ export function inGuide(language: string): string {
   return new RegExp(`^\`\`\`${language}\\n([^\`]+)`, "m").exec(guide)![1]!;
 }
 
-/** `startFirst` is added to the guide's list. */
-export async function startMachine(startFirst: readonly string[]): Promise<void> {
+/** `startFirst` is added to the guide's list. Resolves to a function that kills the agent, and starts it again. */
+export async function startMachine(startFirst: readonly string[]) {
   await sh("ip link add eth0 up type bridge; ip address add 10.0.0.1/24 dev eth0");
   const { host } = await startDocker("deploys", "--bip 172.18.0.1/16");
   const [bin, files] = [join(tmpdir(), "bin"), join(tmpdir(), "image")];
@@ -51,8 +51,13 @@ export async function startMachine(startFirst: readonly string[]): Promise<void>
     for name in $(serf cutover); do docker rm -f $name; done`;
   config.event_handlers.push({ events: "run:swap", script: swap, start_first: ["swap"] });
   const flags = `-node=web-1 -bind=10.0.0.1 -data-dir=${tmpdir()}/data -config-file=${jsonFile("deploy", config)}`;
-  const agent = launch(`serf agent ${flags} -encrypt=$(serf keygen)`);
+  const command = `serf agent ${flags} -encrypt=${await sh("serf keygen")}`;
+  const agent = launch(command);
   await until(`serf plugin install docker socket=${host.slice("unix://".length)}`, /docker/, agent);
+  return async (): Promise<void> => {
+    await agent.kill();
+    launch(command);
+  };
 }
 
 /** Builds an image that answers with `release`. */

@@ -22,7 +22,7 @@ const request = { HealthTimeoutMs: 0, ID: "1", Name: "job", Node: "peer", Target
 const host = new SimulatedNetwork({ seed: 1 }).createHost({ address: "10.0.0.1" });
 const server = runServer({
   host: { ...host, logger: { enabled: () => false, log: ignore } },
-  serf: { localMember: peer, state: "alive" },
+  serf: { localMember: peer, member: () => undefined, state: "alive" },
   startScript: () => assert(false, "a request alone starts no script") as never,
 });
 const report = { version: "1", keys: ["k"], healthScore: 0, queued: 0, faults: [], flaps: [], overTcp: [], paths: [] };

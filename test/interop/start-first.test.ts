@@ -178,6 +178,18 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     context.expect(await ask(front)).toBe("1");
   });
 
+  test("a balancer that runs without its plugin stops the cutover, and one that has ended does not", async (context) => {
+    const { deploy, front, serf, shown } = await startSite(context);
+    await serf("plugin", "disable", "haproxy");
+    const orphan = await WebServer.start("orphan", front);
+    context
+      .expect(await deploy("2"))
+      .toMatch(/^failed.*the balancer at port \d+ of web-1 runs, but its plugin does not/s);
+    context.expect(await shown()).toBe("v1 up 1");
+    await orphan.close();
+    context.expect(await deploy("2")).toMatch(/^ok/);
+  });
+
   test("serf cutover outside a deploy prints no ID, and says where it belongs", async (context) => {
     const result = await serfCommand("ours", ["cutover"]);
     context

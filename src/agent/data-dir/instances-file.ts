@@ -28,6 +28,7 @@ const file = {
           handler: v.string(),
           port: v.number(),
           isConfigured: v.boolean(),
+          fronts: v.optional(v.array(v.object({ member: v.string(), port: v.number() }))),
           beside: v.optional(v.object({ version: v.string(), oldIds: ids, keptIds: ids })),
         }),
       ),

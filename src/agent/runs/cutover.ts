@@ -11,6 +11,7 @@ import { drainTimeoutMsDefault, type RunRequest, runHealthTimeoutMsDefault } fro
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
+import type { Front } from "../../services/own/deployed.ts";
 import type { DrainScope } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
@@ -21,11 +22,11 @@ import type { RunRecords, StoredRun } from "./run-records.ts";
 type State = NonNullable<StoredRun["cutover"]>;
 
 export interface CutoverDeps {
-  readonly serf: Pick<Serf, "localMember">;
+  readonly serf: Pick<Serf, "localMember" | "member">;
   readonly records: Pick<RunRecords, "save">;
   readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
-  readonly versions: Pick<OwnVersions, "leftBy">;
+  readonly versions: Pick<OwnVersions, "frontsOf" | "leftBy">;
   /** Reads the containers anew. Resolves to the problems that can concern the service, or to "". */
   readContainers(service: string): Promise<string>;
 }
@@ -36,6 +37,7 @@ const moves: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: Cutov
   finish: ["draining", "done"],
 };
 const remarkLengthMax = 1_000;
+const frontsMax = 64;
 
 /** A caller before 0.6.0 does not say whether its time of the drain is only a default. */
 export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): State {
@@ -61,12 +63,16 @@ export class Cutover {
   private readonly service: string;
   private readonly state: State;
   private readonly deps: CutoverDeps;
+  /** The former process of the agent has begun the cutover. */
+  private readonly isTakenOver: boolean;
+  private hasRead = false;
 
   /** In a deploy that replaces its instances in place, a script can only look at those that it names. */
   constructor(record: StoredRun, deps: CutoverDeps) {
     this.record = record;
     this.service = record.deploy!.service;
     this.deps = deps;
+    this.isTakenOver = record.scriptMs > 0;
     const times = { asks: false, minimumMs: 0, requestsMs: 0 };
     this.state = record.cutover ?? { ...times, phase: "holding", services: [this.service], oldIds: [], remark: "" };
   }
@@ -79,15 +85,18 @@ export class Cutover {
   /** Each step can be repeated, because the script cannot know whether an agent that restarts has taken it. */
   async take(request: RequestOf<"cutover">): Promise<CutoverStanding> {
     const { record, service, state } = this;
-    const { instances, readContainers, records, serf } = this.deps;
+    const { instances, readContainers, records, serf, versions } = this.deps;
     const { Step: step } = request;
     if (step === "retreat" && state.phase !== "done") state.phase = "holding";
-    const containerProblem = step === "begin" || step === "retreat" ? await readContainers(service) : "";
+    const reads = step === "begin" || step === "retreat" || (this.isTakenOver && !this.hasRead);
+    const containerProblem = reads ? await readContainers(service) : "";
+    this.hasRead ||= reads;
     if (step === "begin" && state.phase === "holding") this.chooseNew(request);
     const problem = this.whyNotReady();
     const [from, to] = moves[step] ?? [];
     if (state.phase === from && problem === "" && record.cutover !== undefined) state.phase = to!;
-    if (step === "finish") state.remark = request.Remark.slice(0, remarkLengthMax);
+    if (step === "finish")
+      Object.assign(state, { fronts: readFronts(request), remark: request.Remark.slice(0, remarkLengthMax) });
     instances.announceChanges();
     if (step !== "look") await records.save(record);
     const listed = this.instances.map((one) => describeInstance(serf.localMember, one));
@@ -99,6 +108,10 @@ export class Cutover {
       healthMs: record.plan.healthMs || runHealthTimeoutMsDefault,
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),
+      formerFronts: versions.frontsOf(service).flatMap((front) => {
+        const address = serf.member(front.member)?.address;
+        return address === undefined ? [] : { ...front, address };
+      }),
       problem,
       hasFailed: this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one)),
       containerProblem,
@@ -143,7 +156,7 @@ export class Cutover {
     const absent = state.newIds?.filter((id) => !ids.includes(id)) ?? [];
     if (absent.length > 0) return `${absent.join(", ")} is not an instance of ${service}`;
     return ids.length === 0
-      ? `${service} has no new instance. Start one with an ID that no old instance has`
+      ? `${service} has no new instance. Has it exited, or has it the ID of an old one?`
       : undefined;
   }
 
@@ -163,6 +176,10 @@ export class Cutover {
     if (check.passesInRow > 0) return `${key} has passed only ${check.passesInRow} of ${check.options.rise} checks`;
     return check.result === "" ? `${key} has not been checked yet` : `${key} fails its check: ${explainResult(check)}`;
   }
+}
+
+function readFronts({ Fronts }: RequestOf<"cutover">): Front[] {
+  return Fronts.slice(0, frontsMax).map(({ Member, Port }) => ({ member: Member, port: Port }));
 }
 
 function isNew({ newIds, oldIds }: State, id: string): boolean {

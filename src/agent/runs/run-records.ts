@@ -76,6 +76,7 @@ const schema = v.object({
       newIds: v.optional(texts),
       /** What the result of a successful deploy says about its drain. */
       remark: text,
+      fronts: v.optional(v.array(v.object({ member: text, port: number }))),
     }),
   ),
   /** What still runs of a stopped script. */

@@ -17,7 +17,7 @@ import type { RunRecords, StoredRun } from "./run-records.ts";
 export interface RunScriptDeps {
   readonly host: Pick<Host, "clock" | "timers" | "logger">;
   readonly records: RunRecords;
-  readonly serf: Pick<Serf, "localMember" | "state">;
+  readonly serf: Pick<Serf, "localMember" | "member" | "state">;
   readonly startScript: typeof startScript;
 }
 

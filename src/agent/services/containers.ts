@@ -1,11 +1,14 @@
 /** What a deploy learns from the plugin `docker`. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../api/abort.ts";
 import { messageOf } from "../../base/errors.ts";
+import type { PluginActionOutput } from "../../rpc/plugin-actions.ts";
 import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
 
 /** The plugin gives the engine 5 seconds for each of its requests. */
 const answerMsMax = 15_000;
+const pollMs = 50;
 const namedMax = 3;
 
 interface ListedContainer {
@@ -28,7 +31,10 @@ export async function readContainers(
   const problems: string[] = [];
   for (const name of plugins === undefined ? [] : await instancesOfPlugin(plugins, "docker").catch(() => [])) {
     try {
-      const ask = () => plugins!.perform("call", { name, action: "list", words: [] });
+      const ask = async () => {
+        while (!signal.aborted && (await isStarting(plugins!, name))) await sleep(pollMs);
+        return plugins!.perform("call", { name, action: "list", words: [] });
+      };
       const { result } = (await untilAborted(signal, ask)) as { result: { json: readonly ListedContainer[] } };
       for (const one of result.json.filter(mayConcern))
         problems.push(...one.problems.map((problem) => `container ${one.name}: ${problem}`));
@@ -37,4 +43,12 @@ export async function readContainers(
     }
   }
   return problems.slice(0, namedMax).join("; ");
+}
+
+/** After a crash of the agent, the containers are unknown until the plugin runs. */
+async function isStarting(plugins: AgentPlugins, name: string): Promise<boolean> {
+  const listed = (await plugins.perform("list", {})) as PluginActionOutput<"list">;
+  return listed.plugins.some(
+    ({ instance, state }) => instance === name && (state === "loading" || state === "starting"),
+  );
 }

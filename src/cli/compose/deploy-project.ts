@@ -2,15 +2,18 @@
 
 import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
 import type { Terminal } from "../command.ts";
 import type { DeployScript } from "../run/in-deploy.ts";
 import { type Container, Docker } from "./docker.ts";
 import { EnvFile } from "./env-file.ts";
-import { type Config, type Plan, planDeploy, readConfig, whyOnlyOne } from "./project.ts";
+import { type Config, findCutOff, type Plan, planDeploy, readConfig, whyOnlyOne } from "./project.ts";
 
 const logLines = 20;
+/** A container without a check must run for this time. */
+const followerMs = 2_000;
 
 interface Project {
   readonly folder: string;
@@ -49,18 +52,20 @@ export async function deployProject(
 class ProjectDeploy {
   private readonly project: Project;
   private readonly script: DeployScript;
-  /** The containers of the service that run before the deploy. */
   private readonly old: readonly Container[];
+  /** By tag, the images that a pull may have replaced. */
+  private readonly formerImages = new Map<string, string>();
 
   constructor(project: Project, script: DeployScript) {
     this.project = project;
     this.script = script;
-    this.old = project.containers.filter(({ isStopped, part }) => project.plan.own.has(part) && !isStopped);
+    this.old = project.plan.old;
   }
 
   async perform(): Promise<void> {
-    const { docker, envFile, plan, startsFirst, version } = this.project;
+    const { envFile, plan, startsFirst, version } = this.project;
     this.refuseSingles();
+    this.warnOfUnusedVersion();
     await Promise.all(plan.pulled.map((part) => this.pull(part)));
     await this.refuseUndrainedStops();
     await this.removeStopped();
@@ -70,8 +75,8 @@ class ProjectDeploy {
     );
     if (result.kind !== "done") return this.fail(result);
     await envFile.saveVersion(version);
-    if (startsFirst) await this.remove(this.old);
-    if (plan.followers.length > 0) await docker.show("compose", "up", "--detach", "--no-deps", ...plan.followers);
+    await this.remove(this.old.filter(({ part }) => startsFirst || !plan.own.has(part)));
+    if (plan.followers.length > 0) await this.startFollowers();
     await this.noteOutdated();
   }
 
@@ -87,14 +92,25 @@ class ProjectDeploy {
     }
   }
 
+  private warnOfUnusedVersion(): void {
+    const { config, plan, version } = this.project;
+    const hasTag = [...plan.own.keys()].some((part) => config.services[part]!.image.endsWith(`:${version}`));
+    if (plan.ignoresVersion && !hasTag)
+      this.script.say(
+        `Warning: the Compose file does not use \${VERSION} for ${this.script.service}, so ${version} is only a name.`,
+      );
+  }
+
   /** An image that was built or loaded on this machine has no registry. */
   private async pull(part: string): Promise<void> {
     const { config, docker } = this.project;
     const { image, build } = config.services[part]!;
+    const former = await docker.findImage(image);
+    if (former !== undefined) this.formerImages.set(image, former);
     try {
       await docker.read(["compose", "pull", "--quiet", part]);
     } catch (error) {
-      const isPresent = await docker.read(["image", "inspect", "--format={{.Id}}", image]).catch(() => undefined);
+      const isPresent = former !== undefined;
       if (!isPresent && !build) throw error;
       this.script.say(
         `Going on with ${isPresent ? "this machine's" : "a build of"} ${image}, because ${messageOf(error)}`,
@@ -104,7 +120,13 @@ class ProjectDeploy {
 
   /** Compose stops the containers of a network that has changed, even with `--no-recreate`. */
   private async refuseUndrainedStops(): Promise<void> {
-    const { containers, docker, plan, startsFirst } = this.project;
+    const { config, containers, docker, plan, startsFirst } = this.project;
+    const remedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
+    const cutOff = findCutOff(config, plan, containers);
+    if (cutOff)
+      throw new Error(
+        `the networks of the Compose file have changed, so the new containers would not reach ${cutOff.name}. ${remedy}`,
+      );
     const serves = ({ isStopped, part }: Container) =>
       !isStopped && (plan.strangers.includes(part) || (startsFirst && plan.own.has(part)));
     if (!containers.some(serves)) return;
@@ -114,9 +136,7 @@ class ProjectDeploy {
     );
     const [first] = await docker.findStopped(containers.filter(serves), "--no-recreate", ...scales, ...plan.own.keys());
     if (first !== undefined)
-      throw new Error(
-        `a network of the Compose file has changed, so Compose would stop ${first.name}. Give the changed network a new name, or run "docker compose up -d" at a quiet time`,
-      );
+      throw new Error(`a network of the Compose file has changed, so Compose would stop ${first.name}. ${remedy}`);
   }
 
   /** Compose would start a stopped container again, in its old version. */
@@ -142,34 +162,52 @@ class ProjectDeploy {
   /** Fails at once if a new container exits, also if Docker starts it again. */
   private async cutOver(): Promise<CutoverResult> {
     const { docker, plan, startsFirst } = this.project;
-    const newIds = (await this.listNew()).map(({ name }) => name);
+    const added = await this.listNew();
+    const newIds = added.map(({ name }) => name);
     const [exit, over] = [new AbortController(), new AbortController()];
     for (const name of newIds)
       docker.read(["wait", name], over.signal).then(
-        ({ stdout }) => exit.abort(`${name} has exited with code ${stdout.trim()}`),
+        () => exit.abort(`${name} has exited`),
         () => undefined,
       );
     const signal = AbortSignal.any([exit.signal, this.script.signal]);
     const result = await this.script.cutover({ newIds, services: startsFirst ? plan.services : [], signal }).perform();
     over.abort();
-    return result.kind === "failed" && exit.signal.aborted ? { ...result, reason: exit.signal.reason } : result;
+    if (result.kind !== "failed") return result;
+    const exited = await docker.findExit(added, { countsSuccess: true }).catch(() => undefined);
+    return { ...result, reason: exited?.reason ?? result.reason };
   }
 
   private async fail({ kind, reason }: Exclude<CutoverResult, { kind: "done" }>): Promise<never> {
     const { config, docker, plan, startsFirst } = this.project;
     const added = await this.listNew();
     const ended = (await docker.list(config.name)).filter(({ part }) => plan.migrations.includes(part));
-    for (const { name } of [...ended, ...added]) {
-      const { stdout = "", stderr = "" } = await docker
-        .read(["logs", `--tail=${logLines}`, name])
-        .catch(() => ({}) as never);
-      const lines = (stdout + stderr).split(/\r?\n/).filter(Boolean);
-      if (lines.length > 0)
-        for (const line of [`The log of ${name} ends with:`, ...lines.map((one) => `  ${one}`)]) this.script.say(line);
-    }
+    for (const container of [...ended, ...added]) await this.showLog(container);
     if (kind === "unknown") throw new Error(`${reason}. The old and the new containers stay. Repeat the deploy`);
     if (startsFirst) await this.remove(added, "--force");
+    // With a tag that has moved, the next `docker compose up` would start the image that has just failed.
+    for (const [image, id] of this.formerImages) await docker.read(["tag", id, image]).catch(() => undefined);
     throw new Error(reason);
+  }
+
+  private async startFollowers(): Promise<void> {
+    const { config, containers, docker, plan } = this.project;
+    await docker.show("compose", "up", "--detach", "--no-deps", ...plan.followers);
+    const isNew = ({ id, part }: Container) =>
+      plan.followers.includes(part) && !containers.some((one) => one.id === id);
+    const added = (await docker.list(config.name)).filter(isNew);
+    if (added.length > 0) await sleep(followerMs);
+    const exited = await docker.findExit(added, { countsSuccess: false });
+    if (exited === undefined) return;
+    await this.showLog(exited.container);
+    throw new Error(`${exited.reason}. ${this.script.service} already serves the new version`);
+  }
+
+  private async showLog({ name }: Container): Promise<void> {
+    const log = await this.project.docker.read(["logs", `--tail=${logLines}`, name]).catch(() => undefined);
+    const lines = `${log?.stdout ?? ""}${log?.stderr ?? ""}`.split(/\r?\n/).filter(Boolean);
+    if (lines.length > 0) this.script.say(`The log of ${name} ends with:`);
+    for (const line of lines) this.script.say(`  ${line}`);
   }
 
   private async noteOutdated(): Promise<void> {
@@ -178,7 +216,9 @@ class ProjectDeploy {
     const outdated = await docker.findStopped(containers, "--no-deps", ...plan.untouched).catch(() => []);
     for (const part of new Set(outdated.map((one) => one.part))) {
       const remedy = plan.strangers.includes(part) ? "Deploy its service" : `Run "docker compose up -d ${part}"`;
-      this.script.say(`${part} keeps running, although it differs from the Compose file. ${remedy} to replace it.`);
+      this.script.say(
+        `${part} keeps running, although the Compose file or its variables have changed. ${remedy} to replace it.`,
+      );
     }
   }
 

@@ -7,10 +7,12 @@ import { text } from "node:stream/consumers";
 type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface Container {
+  readonly id: string;
   readonly name: string;
   /** The service in the Compose file. */
   readonly part: string;
   readonly isStopped: boolean;
+  readonly networks: readonly string[];
   /** Only those that name services. */
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -52,15 +54,18 @@ export class Docker {
   /** Returns the containers of a project, without those of `docker compose run`. */
   async list(project: string): Promise<Container[]> {
     const filters = [`project=${project}`, "oneoff=False"].map((one) => `--filter=label=com.docker.compose.${one}`);
-    const format = '{{.Names}}\t{{.Label "com.docker.compose.service"}}\t{{.State}}\t{{json .Labels}}';
+    const format =
+      '{{.ID}}\t{{.Networks}}\t{{.Names}}\t{{.Label "com.docker.compose.service"}}\t{{.State}}\t{{json .Labels}}';
     const { stdout } = await this.read(["ps", "--all", "--no-trunc", ...filters, "--format", format]);
     return stdout.split("\n").flatMap((line) => {
-      const [names = "", part, state = "", labels = ""] = line.split("\t");
+      const [id = "", networks = "", names = "", part, state = "", labels = ""] = line.split("\t");
       if (part === undefined) return [];
       const found = [...labels.matchAll(/[",](serf\.service(?:\.[^=,]*)?)=([^,"]*)/g)];
       return {
         // Links add names such as "other/alias".
         name: names.split(",").find((name) => !name.includes("/")) ?? names,
+        id,
+        networks: networks.split(","),
         part,
         isStopped: ["created", "exited", "dead"].includes(state),
         labels: Object.fromEntries(found.map(([, key, value]) => [key, value])),
@@ -73,6 +78,25 @@ export class Docker {
     const { stdout, stderr } = await this.read(["compose", "--ansi=never", "--dry-run", "up", "--no-start", ...args]);
     const names = [...(stdout + stderr).matchAll(/Container (\S+) +(?:Stopping|Recreate)/g)].map(([, name]) => name);
     return containers.filter(({ name }) => names.includes(name));
+  }
+
+  /** Returns how the first of these new containers has ended, also if Docker has started it again. */
+  async findExit(containers: readonly Container[], { countsSuccess }: { readonly countsSuccess: boolean }) {
+    for (const container of containers) {
+      const format = "--format={{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}";
+      const [status, code, restarts] = (await this.read(["inspect", format, container.id])).stdout.trim().split(" ");
+      const hasEnded = (status === "exited" || status === "restarting") && (countsSuccess || code !== "0");
+      // A restart clears the exit code.
+      if (hasEnded || (status === "running" && restarts !== "0"))
+        return { container, reason: `${container.name} has exited${hasEnded ? ` with code ${code}` : ""}` };
+    }
+    return undefined;
+  }
+
+  /** Resolves to undefined if this machine lacks the image. */
+  async findImage(image: string): Promise<string | undefined> {
+    const found = await this.read(["image", "inspect", "--format={{.Id}}", image]).catch(() => undefined);
+    return found?.stdout.trim();
   }
 
   private get options() {

@@ -16,7 +16,14 @@ const file = (version: string) =>
     worker: { image: `worker:${version}` },
     admin: { image: `admin:${version}` },
   });
-const running = (part: string, labels = {}) => ({ name: `shop-${part}-1`, part, isStopped: false, labels });
+const running = (part: string, labels = {}) => ({
+  id: part,
+  networks: [],
+  name: `shop-${part}-1`,
+  part,
+  isStopped: false,
+  labels,
+});
 
 test("a plan leaves a running database and another service alone, also if the version is in their image's name", () => {
   const containers = [
@@ -32,6 +39,8 @@ test("a plan leaves a running database and another service alone, also if the ve
     followers: ["cache", "worker"],
     untouched: ["db", "admin"],
     strangers: ["admin"],
+    old: [containers[0]],
+    ignoresVersion: false,
     pulled: ["migrate", "worker"],
   });
 });

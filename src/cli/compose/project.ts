@@ -22,7 +22,15 @@ const partSchema = v.looseObject({
     [],
   ),
 });
-const configSchema = v.pipe(v.string(), v.parseJson(), v.object({ name: v.string(), services: optional(partSchema) }));
+const configSchema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({
+    name: v.string(),
+    services: optional(partSchema),
+    networks: optional(v.nullish(v.object({ name: v.nullish(v.string()) }))),
+  }),
+);
 
 export type Config = v.InferOutput<typeof configSchema>;
 type Part = v.InferOutput<typeof partSchema>;
@@ -40,6 +48,10 @@ export interface Plan {
   readonly untouched: readonly string[];
   /** The parts whose containers are instances of other services only. */
   readonly strangers: readonly string[];
+  /** The containers of the service that run now. Their part can be gone from the file. */
+  readonly old: readonly Container[];
+  /** Whether the own parts are the same in every version. */
+  readonly ignoresVersion: boolean;
   /** One part for each image that the version decides. */
   readonly pulled: readonly string[];
 }
@@ -83,6 +95,12 @@ export function planDeploy(service: string, config: Config, other: Config, conta
     followers: rest.filter((name) => !untouched.includes(name)),
     untouched,
     strangers,
+    old: containers.filter(
+      (one) =>
+        !one.isStopped &&
+        (own.includes(one.part) || (!names.includes(one.part) && servicesOf({ labels: {} }, one).includes(service))),
+    ),
+    ignoresVersion: own.every((name) => isDeepStrictEqual(parts[name], other.services[name])),
     pulled: [...new Map(changed.map((name) => [parts[name]!.image, name])).values()],
   };
 }
@@ -100,8 +118,19 @@ export function whyOnlyOne({ container_name, labels, network_mode, networks, por
   return hasAddress ? "has a fixed IP address. Remove that" : undefined;
 }
 
+/** Returns a container that stays, but is not in a network in which the new containers would look for it. */
+export function findCutOff({ networks, services }: Config, plan: Plan, containers: readonly Container[]) {
+  const namesOf = (part: string) => Object.keys(services[part]!.networks).flatMap((key) => networks[key]?.name ?? []);
+  const used = [...plan.own.keys()].flatMap(namesOf);
+  return containers.find(({ isStopped, networks: has, part }) => {
+    const shared =
+      isStopped || !plan.untouched.includes(part) ? [] : namesOf(part).filter((name) => used.includes(name));
+    return shared.length > 0 && !shared.some((name) => has.includes(name));
+  });
+}
+
 /** A container also has the labels of its image. */
-function servicesOf(part: Part, container: Container | undefined): string[] {
+function servicesOf(part: Pick<Part, "labels">, container: Container | undefined): string[] {
   return Object.entries({ ...container?.labels, ...part.labels }).flatMap(([key, value]) =>
     /^serf\.service($|\.)/.test(key) && value !== "" ? value.split(":")[0]!.trim().toLowerCase() : [],
   );

@@ -27,7 +27,11 @@ export async function stepsAfterRun(report: RunReport, { args, given, options }:
 export function stepsAfterDeploy(report: RunReport, { args, given, options }: Invocation<typeof deployOptions>) {
   const { deploy, results } = report;
   const rest = results.filter(({ status }) => status !== "ok");
-  if (results.length === 0) return ["For the first instance of a service, name its members with -node."];
+  const lacking =
+    options.nodes.length + options.tags.length === 0
+      ? `No member has the service ${args[0]}. "serf services" lists the services.`
+      : "";
+  if (results.length === 0) return [lacking, "For the first instance of a service, name its members with -node."];
   if (rest.length === 0) return [];
   const isPartial = options.nodes.length + options.tags.length > 0;
   const repeat = { ...given, ...((isPartial || options.force) && only(rest)) };

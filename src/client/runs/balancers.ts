@@ -31,8 +31,8 @@ interface BalancersDeps {
 export class Balancers {
   /** One for each drain that was not taken back early. */
   readonly reports: DrainReport[] = [];
+  readonly readers: Readers;
   private readonly deps: BalancersDeps;
-  private readonly readers: Readers;
   private lastWarning = "";
 
   constructor(deps: BalancersDeps) {
@@ -104,7 +104,7 @@ export class Balancers {
   }
 
   private warn(nodes: readonly string[], { cutRequests, unconfirmed }: Extract<LetGo, { kind: "over" }>): void {
-    const { notify, requestsMs } = this.deps;
+    const { notify, requestsMs, unconfirmedMs } = this.deps;
     if (cutRequests > 0) {
       const what = `${plural(cutRequests, "request or WebSocket", "requests or WebSockets")} of ${nodes.join(", ")}`;
       const reason = `the script will cut ${what}, still open after ${formatDuration(requestsMs)}. To wait longer, set -drain-timeout`;
@@ -112,7 +112,7 @@ export class Balancers {
     }
     const reason =
       unconfirmed.length > 0
-        ? `the drain is not confirmed, because ${describeNotes(unconfirmed)}. Only the time of -drain covers that`
+        ? `the drain is not confirmed, because ${describeNotes(unconfirmed)}. ${unconfirmedMs ? "It may still use the old instances" : "Only the time of -drain covers that"}`
         : "";
     if (reason !== "" && reason !== this.lastWarning) notify({ kind: "warning", reason });
     this.lastWarning = reason;

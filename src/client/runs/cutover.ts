@@ -1,6 +1,8 @@
 /** The script's part of a start-first deploy: waits for the new instances and the balancers, and asks for each step. */
 
+import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Endpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CutoverPhase, CutoverStanding, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
@@ -10,6 +12,7 @@ import { askForRoutes } from "../instances.ts";
 import { Balancers } from "./balancers.ts";
 
 const pollMs = 50;
+const connectMsMax = 2_000;
 /** A shorter wait is no news. */
 const quietMs = 3_000;
 
@@ -44,6 +47,7 @@ export class CalledCutover {
   private readonly warnings: string[] = [];
   private readonly beganMs = performance.now();
   private noted = "";
+  private fronts: ReadonlyMap<string, number> = new Map();
 
   constructor(link: AgentLink, order: CutoverOrder) {
     this.link = link;
@@ -86,6 +90,8 @@ export class CalledCutover {
         return times.asks ? balancers.whyUnready(old, fresh) : "";
       },
     );
+    if (times.asks && shared.old.length > 0) await refuseOrphans(shared, balancers);
+    this.fronts = balancers.readers.fronts;
     const { fresh, node, old } = await this.advance("drain", "draining");
     if (times.asks && shared.old.length > 0) {
       const instances = { drained: old, others: fresh };
@@ -178,9 +184,36 @@ export class CalledCutover {
 
   private async take(Step: CutoverStep): Promise<CutoverStanding> {
     const { id: ID, newIds = [], services = [] } = this.order;
-    const request = { ID, NewIDs: [...newIds], Remark: this.warnings.join("; "), Services: [...services], Step };
+    const Fronts = [...this.fronts].map(([Member, Port]) => ({ Member, Port }));
+    const request = {
+      Fronts,
+      ID,
+      NewIDs: [...newIds],
+      Remark: this.warnings.join("; "),
+      Services: [...services],
+      Step,
+    };
     return JSON.parse((await again(() => this.link.call("cutover", request))).Output);
   }
+}
+
+/** A balancer outlives its agent and its plugin, and then knows only the old instances. A dead one stops nothing. */
+async function refuseOrphans({ formerFronts }: CutoverStanding, { readers }: Balancers): Promise<void> {
+  const unheard = formerFronts.filter(({ member }) => !readers.hasBalancer(member));
+  const runs = await Promise.all(unheard.map(accepts));
+  const { member, port } = unheard.find((_, index) => runs[index]) ?? {};
+  if (member === undefined) return;
+  throw new Failure(
+    `the balancer at port ${port} of ${member} runs, but its plugin does not, so it cannot learn of the new instances. Start the agent and the plugin there. If it does not serve this service, deploy once with -drain 0`,
+  );
+}
+
+function accepts({ address, port }: Endpoint): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: address, port, timeout: connectMsMax });
+    const end = (isAccepted: boolean) => () => resolve(Boolean(socket.destroy()) && isAccepted);
+    socket.once("connect", end(true)).once("timeout", end(false)).on("error", end(false));
+  });
 }
 
 function doneWith({ old, service }: CutoverStanding): CutoverResult {

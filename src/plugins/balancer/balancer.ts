@@ -9,7 +9,7 @@ import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../
 import { forgetRefusal } from "./blocked-binds.ts";
 import { ownerOf, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures } from "./program.ts";
-import { endpointsIn, routesOf, routesReport, withReachability } from "./routes.ts";
+import { endpointsIn, routesOf, routesReport, withFronts, withReachability } from "./routes.ts";
 import { type Report, Updater } from "./updater.ts";
 
 /** How often to look for what others have done to the program and its certificates. */
@@ -76,7 +76,8 @@ export class Balancer<O extends CommonOptions> {
     const routes = (words: readonly string[]) => this.findRoutes(words).then(routesReport);
     const reach = async (words: readonly string[]) => {
       const found = await this.findRoutes(words);
-      return routesReport({ ...found, routes: await withReachability(found.routes, this.context) });
+      const routes = await withReachability(found.routes, this.context);
+      return routesReport({ ...found, routes: withFronts(routes, this.report.model) });
     };
     const actions = { render, routes, reach, template: () => this.kind.template };
     return { actions, stop: (ending) => this.stop(ending) };

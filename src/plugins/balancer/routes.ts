@@ -83,6 +83,13 @@ export async function withReachability(routes: readonly Route[], { pools }: Plug
   });
 }
 
+export function withFronts(routes: readonly Route[], model: PoolsModel | undefined): Route[] {
+  const fronts = new Map(
+    model?.pools.map(({ bind, name }) => [name, Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1])]),
+  );
+  return routes.map((route) => (fronts.get(route.pool) ? { ...route, front: fronts.get(route.pool)! } : route));
+}
+
 export function routesReport(json: Omit<Reader, "name">) {
   const rows = json.routes.map(({ pool, endpoint, state, isReachable, requests }) => {
     const reachable = isReachable === undefined ? "-" : isReachable ? "yes" : "no";

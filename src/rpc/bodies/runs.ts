@@ -3,7 +3,7 @@
 import * as v from "valibot";
 import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { cutoverSteps } from "../cutover.ts";
-import { body, bytes, flag, label, natural, number, text, textList, wallTime } from "./fields.ts";
+import { body, bytes, flag, integer, label, natural, number, text, textList, wallTime } from "./fields.ts";
 
 const deployRecord = v.object({
   Force: flag,
@@ -87,7 +87,14 @@ export const run = {
 /** `Output` is JSON: see `rpc/cutover`. */
 export const cutover = {
   request: body(
-    v.object({ ID: label, NewIDs: textList, Remark: text, Services: textList, Step: v.picklist(cutoverSteps) }),
+    v.object({
+      Fronts: v.nullish(v.array(v.object({ Member: text, Port: integer(0, 65_535) })), () => []),
+      ID: label,
+      NewIDs: textList,
+      Remark: text,
+      Services: textList,
+      Step: v.picklist(cutoverSteps),
+    }),
   ),
   response: body(v.object({ Output: text })),
 };

@@ -23,6 +23,14 @@ export interface Deployed {
   readonly isConfigured: boolean;
   /** Set while a start-first deploy is in doubt. */
   readonly beside?: Beside | undefined;
+  /** The balancers that used the service at its last cutover. */
+  readonly fronts?: readonly Front[] | undefined;
+}
+
+/** A port at which a balancer takes its clients. It shows that the balancer runs, even if its agent does not. */
+export interface Front {
+  readonly member: string;
+  readonly port: number;
 }
 
 /** A deploy that starts its instances beside the old ones, and has not succeeded. */

@@ -2,7 +2,7 @@
 
 import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";
-import { type Beside, type Deployed, judgedOf, versionsIn } from "./deployed.ts";
+import { type Beside, type Deployed, type Front, judgedOf, versionsIn } from "./deployed.ts";
 import type { OwnInstances } from "./own-instances.ts";
 import { declaredIn, withDeployed } from "./sources.ts";
 
@@ -16,6 +16,7 @@ interface Run {
   readonly deploy?: { readonly service: string; readonly version: string; readonly former: string } | undefined;
   /** The node did not have the service before this deploy. */
   readonly isFirst?: boolean | undefined;
+  readonly cutover?: Pick<Deployed, "fronts"> | undefined;
 }
 
 export class OwnVersions {
@@ -77,7 +78,15 @@ export class OwnVersions {
   confirm(run: Run): string {
     const { deploy, name: handler } = run;
     if (this.isProtectedFrom(run)) return "its version stays, because only a signed deploy can change that";
-    if (deploy) this.note({ service: deploy.service, version: deploy.version, handler, isInDoubt: false });
+    const fronts = run.cutover?.fronts;
+    if (deploy)
+      this.note({
+        service: deploy.service,
+        version: deploy.version,
+        handler,
+        isInDoubt: false,
+        ...(fronts && { fronts }),
+      });
     return "";
   }
 
@@ -86,6 +95,10 @@ export class OwnVersions {
     const beside = deploy && this.lastDeploy(deploy.service)?.beside;
     if (beside === undefined || beside.version !== deploy!.version) return [];
     return this.idsOf(deploy!.service).filter((id) => !beside.oldIds.includes(id));
+  }
+
+  frontsOf(service: string): readonly Front[] {
+    return this.lastDeploy(service)?.fronts ?? [];
   }
 
   /** Ends the doubt after a failed deploy that has changed no instance. Throws as `confirm` does. */
@@ -122,11 +135,13 @@ export class OwnVersions {
     return this.instances.state.sources.deployed.find((one) => one.service === service);
   }
 
-  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt" | "beside">): void {
+  private note(last: Pick<Deployed, "service" | "version" | "handler" | "isInDoubt" | "beside" | "fronts">): void {
     const { instances } = this;
     const { sources } = instances.state;
     const isOwn = ({ service }: Pick<Deployed, "service">) => service === last.service;
+    const fronts = this.lastDeploy(last.service)?.fronts;
     const deployed = {
+      ...(fronts && { fronts }),
       ...last,
       overrides: versionsIn(declaredIn(sources).filter(isOwn)),
       port: instances.of(last.service)[0]?.port ?? 0,

@@ -48,6 +48,8 @@ const absenceReasons: Readonly<Record<Absence, string>> = {
 const endpointsNamedMax = 3;
 
 export class Readers {
+  /** By member, a port at which a balancer takes clients for the endpoints of `findUnready`. */
+  readonly fronts = new Map<string, number>();
   private readonly askForRoutes: AskForRoutes;
   /** The members that have readers. Undefined before the first round. */
   private members: readonly string[] | undefined;
@@ -86,13 +88,24 @@ export class Readers {
     return findUnserved((await this.ask(question)) ?? []);
   }
 
+  /** Whether a balancer on this member has been able to know its routes. */
+  hasBalancer(member: string): boolean {
+    return [...(this.sighted.get(member) ?? [])].some((name) => name !== programReader);
+  }
+
   /** Returns the readers whose pools do not use the `fresh` endpoints yet in the place of the question's other ones. */
   async findUnready(question: RouteQuestion, fresh: readonly string[]): Promise<ReaderNote[]> {
     const answers = await this.ask(question);
+    for (const answer of answers ?? []) {
+      const routes = "readers" in answer ? answer.readers.flatMap((reader) => reader.routes) : [];
+      const port = routes.find(({ front }) => front !== undefined)?.front;
+      if (port !== undefined) this.fronts.set(answer.member, port);
+    }
     if (answers === undefined) return [{ member: "", reader: "", reason: "does not answer" }];
     return answers.flatMap((answer) =>
-      ("readers" in answer ? answer.readers : []).flatMap(({ name, problem, routes }) => {
-        const reason = whyUnready(routes, question.services, fresh);
+      ("readers" in answer ? answer.readers : []).flatMap(({ name, problem, routes, state }) => {
+        const isBehind = state !== "blind" && "isBehind" in answer && answer.isBehind;
+        const reason = isBehind ? "has not heard of the new instances" : whyUnready(routes, question.services, fresh);
         return reason ? { member: answer.member, reader: name, reason: `${reason}${problem && `: ${problem}`}` } : [];
       }),
     );
@@ -100,8 +113,7 @@ export class Readers {
 
   /** A balancer outlives its agent, with the servers that it had. A program ends with its member. */
   private mayHaveBalancer(member: string): boolean {
-    const names = [...(this.sighted.get(member) ?? [])];
-    return names.some((name) => name !== programReader) && !this.drained.has(member);
+    return this.hasBalancer(member) && !this.drained.has(member);
   }
 
   private async ask(question: RouteQuestion): Promise<readonly MemberRoutes[] | undefined> {

@@ -43,7 +43,8 @@ export function serveRoutes(serf: Serf, own: OwnReaders): void {
     if (question === undefined) throw new Error("invalid question");
     const ask = await own.find(question);
     // Readers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
-    const isBehind = ask !== undefined && !hasSeenDrain(serf, own.catalog(), question);
+    const hasSeen = question.owner === undefined ? hasSeenDrain : hasSeenInstance;
+    const isBehind = ask !== undefined && !hasSeen(serf, own.catalog(), question);
     const readers = ((await ask?.()) ?? []).map((reader) => withoutMisleading(serf, own.catalog(), question, reader));
     const answer: RouteAnswer = { isBehind, readers };
     return utf8Encode(JSON.stringify(answer));
@@ -92,6 +93,17 @@ function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQu
   const isOther = (endpoint: string) =>
     owners.length > 0 && owners.every((owner) => addresses.isMisleading(parseEndpoint(endpoint)!.address, owner));
   return { ...reader, routes: reader.routes.filter(({ endpoint }) => !isOther(endpoint)) };
+}
+
+/** Whether this node knows that one of the owner's endpoints has come up, if it could use any. */
+function hasSeenInstance(serf: Serf, catalog: Catalog, { endpoints, owner }: RouteQuestion): boolean {
+  const listed = serf.member(owner!);
+  if (listed?.status !== "alive") return true;
+  const usable = endpoints.filter(
+    (one) => !catalog.addresses.isMisleading(parseEndpoint(one)!.address, listed.address),
+  );
+  const risen = servicesOf(catalog.describe(listed)).filter(({ health }) => health !== "starting" && health !== "down");
+  return usable.length === 0 || risen.some((one) => usable.includes(formatEndpoint(one)));
 }
 
 /** An instance that is merely down in this node's view could still come up there, before the drain arrives. */

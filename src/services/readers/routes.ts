@@ -47,6 +47,8 @@ export interface Route {
   readonly isReachable?: boolean;
   /** The requests, WebSockets and TCP connections that are under way. Absent if the reader cannot count them. */
   readonly requests?: number;
+  /** A port at which the pool takes its clients, if the plugin opens one. */
+  readonly front?: number;
 }
 
 /**
@@ -71,7 +73,7 @@ export interface Reader {
 }
 
 export interface RouteAnswer {
-  /** The member has not heard of the drain yet, so its readers may still begin to route. */
+  /** The member has not heard of the drain yet, so its readers may still begin to route. With `owner`: of the instances. */
   readonly isBehind: boolean;
   readonly readers: readonly Reader[];
 }
@@ -126,13 +128,14 @@ function isReader(json: unknown): json is Reader {
 }
 
 function isRoute(json: unknown): json is Route {
-  const { pool, service, endpoint, state, isReachable = false, requests = 0 } = Object(json);
+  const { pool, service, endpoint, state, isReachable = false, requests = 0, front = 1 } = Object(json);
   const isCount = Number.isSafeInteger(requests) && requests >= 0;
+  const isPort = Number.isInteger(front) && front > 0 && front <= 65_535;
   const hasTexts = isText(pool) && isText(service) && isEndpoint(endpoint);
-  return hasTexts && routeStates.includes(state) && typeof isReachable === "boolean" && isCount;
+  return hasTexts && routeStates.includes(state) && typeof isReachable === "boolean" && isCount && isPort;
 }
 
-function copyRoute({ pool, service, endpoint, state, isReachable, requests }: Route): Route {
+function copyRoute({ pool, service, endpoint, state, isReachable, requests, front }: Route): Route {
   return {
     pool,
     service,
@@ -140,6 +143,7 @@ function copyRoute({ pool, service, endpoint, state, isReachable, requests }: Ro
     state,
     ...(isReachable !== undefined && { isReachable }),
     ...(requests !== undefined && { requests }),
+    ...(front !== undefined && { front }),
   };
 }
 

@@ -23,6 +23,7 @@ const versions = {
   doubt: ignore,
   confirm: () => "",
   leftBy: () => [],
+  frontsOf: () => [],
   restore: ignore,
 };
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
@@ -99,7 +100,11 @@ export class TargetBench {
   readonly trace: string[] = [];
   /** Makes each announcement fail. */
   announceError: Error | undefined;
-  readonly serf = { localMember: serfMember("web-1"), state: "alive" as RunTargetDeps["serf"]["state"] };
+  readonly serf = {
+    localMember: serfMember("web-1"),
+    member: () => undefined,
+    state: "alive" as RunTargetDeps["serf"]["state"],
+  };
   readonly deps: RunTargetDeps;
   readonly served: RunTarget;
   /** The steps of `served`, with the answers as a caller gets them. */

@@ -8,20 +8,27 @@
  * ```
  */
 
+import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expectList } from "./api/arguments.ts";
 import { warnOfWrongTypes } from "./api/wrong-types.ts";
 import { type Endpoint, memberPortDefault, parseEndpoint } from "./base/address.ts";
+import { programTag } from "./base/cluster/services.ts";
 import { SerfError } from "./base/errors.ts";
 import type { Host, Logger, Metrics } from "./base/host.ts";
 import { type Given, withoutUndefined } from "./base/without-undefined.ts";
 import { toTags } from "./embed/arguments.ts";
+import { readAgentOption } from "./embed/find-agent.ts";
+import { describeSeeds } from "./embed/host-name.ts";
 import { SerfNode } from "./embed/serf-node.ts";
+import type { UnderAgent } from "./embed/services/attached-provider.ts";
 import type { ProvideOptions } from "./embed/services/types.ts";
 import { guardMetrics, type MethodLogger } from "./host/loggers.ts";
 import { chooseName } from "./host/machine-name.ts";
 import { chooseFirstAddress } from "./host/network/machine-addresses.ts";
 import { createMachineHost } from "./host/node-host.ts";
+import { system } from "./host/system.ts";
 import type { SerfOptions } from "./serf/options.ts";
 import type { Serf } from "./serf/serf.ts";
 import { addressFormFor } from "./wire/messages.ts";
@@ -78,6 +85,9 @@ export type { QueryEnd } from "./serf/queries/open-query.ts";
 export type { SerfState } from "./serf/serf.ts";
 export type { VersionVector } from "./wire/messages.ts";
 
+/** An agent that runs answers within this time. The node then starts with its final address. */
+const agentMsMax = 1_000;
+
 /** Undefined counts as not given. */
 type GivenSerfOptions = { readonly [K in keyof SerfOptions]?: SerfOptions[K] | undefined };
 
@@ -90,6 +100,11 @@ export interface CreateSerfOptions extends GivenSerfOptions {
    * and again later if it loses its cluster. Await `node.joined` for the result. The default port is that of `bind`, or 7946 if that is 0.
    */
   readonly join?: readonly string[] | undefined;
+  /**
+   * Hands the node's instances to the agent of this machine, which then drains and deploys them. The node takes a free port
+   * and a name of its own, and joins through the agent when that runs. If the agent's port is not 7946, give its gossip address.
+   */
+  readonly agent?: boolean | string | undefined;
   /** Instances to announce from the start, as with `provide`. */
   readonly services?: readonly ProvideOptions[] | undefined;
   /** Where log lines go: a `Logger`, or an object with the methods `debug`, `info`, `warn` and `error`, such as pino, `fastify.log` or `console`. Nowhere by default. */
@@ -107,7 +122,7 @@ export interface CreateSerfOptions extends GivenSerfOptions {
  */
 export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfNode> {
   warnOfWrongTypes("createSerf", options);
-  const { host: given, join = [], ...others } = withoutUndefined(options);
+  const { agent = false, host: given, join = [], ...others } = withoutUndefined(options);
   expectList("join", join);
   const { tags, memberlist } = others;
   const nested = {
@@ -115,7 +130,26 @@ export async function createSerf(options: CreateSerfOptions = {}): Promise<SerfN
     ...(memberlist && { memberlist: withoutUndefined(memberlist) }),
   };
   const plain = { ...others, ...nested };
-  return given === undefined ? createOnSockets(plain, join) : createOnHost(given, plain, join);
+  if (agent === false) return given === undefined ? createOnSockets(plain, join) : createOnHost(given, plain, join);
+  if (given !== undefined) throw new SerfError("INVALID_OPTION", "agent cannot be combined with host");
+  return createUnderAgent(readAgentOption(agent), plain, join);
+}
+
+/** Unless the program has chosen its address or further seeds, it listens only on loopback until it knows its agent. */
+async function createUnderAgent(
+  candidates: UnderAgent["candidates"],
+  options: Given<CreateSerfOptions>,
+  join: readonly string[],
+): Promise<SerfNode> {
+  const id = randomBytes(4).toString("hex");
+  const followsAgent = options.bind === undefined && options.memberlist?.advertise === undefined && join.length === 0;
+  const defaults = { bind: followsAgent ? "127.0.0.1:0" : "0.0.0.0:0", nodeName: `${hostname()}-${id}` };
+  const tags = { ...options.tags, [programTag]: "" };
+  const node = await createOnSockets({ ...defaults, ...options, tags }, join, { candidates, followsAgent, id });
+  const patience = new AbortController();
+  await Promise.race([node.triedAgent, sleep(agentMsMax, undefined, { signal: patience.signal })]);
+  patience.abort();
+  return node;
 }
 
 function createOnHost(host: Host, options: Given<CreateSerfOptions>, join: readonly string[]): SerfNode {
@@ -127,7 +161,11 @@ function createOnHost(host: Host, options: Given<CreateSerfOptions>, join: reado
   return new SerfNode({ nodeName: hostname(), ...serfOptions, memberlist }, host, lifeline, join);
 }
 
-async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly string[]): Promise<SerfNode> {
+async function createOnSockets(
+  options: Given<CreateSerfOptions>,
+  join: readonly string[],
+  agent?: UnderAgent & { readonly followsAgent: boolean },
+): Promise<SerfNode> {
   const { bind = `0.0.0.0:${memberPortDefault}`, logger, metrics, ...serfOptions } = options;
   const endpoint = parseEndpoint(bind);
   if (endpoint === undefined) throw new SerfError("INVALID_ADDRESS", `bind "${bind}" is not of the form address:port`);
@@ -138,14 +176,18 @@ async function createOnSockets(options: Given<CreateSerfOptions>, join: readonly
     ...(metrics && { metrics: guardMetrics(metrics) }),
   });
   if (endpoint.port === 0) host.transport.seedPort = memberPortDefault;
-  const chosen = serfOptions.nodeName === undefined ? await chooseName(host.transport.bound.port) : undefined;
+  const seeds = join.length > 0 ? () => describeSeeds(join, host) : undefined;
+  const chosen =
+    serfOptions.nodeName === undefined ? await chooseName(host.transport.bound.port, system, seeds) : undefined;
+  const source = { isConfigured: serfOptions.memberlist?.advertise !== undefined };
   const lifeline = {
     close: async () => void (await Promise.all([host.close(), chosen?.release()])),
     ref: () => host.ref(),
     unref: () => host.unref(),
     isRealTime: true,
     network: "sockets" as const,
-    started: (serf: Serf) => host.watchAddress(serf, { isConfigured: serfOptions.memberlist?.advertise !== undefined }),
+    started: (serf: Serf) => agent?.followsAgent || host.watchAddress(serf, source),
+    underAgent: agent?.followsAgent ? { ...agent, listenOn: host.listenOn } : agent,
   };
   try {
     const memberlist = withAddress(serfOptions.memberlist, host.transport.bound, host.listensOn);

@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { expectFunction, expectList, expectText, expectTexts, payloadBytes } from "../api/arguments.ts";
 import { completed } from "../api/completed.ts";
 import { warnOfWrongTypes } from "../api/wrong-types.ts";
@@ -8,7 +9,9 @@ import { goQuote } from "../base/go/quote.ts";
 import type { LogLevel } from "../base/host.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import { ClusterNode, type JoinOptions } from "../embed/cluster-node.ts";
+import { adviseOnNeighbour, leadsToCluster } from "../embed/host-name.ts";
 import type { NodeEnd, NodeEnded } from "../embed/node-events.ts";
+import { holdNameForAgent } from "../host/machine-name.ts";
 import type { NodeHost } from "../host/node-host.ts";
 import type { JoinResult } from "../memberlist/sync/joiner.ts";
 import type { AgentMetric, AgentStats } from "../rpc/views.ts";
@@ -19,6 +22,7 @@ import { internalQueryPrefix, isInternalQuery, pingQueryName } from "../serf/que
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
+import type { AttachedPrograms } from "../services/programs/attached-programs.ts";
 import { askForRoutes, serveRoutes } from "../services/readers/route-channel.ts";
 import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
@@ -42,6 +46,7 @@ import { AgentHealth } from "./services/health.ts";
 import { measureHealth } from "./services/health-gauges.ts";
 import { OwnTags } from "./services/own-tags.ts";
 import { findPluginReaders } from "./services/plugin-readers.ts";
+import { restorePrograms } from "./services/programs.ts";
 import { checkTagsSource, type RestoredState } from "./state-files.ts";
 import { collectAgentStats } from "./stats.ts";
 import type { Telemetry } from "./telemetry/telemetry.ts";
@@ -64,6 +69,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   readonly examiner: AgentExaminer;
   /** @internal */
   readonly ownTags: OwnTags;
+  /** @internal */
+  readonly programs: AttachedPrograms;
   /** @internal A reload does not change it. */
   readonly pluginAccess: PluginAccess;
 
@@ -77,6 +84,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private rpc: RpcServer | undefined;
   private discovery: Discovery | undefined;
   private formerCluster: FormerCluster | undefined;
+  private releaseName: (() => Promise<void>) | undefined;
   private stopGauges: (() => void) | undefined;
   private shutdownUnderWay: Promise<void> | undefined;
   private isClosing = false;
@@ -95,6 +103,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.shared = shared;
     this.logs = logs.buffer;
     const runRecords = restoreRuns(config, this.ownTags.instances.drains, logs);
+    this.programs = restorePrograms(config.dataDir, this.ownTags.instances, host, () => this.serf);
     const tags = this.ownTags.instances.firstTags(advertised.address);
     const options = createSerfOptions(config, { ...restored, tags }, advertised);
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
@@ -137,7 +146,12 @@ export class Agent extends ClusterNode implements ServedAgent {
       await this.rpc?.close();
       throw error;
     }
+    if (config.nodeName === hostname()) {
+      const seeds = () => [...this.config.retryJoin, ...this.config.startJoin];
+      this.releaseName = await holdNameForAgent((seed) => leadsToCluster(seed, this.serf, seeds(), host));
+    }
     this.ownTags.start(this.catalog);
+    this.programs.start(this.serf);
     this.serf.start();
     const { dataDir, retryJoin } = this.config;
     if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
@@ -367,6 +381,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.isClosing = true;
     this.watch.stop();
     this.stopGauges?.();
+    this.programs.stop();
     this.ownTags.stop();
     const runsSaved = this.runs.stop();
     this.formerCluster?.stop();
@@ -376,7 +391,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     if (!this.isOver()) await completed((done) => this.serf.drain(done));
     this.endStreams();
     await Promise.all([runsSaved, this.scripts.stop(), this.rpc?.close(), this.discovery?.stop(), this.host.close()]);
-    await this.telemetry.close();
+    await Promise.all([this.telemetry.close(), this.releaseName?.()]);
     this.log("INFO", "shutdown complete");
     this.resolveEnded({ reason });
     this.notify("ended", { reason });
@@ -385,6 +400,8 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** Serf shuts down by itself if this node loses its name to another one. */
   private receiveShutdown(): void {
     if (this.isClosing) return;
+    const advice = adviseOnNeighbour(this.serf);
+    if (advice !== "") this.log("ERR", advice);
     this.log("WARN", "Serf shutdown detected, quitting");
     this.shutdownUnderWay ??= this.close("name-taken");
   }

@@ -3,7 +3,7 @@
 import { untilAborted } from "../api/abort.ts";
 import { formatEndpoint } from "../base/address.ts";
 import { KeysError } from "../base/cluster/key-report.ts";
-import { lacksList } from "../base/cluster/services.ts";
+import { isProgram, lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
@@ -86,8 +86,8 @@ async function listPlugins(client: SerfClient): Promise<Facts["plugins"]> {
   return listed?.plugins.flatMap(({ plugin, state }) => (state === "disabled" ? [] : plugin));
 }
 
-function isPresent({ status }: AgentMember): boolean {
-  return status === "alive" || status === "failed";
+function isPresent(member: AgentMember): boolean {
+  return member.status === "alive" || (member.status === "failed" && !isProgram(member));
 }
 
 /** The agent comes first, then suspects, then random live members. Failed ones are reported even without a test. */

@@ -1,6 +1,6 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { isCutOff, isServing, lacksList, maintenanceOf } from "../base/cluster/services.ts";
+import { isCutOff, isProgram, isServing, lacksList, maintenanceOf } from "../base/cluster/services.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { missingId } from "../services/own/deployed.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
@@ -180,7 +180,8 @@ function gaps({ agent, examinations, members, silent }: Facts): Symptom[] {
       ]),
     ];
   }
-  const alive = new Set(members.filter(({ status }) => status === "alive").map(({ name }) => name));
+  // A program under an agent has nothing to report.
+  const alive = new Set(members.filter((one) => one.status === "alive" && !isProgram(one)).map(({ name }) => name));
   const missing = examinations.filter(({ name, report }) => report === undefined && alive.has(name));
   const sample = `${examinations.length} of ${members.length} members were chosen`;
   return [

@@ -14,8 +14,10 @@ import { Serf, type SerfState } from "../serf/serf.ts";
 import { serveRoutes } from "../services/readers/route-channel.ts";
 import { toTags } from "./arguments.ts";
 import { ClusterNode, type JoinOptions } from "./cluster-node.ts";
+import { adviseOnNeighbour } from "./host-name.ts";
 import type { NodeEnd, NodeEnded } from "./node-events.ts";
 import type { QueryOptions, QueryResults } from "./query-results.ts";
+import { AttachedProvider, type UnderAgent } from "./services/attached-provider.ts";
 import type { ServiceDeps } from "./services/deps.ts";
 import { findProgramReader } from "./services/program-reader.ts";
 import { Provider } from "./services/provider.ts";
@@ -40,6 +42,8 @@ export interface Lifeline {
   readonly isRealTime?: boolean;
   /** Undefined for a host that the program has given. */
   readonly network?: "sockets" | "test";
+  /** @internal Set with the option `agent`. */
+  readonly underAgent?: UnderAgent | undefined;
 }
 
 /**
@@ -52,7 +56,7 @@ export class SerfNode extends ClusterNode {
   private readonly lifeline: Lifeline;
   private readonly serviceHost: Host;
   private readonly serviceClients = new Map<string, ServiceClient>();
-  private provider: Provider | undefined;
+  private provider: Provider | AttachedProvider | undefined;
   private resolveEnded: (released: Promise<NodeEnd>) => void = () => undefined;
   /** The reason if the node ends by itself. `shutdown` replaces it. */
   private reason: NodeEnd["reason"] = "name-taken";
@@ -82,6 +86,7 @@ export class SerfNode extends ClusterNode {
       find: (question) => findProgramReader(this.serviceClients, question),
     });
     this.serf.start();
+    this.provider = lifeline.underAgent && new AttachedProvider(this.serviceDeps, lifeline.underAgent);
     try {
       for (const service of services) this.addInstance(service);
     } catch (error) {
@@ -92,6 +97,11 @@ export class SerfNode extends ClusterNode {
     // With a snapshot, the node has a previous run whose missed events this join must not discard.
     const replay = this.serf.options.snapshotPath !== "" && this.serf.options.replayOnRejoin;
     this.serf.joining.keep({ addresses: seeds, replay, intervalMs: retryIntervalMs });
+  }
+
+  /** @internal Resolves when the first attempt to attach to an agent has an outcome. */
+  get triedAgent(): Promise<void> | undefined {
+    return this.provider instanceof AttachedProvider ? this.provider.attachment.tried : undefined;
   }
 
   /** The state is "alive" until the node leaves or shuts down. */
@@ -379,6 +389,8 @@ export class SerfNode extends ClusterNode {
   }
 
   private async leaveAndShutDown(): Promise<void> {
+    // The agent's instances do not leave with this member.
+    if (this.provider instanceof AttachedProvider) this.provider.stop();
     await this.keepingAlive(this.leaveAndFinishCalls());
     await this.shutdown();
   }
@@ -390,7 +402,7 @@ export class SerfNode extends ClusterNode {
   private release(): void {
     const { reason } = this;
     if (reason === "name-taken") {
-      const advice = "Give each node a unique nodeName";
+      const advice = ["Give each node a unique nodeName", adviseOnNeighbour(this.serf)].filter(Boolean).join(". ");
       this.logger.log("ERR", `serf: shut down, because another node is called ${this.localMember.name}. ${advice}`);
     }
     this.endStreams();

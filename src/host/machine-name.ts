@@ -1,6 +1,14 @@
-import { createServer } from "node:net";
+/** Decides which node of a machine has the host name. Its nodes find each other by sockets that only one process can have. */
+
+import { connect, createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import { hostname } from "node:os";
 import { system } from "./system.ts";
+
+/** Any local user can ask the agent, or pose as one. */
+const questionLengthMax = 65_536;
+const answerMsMax = 3_000;
+const askersMax = 16;
+const yes = "yes";
 
 /** A name that `chooseName` gives to only one node on this machine. */
 export interface MachineName {
@@ -10,17 +18,63 @@ export interface MachineName {
 }
 
 /**
- * Returns the host name for the first node on this machine, and the host name with the port for further nodes. The first
- * node holds a socket that only one process can have. Always adding the port would rename the nodes of existing clusters.
+ * Returns the host name for the first node on this machine, and the host name with the port for further nodes. Always
+ * adding the port would rename the nodes of existing clusters. For the same reason, an agent counts as the first node
+ * only if the `seeds` lead to its cluster.
  */
-export async function chooseName(port: number, { lockAddress } = system): Promise<MachineName> {
+export async function chooseName(
+  port: number,
+  { lockAddress } = system,
+  seeds?: () => Promise<readonly string[]>,
+): Promise<MachineName> {
   const name = hostname();
   const server = createServer((stream) => stream.destroy());
-  const isTaken = await new Promise<boolean>((resolve) => {
-    server.once("error", (error: NodeJS.ErrnoException) => resolve(error.code === "EADDRINUSE"));
-    server.listen({ ...lockAddress(name), exclusive: true }, () => resolve(false));
+  const isAgents = seeds !== undefined && (await askAgent(lockAddress(name, "agent"), seeds));
+  const isTaken = isAgents || (await listen(server, lockAddress(name))) === "EADDRINUSE";
+  return { name: isTaken ? `${name}-${port}` : name, release: () => close(server) };
+}
+
+/** Answers `chooseName` for an agent that has the host name. Resolves to a function that ends this. */
+export async function holdNameForAgent(isInCluster: (seed: string) => boolean): Promise<() => Promise<void>> {
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    void readAll(socket.unref()).then((seeds) => socket.end(seeds.split("\n").some(isInCluster) ? yes : ""));
   });
-  server.unref();
-  const release = () => new Promise<void>((resolve) => server.close(() => resolve()));
-  return { name: isTaken ? `${name}-${port}` : name, release };
+  server.maxConnections = askersMax;
+  await listen(server, system.lockAddress(hostname(), "agent"));
+  return () => close(server);
+}
+
+function askAgent({ host, path, port }: ListenOptions, seeds: () => Promise<readonly string[]>): Promise<boolean> {
+  const socket = connect(path === undefined ? { host: host!, port: port! } : { path });
+  socket.once("connect", () => void seeds().then((found) => socket.end(found.join("\n"))));
+  return readAll(socket).then((answer) => answer === yes);
+}
+
+/** Resolves to "" if the peer fails, is slow or sends too much. */
+function readAll(socket: Socket): Promise<string> {
+  return new Promise((resolve) => {
+    let text = "";
+    const timer = setTimeout(() => socket.destroy(), answerMsMax).unref();
+    socket.setEncoding("utf8").on("data", (part: string) => {
+      text += part;
+      if (text.length > questionLengthMax) socket.destroy();
+    });
+    socket.on("end", () => resolve(text)).on("error", () => undefined);
+    socket.on("close", () => {
+      clearTimeout(timer);
+      resolve("");
+    });
+  });
+}
+
+/** Resolves to the code of the error, if it fails. */
+function listen(server: Server, address: ListenOptions): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    server.on("error", (error: NodeJS.ErrnoException) => resolve(error.code));
+    server.listen({ ...address, exclusive: true }, () => resolve(undefined)).unref();
+  });
+}
+
+function close(server: Server): Promise<void> {
+  return new Promise((resolve) => server.close(() => resolve()));
 }

@@ -51,6 +51,8 @@ export interface NodeHost extends Host {
 export interface MachineHost extends NodeHost {
   /** The address of the sockets. It is "::" if "0.0.0.0" includes IPv6. */
   readonly listensOn: string;
+  /** Moves the sockets to a free port of this address, and resolves to that port. Rejects as `createNodeHost` does. */
+  listenOn(address: string): Promise<number>;
   /** Keeps the address of the started node true until `close`. */
   watchAddress(node: MovableNode, source: AddressSource): void;
 }
@@ -90,14 +92,19 @@ async function hostOn(
     sharesOutPackets,
   });
   const storage = new FileStorage();
-  const rebind = async (address: string): Promise<void> => {
-    sockets = await bindSockets(address, first.port);
+  const replace = (next: BoundSockets): void => {
+    sockets = next;
     bothClosed = whenClosed(sockets);
     transport.replaceSockets(sockets);
   };
+  const rebind = async (address: string): Promise<void> => replace(await bindSockets(address, first.port));
   let watch: AddressWatch | undefined;
   return {
     listensOn: first.address,
+    listenOn: async (address) => {
+      replace(await bind(address, 0));
+      return sockets.port;
+    },
     watchAddress: (node, source) => {
       const listening = () => sockets;
       watch = new AddressWatch(node, source, { clock: nodeClock, timers: nodeTimers, logger, listening, rebind });

@@ -26,7 +26,7 @@ export interface System {
    */
   signalGroup(child: ChildProcess, signal: NodeJS.Signals): boolean;
   /** An address on which only one process of this machine can listen. The system frees it when the process ends. */
-  lockAddress(hostName: string): ListenOptions;
+  lockAddress(hostName: string, holder?: "agent"): ListenOptions;
   /** The interface of the default route, if that is known. */
   defaultInterface(): string | undefined;
   /** The IPv6 addresses that are temporary or deprecated. macOS and Windows list the stable ones first. */
@@ -57,7 +57,7 @@ const macos: System = {
     }
   },
   // The file of a Unix socket would outlive a crash.
-  lockAddress: () => ({ host: "127.0.0.1", port: lockPort }),
+  lockAddress: (_, holder) => ({ host: "127.0.0.1", port: holder === "agent" ? lockPort + 1 : lockPort }),
   defaultInterface: () => undefined,
   expiringAddresses: () => [],
   addressesOfIdleInterface: () => undefined,
@@ -69,7 +69,7 @@ const temporaryOrDeprecated = 0x21;
 const linux: System = {
   ...macos,
   // A path that starts with a zero byte is not a file.
-  lockAddress: (hostName) => ({ path: `\0serf-ts/${hostName}` }),
+  lockAddress: (hostName, holder) => ({ path: `\0serf-ts${holder === "agent" ? "-agent" : ""}/${hostName}` }),
   defaultInterface: () =>
     readTable("/proc/net/route").find(([, destination]) => destination === "00000000")?.[0] ??
     readTable("/proc/net/ipv6_route").find((route) => route[1] === "00" && route[9] !== "lo")?.[9],

@@ -43,6 +43,6 @@ export interface CutoverStanding {
   readonly problem: string;
   /** A new instance is gone or down. Otherwise `problem` only says that checks are under way, as after a restart of the agent. */
   readonly hasFailed: boolean;
-  /** What the plugin `docker` has found wrong, or "". Only after "begin" and "retreat". */
-  readonly containerProblem: string;
+  /** What is wrong with containers or programs, or "". Only after "begin" and "retreat". */
+  readonly sourceProblem: string;
 }

@@ -14,6 +14,7 @@ const entriesMax = instancesMax + 64;
 /** The longest valid list fits. */
 export const listBytesMax = 3 * 1024 * 1024;
 const tagsBytesMax = 512;
+const programBytesMax = 288;
 export const reasonLengthMax = 256;
 
 export function encodeList(instances: readonly AnnouncedInstance[]): Uint8Array {
@@ -38,9 +39,19 @@ export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
     return { problem: `it is not a list of at most ${entriesMax} instances` };
   const read = new Map<string, AnnouncedInstance>();
   for (const entry of json) {
-    const { service, id, port, address, weight, tags, maintenance, verdict: word } = entry ?? {};
+    const { service, id, port, address, weight, tags, maintenance, program, verdict: word } = entry ?? {};
     const verdict = ["unchecked", "starting", "up"].includes(word) ? word : "down";
-    const one = { service, id, port, verdict, address, weight, tags, maintenance };
+    const one = {
+      service,
+      id,
+      port,
+      verdict,
+      address,
+      weight,
+      tags,
+      maintenance,
+      ...(program !== undefined && { program }),
+    };
     const problem = findInstanceProblem(one) ?? (read.has(instanceKey(one)) ? "its id is repeated" : undefined);
     if (problem !== undefined) return { problem: `instance ${read.size + 1}: ${problem}` };
     read.set(instanceKey(one), one);
@@ -50,7 +61,7 @@ export function readList(json: unknown): Checked<readonly AnnouncedInstance[]> {
 
 /** Names, IDs and addresses that pass are single words in any configuration. */
 export function findInstanceProblem(given: Partial<Record<keyof AnnouncedInstance, unknown>>): string | undefined {
-  const { service, id, port, address, weight = 0, tags = {}, maintenance = "" } = given;
+  const { service, id, port, address, weight = 0, tags = {}, maintenance = "", program } = given;
   if (typeof service !== "string" || !isServiceName(service))
     return 'the name must be 1 to 62 letters and digits, with "-" or "_" only between them';
   if (typeof id !== "string" || !/^[A-Za-z0-9][\w.-]{0,127}$/.test(id))
@@ -60,8 +71,13 @@ export function findInstanceProblem(given: Partial<Record<keyof AnnouncedInstanc
     return "the address must be the IP address of one host, such as 10.0.0.9";
   if (!isBetween(weight, 0, weightMax)) return `the weight must be from 0 to ${weightMax}`;
   if (!isTags(tags)) return `the tags must be strings, and have at most ${tagsBytesMax} bytes as JSON`;
+  if (program !== undefined && !isProgramName(program)) return "the name of its program is invalid";
   const isReason = typeof maintenance === "string" && maintenance.length <= reasonLengthMax;
   return isReason ? undefined : `the reason must have at most ${reasonLengthMax} characters`;
+}
+
+export function isProgramName(name: unknown): boolean {
+  return typeof name === "string" && name !== "" && utf8Encode(JSON.stringify(name)).length <= programBytesMax;
 }
 
 /** Loopback and link-local addresses mean something else on each machine. */

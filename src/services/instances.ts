@@ -71,7 +71,7 @@ export function describeInstance(
   announced: AnnouncedInstance,
   memberWeight = weightOf(member),
 ): ListedInstance {
-  const { service, id, port, address = member.address, tags = noTags, kept } = announced;
+  const { service, id, port, address = member.address, tags = noTags, kept, program } = announced;
   const health = healthOf(member, announced);
   const available = isAvailable({ health });
   // Operators drain a whole machine by its weight.
@@ -90,6 +90,7 @@ export function describeInstance(
     tags,
     serving: isInPool && weight > 0,
     why: isInPool && weight === 0 ? "weight 0" : (kept ?? health),
+    ...(program !== undefined && { program }),
     ...(member.outdated !== undefined && { outdated: true }),
   };
 }

@@ -2,7 +2,11 @@
 
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
+import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import v8 from "node:v8";
+import vm from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { formatEndpoint } from "../../src/base/address.ts";
@@ -81,15 +85,65 @@ test("a request that an instance answers with an error is not repeated", async (
   expect(fail).toHaveBeenCalledOnce();
 });
 
-test("a body that can be read only once is never sent in part to a second instance", async () => {
-  const users = await usersAt(await sandbox.port(), await listen(echo));
-  async function* body() {
+test("a streamed body goes whole to another instance if the first has no connection", async () => {
+  // Node's `fetch` refuses port 6000.
+  const users = await usersAt(await sandbox.port(), 6000, await listen(echo));
+  async function* parts() {
     yield* [Buffer.from("A"), Buffer.from("da")];
   }
-  const post = async (key: string) =>
-    (await users.fetch("/", { method: "POST", body: body(), duplex: "half", key })).text();
-  const outcomes = await Promise.all(keys.map((key) => post(key).catch(({ message }) => message)));
-  expect(new Set(outcomes)).toEqual(new Set(["/ Ada", "fetch failed"]));
+  for (const body of [parts, () => Readable.from(parts()), () => new Blob(["Ada"]).stream(), () => new Blob(["Ada"])])
+    for (const key of keys)
+      expect(await (await users.fetch("/", { method: "POST", body: body(), key })).text()).toBe("/ Ada");
+});
+
+test("a streamed body also arrives through a `fetch` that knows no dispatcher", async () => {
+  const users = await usersAt(await listen(echo));
+  const real = fetch;
+  vi.stubGlobal("fetch", (url: string, { dispatcher: _, ...init }: RequestInit) => real(url, init));
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const body = Readable.from([Buffer.from("A"), Buffer.from("da")]);
+  expect(await (await users.fetch("/", { method: "POST", body })).text()).toBe("/ Ada");
+});
+
+test("an upload is read no faster than the instance takes it, and no copy of it stays", async () => {
+  const [chunkBytes, count] = [1 << 20, 256];
+  let [sent, received, aheadMax] = [0, 0, 0];
+  const users = await usersAt(
+    await listen(async (request, response) => {
+      for await (const chunk of request) received += chunk.length;
+      response.writeHead(303, { location: "/" }).end();
+    }),
+  );
+  v8.setFlagsFromString("--expose-gc");
+  const collect = vm.runInNewContext("gc");
+  const before = process.memoryUsage().arrayBuffers;
+  let heldBytes = 0;
+  async function* body() {
+    for (; sent < count * chunkBytes; sent += chunkBytes) {
+      aheadMax = Math.max(aheadMax, sent - received);
+      yield Buffer.alloc(chunkBytes);
+    }
+    for (const _ of "ab") await sleep(20, collect());
+    heldBytes = process.memoryUsage().arrayBuffers - before;
+  }
+  expect((await users.fetch("/", { method: "POST", body: body(), duplex: "half" })).status).toBe(303);
+  expect(received).toBe(count * chunkBytes);
+  expect(Math.max(aheadMax, heldBytes)).toBeLessThan(64 * chunkBytes);
+});
+
+test("a request and the body of a response end when their member is marked as failed", async () => {
+  const caller = await start({ nodeName: "caller", memberlist: { fastFailure: true } });
+  const seen = vi.fn<RequestListener>((request, response) => request.url === "/body" && response.write("half"));
+  const services = [{ name: "users", port: await listen(seen) }];
+  const owner = await start({ services, join: [formatEndpoint(caller.localMember)] });
+  const users = caller.service("users");
+  await users.ready();
+  const outcomes = Promise.allSettled([users.fetch("/headers"), (await users.fetch("/body")).text()]);
+  await expect.poll(() => seen.mock.calls.length).toBe(2);
+  await owner.shutdown();
+  const code = "CALL_RESULT_UNKNOWN";
+  expect(await outcomes).toMatchObject([{ reason: { code } }, { reason: { cause: { code } } }]);
+  await expect.poll(() => seen.mock.calls.map(([request]) => request.socket.destroyed)).toEqual([true, true]);
 });
 
 test("neither a path nor a redirect leads a request to another host", async () => {

@@ -1,5 +1,5 @@
 /**
- * `npm test -- deploys [COUNT]`: `serf compose-deploy` on real Docker, in namespaces without a route out. COUNT is the number
+ * `npm test -- deploys [COUNT]`: deploys on real Docker and systemd, in namespaces without a route out. COUNT is the number
  * of deploys under load, by default 100. Further arguments go to the test runner.
  */
 

@@ -10,6 +10,7 @@ import { assert } from "../../src/base/errors.ts";
 import type { Channel, ChannelHandler } from "../../src/memberlist/channels/channel.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
+import { decodeGreeting, decodeReport } from "../../src/services/programs/attach-messages.ts";
 import { decodeQuestion, decodeAnswer as decodeRouteAnswer } from "../../src/services/readers/routes.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { serfMember } from "../support/fakes/members.ts";
@@ -63,6 +64,16 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     ].map((it) => utf8Encode(JSON.stringify(it))),
     decode: (input) => [decodeQuestion(input), decodeRouteAnswer(input)],
     isRefusal: (results) => (results as unknown[]).every((result) => result === undefined),
+    resultBytesMax: (bytes) => 2000 + 100 * bytes,
+  },
+  "attach-message": {
+    inputBytesMax: 4_096,
+    seeds: [
+      [{ service: "api", id: "a", port: 80, verdict: "up", lastCheck: { result: "passed", sinceMs: 1, passedMs: 2 } }],
+      { name: "web", address: "10.0.0.2", listensOn: "::", problems: ["none"], checkRound: 1 },
+    ].map((it) => utf8Encode(JSON.stringify(it))),
+    decode: (input) => decodeGreeting(input) ?? decodeReport(input),
+    isRefusal: (result) => "problem" in (result as object),
     resultBytesMax: (bytes) => 2000 + 100 * bytes,
   },
   "script-notes": {

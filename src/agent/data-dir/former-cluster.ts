@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { formatEndpoint } from "../../base/address.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
@@ -103,7 +104,7 @@ export class FormerCluster {
     const choose = (status: SerfMember["status"], count: number) =>
       this.serf
         .members()
-        .filter((member) => member.status === status && member.name !== localMember.name)
+        .filter((member) => member.status === status && member.name !== localMember.name && !isProgram(member))
         .sort((a, b) => Number(kept.has(b.name)) - Number(kept.has(a.name)))
         .slice(0, count)
         .map((member) => ({ name: member.name, address: formatEndpoint(member) }));

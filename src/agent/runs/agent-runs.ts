@@ -10,6 +10,7 @@ import { pingQueryName } from "../../serf/queries/internal-queries.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { type Drains, scopeOfRun } from "../../services/own/drains.ts";
 import { OwnVersions } from "../../services/own/own-versions.ts";
+import type { AttachedPrograms } from "../../services/programs/attached-programs.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { startScript } from "../scripts/script-process.ts";
@@ -30,6 +31,7 @@ interface Served {
   readonly health: RunTargetDeps["health"];
   readonly ownTags: OwnTags;
   readonly plugins: AgentPlugins | undefined;
+  readonly programs: Pick<AttachedPrograms, "findProblems">;
   readonly rpcAddress: string;
 }
 
@@ -93,7 +95,10 @@ function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: 
     serf,
     scripts,
     instances,
-    readContainers: (service) => readContainers(agent.plugins, service),
+    readSources: async (service) => {
+      const ofContainers = await readContainers(agent.plugins, service);
+      return [ofContainers, ...agent.programs.findProblems(service)].filter(Boolean).join("; ");
+    },
     checks: instances.checks,
     drains: instances.drains,
     versions: new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined),

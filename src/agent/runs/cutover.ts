@@ -27,8 +27,8 @@ export interface CutoverDeps {
   readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
   readonly versions: Pick<OwnVersions, "frontsOf" | "leftBy">;
-  /** Reads the containers anew. Resolves to the problems that can concern the service, or to "". */
-  readContainers(service: string): Promise<string>;
+  /** Reads the containers anew. Resolves to their problems and those of programs that can concern the service, or to "". */
+  readSources(service: string): Promise<string>;
 }
 
 const moves: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: CutoverPhase]>> = {
@@ -85,11 +85,11 @@ export class Cutover {
   /** Each step can be repeated, because the script cannot know whether an agent that restarts has taken it. */
   async take(request: RequestOf<"cutover">): Promise<CutoverStanding> {
     const { record, service, state } = this;
-    const { instances, readContainers, records, serf, versions } = this.deps;
+    const { instances, readSources, records, serf, versions } = this.deps;
     const { Step: step } = request;
     if (step === "retreat" && state.phase !== "done") state.phase = "holding";
     const reads = step === "begin" || step === "retreat" || (this.isTakenOver && !this.hasRead);
-    const containerProblem = reads ? await readContainers(service) : "";
+    const sourceProblem = reads ? await readSources(service) : "";
     this.hasRead ||= reads;
     if (step === "begin" && state.phase === "holding") this.chooseNew(request);
     const problem = this.whyNotReady();
@@ -114,7 +114,7 @@ export class Cutover {
       }),
       problem,
       hasFailed: this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one)),
-      containerProblem,
+      sourceProblem,
     };
   }
 

@@ -21,7 +21,7 @@ import { Cutover, type CutoverDeps, scopeOfCutover } from "./cutover.ts";
 import type { StoredRun } from "./run-records.ts";
 import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps } from "./run-script.ts";
 
-export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readContainers"> {
+export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSources"> {
   readonly drains: Drains;
   readonly instances: CutoverDeps["instances"] & Pick<OwnInstances, "judgedChecks" | "of">;
   readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
@@ -183,11 +183,11 @@ export class LocalRun {
   /** A successful script must have cut over, and removed the old instances. Otherwise they would get its version. */
   private async concludeCutover(ofScript: Outcome): Promise<Outcome> {
     const { record } = this;
-    const { readContainers, versions } = this.deps;
+    const { readSources, versions } = this.deps;
     const { service } = record.deploy!;
     const cutover = this.cutover!;
     const isDone = record.cutover!.phase === "done";
-    await readContainers(service);
+    await readSources(service);
     const waits = () => ofScript === ok && isDone && cutover.remainingIds.length > 0;
     for (let waitedMs = 0; waits() && waitedMs < removalMsMax; waitedMs += pollMs) await this.wait(pollMs);
     await this.unlessStopping();
@@ -242,7 +242,7 @@ export class LocalRun {
     if (cancelled !== undefined) return cancelled;
     if (serf.state !== "alive") return { status: "unknown", reason: "the agent stopped before its checks passed" };
     if (!verdict.passed) {
-      const cause = record.deploy ? await this.deps.readContainers(record.deploy.service) : "";
+      const cause = record.deploy ? await this.deps.readSources(record.deploy.service) : "";
       return failed(`not healthy after ${formatDuration(limitMs)}: ${verdict.problem}${cause && ` (${cause})`}`);
     }
     return verdict.checks === 0 && record.plan.healthMs > 0 ? failed("the checks were removed during the run") : ok;

@@ -9,6 +9,7 @@ import type { CheckView } from "../../rpc/checks.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
+import type { AttachedPrograms } from "../../services/programs/attached-programs.ts";
 import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
 import { askForChecks, serveChecks } from "./check-channel.ts";
 import { readContainers } from "./containers.ts";
@@ -34,10 +35,11 @@ interface Check extends CheckView {
 interface CheckedAgent {
   readonly serf: Serf;
   readonly plugins: AgentPlugins | undefined;
+  readonly programs: Pick<AttachedPrograms, "checkOf" | "hurry">;
 }
 
 const pollMs = 100;
-/** The plugin `check` is asked again after this time if a check has not passed yet, so that a long interval delays no run. */
+/** Programs and the plugin `check` are asked again after this time if a check has not passed yet, so that a long interval delays no run. */
 const askAgainMs = 5_000;
 const pluginAnswerMsMax = 2_000;
 const resultLengthMax = 1_000;
@@ -83,6 +85,7 @@ export class AgentHealth {
       if (performance.now() >= askMs) {
         askMs = performance.now() + askAgainMs;
         this.askPlugins(open);
+        if (open.length > 0) this.agent.programs.hurry();
       }
       const problem =
         checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") ||
@@ -113,7 +116,7 @@ export class AgentHealth {
   }
 
   private async collect(only?: string): Promise<readonly Check[]> {
-    const { plugins } = this.agent;
+    const { plugins, programs } = this.agent;
     const ofPlugins = plugins === undefined || only !== undefined ? [] : await pluginChecks(plugins);
     const ofServices = this.instances.judgedChecks(only).map(([{ service, id }, check]) => ({
       ...toCheck(statusOf(check)),
@@ -121,7 +124,14 @@ export class AgentHealth {
       service,
       ...(id !== service && { id }),
     }));
-    return [...ofServices, ...ofPlugins].map((check) => ({
+    const ofPrograms = this.instances.judged(only).flatMap((one): Check | [] => {
+      const { service, id, health: state = "starting" } = one;
+      const check = programs.checkOf(one);
+      return check === undefined
+        ? []
+        : { name: instanceKey(one), service, ...(id !== service && { id }), state, ...check };
+    });
+    return [...ofServices, ...ofPrograms, ...ofPlugins].map((check) => ({
       ...check,
       name: cut(check.name),
       result: cut(check.result),

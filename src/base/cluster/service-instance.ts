@@ -37,6 +37,8 @@ export interface ListedInstance extends ListedService {
   readonly serving: boolean;
   /** The cause of `serving`. */
   readonly why: InstanceStanding;
+  /** The member that takes its calls, if it is the instance of a program under the agent `node`. */
+  readonly program?: string;
   /** Present if its member has a newer list of instances than this node. */
   readonly outdated?: true;
 }
@@ -70,6 +72,8 @@ export interface AnnouncedInstance {
   readonly tags?: Readonly<Record<string, string>> | undefined;
   /** The reason of its own maintenance. */
   readonly maintenance?: string | undefined;
+  /** The member that takes its calls, if it is the instance of an attached program. */
+  readonly program?: string | undefined;
   /** Set by the reader: it is not available, but stays in pools. */
   readonly kept?: "restarting" | "silent" | undefined;
 }

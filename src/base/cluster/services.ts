@@ -9,6 +9,7 @@
  * serf.maint=REASON        the node is in maintenance
  * serf.unreachable=        no member can connect to the node. It also shows check=down
  * serf.restarting=         the agent is about to end, and starts again at once
+ * serf.program=            a program under an agent. The agent has its instances, and removes it when it has ended
  * ```
  */
 
@@ -33,6 +34,8 @@ export const unreachableTag = "serf.unreachable";
 export const restartTag = "serf.restarting";
 /** The tag with the hash of a member's list of instances. */
 export const listTag = "serf.instances";
+/** The tag of a program that has set `agent`. */
+export const programTag = "serf.program";
 const serviceTagPrefix = "svc.";
 
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
@@ -63,6 +66,11 @@ export function isCutOff({ tags }: Tagged): boolean {
 /** The tags of such a member show only a part of its instances. An agent before 0.5.0 lacks all lists. */
 export function lacksList({ instances, status, tags }: Tagged & KnownInstances & { readonly status: string }): boolean {
   return status === "alive" && Object.hasOwn(tags, listTag) && instances === undefined;
+}
+
+/** Such a member is not a machine of the cluster. Runs skip it, and its end is not a problem. */
+export function isProgram({ tags }: Tagged): boolean {
+  return Object.hasOwn(tags, programTag);
 }
 
 export function isRestarting({ tags }: Tagged): boolean {

@@ -107,8 +107,8 @@ export class CalledCutover {
   private async retreat(cause: string): Promise<CutoverResult> {
     const before = await this.take("look");
     const standing = await this.take("retreat");
-    const { containerProblem, fresh, node, old, plan } = standing;
-    const reason = `${cause}${containerProblem && ` (${containerProblem})`}`;
+    const { sourceProblem, fresh, node, old, plan } = standing;
+    const reason = `${cause}${sourceProblem && ` (${sourceProblem})`}`;
     // Without an old instance that serves, the new ones stay in their pools.
     const drained = fresh.filter(({ health }) => health === "maintenance");
     if (!plan?.asks || before.plan?.phase === "holding" || drained.length === 0) return { kind: "failed", reason };

@@ -1,7 +1,7 @@
 /** Finds the targets of a run. */
 
 import { adviseWait, whyNotJoined } from "../../base/cluster/join-state.ts";
-import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
+import { isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import { asWhole } from "../../base/cluster/whole-expression.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { MemberRecord } from "../../rpc/commands.ts";
@@ -114,8 +114,8 @@ function noteUnreached(why: string, names: ReadonlySet<string>): string[] {
   return [`Not reached, ${why}: ${sortNaturally([...names]).join(", ")}. Repeat this if they return.`];
 }
 
-function isPresent({ Status }: MemberRecord): boolean {
-  return Status === "alive" || Status === "failed";
+function isPresent({ Status, Tags }: MemberRecord): boolean {
+  return (Status === "alive" || Status === "failed") && !isProgram({ tags: Tags });
 }
 
 /** Only a living member can be asked for its list. If the list of another is unknown, the test judges by its tags. */

@@ -8,21 +8,32 @@ import { describeNote, Readers } from "../../services/readers/readers.ts";
 import { askForRoutes } from "../../services/readers/route-channel.ts";
 import type { ServiceDeps } from "./deps.ts";
 
+interface Removal {
+  /** The member that announces the instances: the program's node, or its agent. */
+  readonly owner: string;
+  readonly removed: readonly Declaration[];
+  /** The program may have provided a successor at the same port meanwhile. */
+  remaining(): readonly Declaration[];
+}
+
 /**
  * Resolves when no reader routes to the instances that a program has removed, when one is stuck, or when `stopped`
  * fires. The program finishes its own requests, and stays in pools by tag until it leaves, so neither counts.
  */
-export async function awaitRouting(deps: ServiceDeps, removed: readonly Declaration[], stopped: AbortSignal) {
+export async function awaitRouting(deps: ServiceDeps, { owner, remaining, removed }: Removal, stopped: AbortSignal) {
   const { catalog, host, serf } = deps;
   const { clock, logger, timers } = host;
   const self = serf.localMember;
-  const instances = removed.map((one) => describeInstance(self, toAnnounced(one)));
+  const describe = (one: Declaration) => describeInstance(serf.member(owner) ?? self, toAnnounced(one));
+  const instances = removed.map(describe);
   const services = [...new Set(removed.map(({ service }) => service))];
   const readers = new Readers((question, members) => askForRoutes({ serf, timers }, question, members));
   const judge = () => {
-    // The program may have provided a successor at the same port meanwhile.
-    const endpoints = drainedEndpoints(instances, listServices(serf.members().map((one) => catalog.describe(one))));
-    const question = { endpoints, services, draining: [self.name] };
+    // An agent's list can still have the removed instances.
+    const listed = listServices(serf.members().map((one) => catalog.describe(one)));
+    const others = listed.filter(({ node, program = node }) => program !== self.name);
+    const endpoints = drainedEndpoints(instances, [...others, ...remaining().map(describe)]);
+    const question = { endpoints, services, draining: [owner] };
     return readers.judgeDrain(question, ({ service }) => services.includes(service));
   };
   const sleep = (ms: number) => new Promise<boolean>((resolve) => timers.after(ms, () => resolve(!stopped.aborted)));

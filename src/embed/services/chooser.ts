@@ -1,5 +1,5 @@
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import type { Random } from "../../base/host.ts";
+import type { Clock, Host, Random } from "../../base/host.ts";
 import { ownersOf } from "../owners.ts";
 
 export interface Target {
@@ -13,17 +13,34 @@ export function toTarget(instance: ListedInstance): Target {
   return { name: id === service ? node : `${node}:${id}`, instance };
 }
 
-/** Chooses the owner of a key, or else the instance with the least load for its weight. Equals draw lots by weight. */
+/** A failure counts as load for twice the usual time of a success, within these limits. */
+const heldMsMin = 100;
+const heldMsMax = 60_000;
+const heldMax = 4_096;
+/** The weight of the latest success in their usual time. */
+const smoothing = 1 / 16;
+
+/**
+ * Chooses the owner of a key, or else the instance with the least load for its weight. Equals draw lots by weight. An
+ * instance that fails quickly would always have the least load, so a failure counts for longer than a success takes.
+ */
 export class Chooser {
   private readonly random: Random;
-  /** The calls and requests that this node has under way. */
+  private readonly clock: Clock;
+  /** The calls and requests that this node has under way, and its recent failures. */
   private readonly loads = new Map<string, number>();
+  /** Those failures. The oldest is the first. */
+  private readonly held: { readonly name: string; readonly atMs: number }[] = [];
+  /** Undefined before the first success. */
+  private usualMs: number | undefined;
 
-  constructor(random: Random) {
+  constructor({ clock, random }: Pick<Host, "clock" | "random">) {
+    this.clock = clock;
     this.random = random;
   }
 
   choose(targets: readonly Target[], key: string | undefined): Target | undefined {
+    if (this.held.length > 0) this.releaseFailures();
     if (key !== undefined) return ownersOf(key, targets)[0];
     let chosen: Target | undefined;
     let least = Number.POSITIVE_INFINITY;
@@ -39,7 +56,26 @@ export class Chooser {
     return chosen;
   }
 
-  addLoad({ name }: Target, change: 1 | -1): void {
+  /** Counts a call or request. Returns the function for its end. */
+  begin({ name }: Target): (hasFailed: boolean) => void {
+    const beganMs = this.clock.monotonicMs();
+    this.addLoad(name, 1);
+    return (hasFailed) => {
+      const atMs = this.clock.monotonicMs();
+      if (hasFailed) return void this.held.push({ name, atMs });
+      const { usualMs = atMs - beganMs } = this;
+      this.usualMs = usualMs + smoothing * (atMs - beganMs - usualMs);
+      this.addLoad(name, -1);
+    };
+  }
+
+  private releaseFailures(): void {
+    const { held, usualMs = heldMsMax } = this;
+    const untilMs = this.clock.monotonicMs() - Math.min(Math.max(2 * usualMs, heldMsMin), heldMsMax);
+    while (held.length > heldMax || (held.length > 0 && held[0]!.atMs <= untilMs)) this.addLoad(held.shift()!.name, -1);
+  }
+
+  private addLoad(name: string, change: 1 | -1): void {
     const load = (this.loads.get(name) ?? 0) + change;
     if (load === 0) this.loads.delete(name);
     else this.loads.set(name, load);

@@ -11,7 +11,7 @@ import type { Route } from "../../services/readers/routes.ts";
 import type { CallOptions } from "../calls/types.ts";
 import { Chooser, type Target, toTarget } from "./chooser.ts";
 import type { ServiceDeps } from "./deps.ts";
-import { countedFetch, countRequests } from "./open-requests.ts";
+import { HttpExchange } from "./http-exchange.ts";
 import type { Service, ServiceCallOptions } from "./types.ts";
 
 /** How a call or request reaches an instance. */
@@ -19,6 +19,8 @@ interface Way<T> extends ServiceCallOptions {
   /** `refused` are the instances that have not taken it. */
   suits(instance: ListedInstance, refused: readonly ListedInstance[]): boolean;
   send(instance: ListedInstance): Promise<T>;
+  /** Whether a result is a failure of the instance. */
+  isFailure?(result: T): boolean;
   /** Returns the cause if the error proves that nothing has run. */
   whyNotSent(error: Error): Error | undefined;
 }
@@ -36,6 +38,8 @@ export class ServiceClient implements Service {
   private readonly watchers = new Set<() => void>();
   /** Undefined after a change, until the next use. */
   private known: readonly Target[] | undefined;
+  /** The requests under way, up to the last byte of their responses. */
+  private readonly exchanges = new Map<HttpExchange, ListedInstance>();
   private hasView = false;
   /** Set while calls find no instance. */
   private gap: { isNew: boolean } | undefined;
@@ -43,9 +47,12 @@ export class ServiceClient implements Service {
   constructor(name: string, deps: ServiceDeps) {
     this.name = name;
     this.deps = deps;
-    this.chooser = new Chooser(deps.host.random);
+    this.chooser = new Chooser(deps.host);
     deps.catalog.follow();
-    deps.catalog.onChange(() => this.review());
+    deps.catalog.onChange((member) => {
+      this.review();
+      if (this.exchanges.size > 0) this.cutIfFailed(member);
+    });
   }
 
   async call(name: string, payload?: Uint8Array | string, options: ServiceCallOptions = {}): Promise<Payload> {
@@ -56,8 +63,8 @@ export class ServiceClient implements Service {
     return this.spread({
       key,
       signal: others.signal,
-      suits: ({ node }, refused) => !refused.some((one) => one.node === node),
-      send: ({ node }) => this.deps.node.call(node, name, bytes, others),
+      suits: (next, refused) => !refused.some((one) => memberOf(one) === memberOf(next)),
+      send: (instance) => this.deps.node.call(memberOf(instance), name, bytes, others),
       whyNotSent: (error) => (error instanceof SerfError && notSentCodes.includes(error.code) ? error : undefined),
     });
   }
@@ -70,13 +77,20 @@ export class ServiceClient implements Service {
     // After a redirect, the host could be any, and a refused connection would not prove that nothing has run.
     if (redirect === "follow") throw new SerfError("INVALID_OPTION", 'redirect must be "manual" or "error"');
     if (this.deps.network !== "sockets") throw new SerfError("NOT_SUPPORTED", "fetch needs a node with sockets");
-    const isReadOnce = Symbol.asyncIterator in Object(init.body);
+    let exchange: HttpExchange;
     return this.spread({
       key,
       signal: init.signal ?? undefined,
       suits: (next, refused) => hasPort(next) && !refused.some((one) => formatEndpoint(one) === formatEndpoint(next)),
-      send: (instance) => countedFetch(formatEndpoint(instance), path, { ...others, redirect }),
-      whyNotSent: ({ cause }) => (!isReadOnce && isConnectError(cause) ? cause : undefined),
+      send: (instance) => {
+        const url = `http://${formatEndpoint(instance)}${path}`;
+        const sent = new HttpExchange(url, { ...others, redirect }, () => this.exchanges.delete(sent));
+        this.exchanges.set(sent, instance);
+        exchange = sent;
+        return sent.response;
+      },
+      isFailure: ({ status }) => status >= 400,
+      whyNotSent: (error) => exchange?.whyNotSent(error),
     });
   }
 
@@ -105,8 +119,11 @@ export class ServiceClient implements Service {
   routesTo(endpoints: readonly string[]): Route[] {
     const name = this.name.toLowerCase();
     const routed = new Set(this.targets.map(({ instance }) => formatEndpoint(instance)));
+    const open = new Map<string, number>();
+    for (const endpoint of [...this.exchanges.values()].map(formatEndpoint))
+      open.set(endpoint, (open.get(endpoint) ?? 0) + 1);
     return endpoints.flatMap((endpoint) => {
-      const [state, requests] = [routed.has(endpoint) ? "routed" : "out", countRequests(endpoint)] as const;
+      const [state, requests] = [routed.has(endpoint) ? "routed" : "out", open.get(endpoint) ?? 0] as const;
       return state === "routed" || requests > 0 ? { pool: name, service: name, endpoint, state, requests } : [];
     });
   }
@@ -119,9 +136,27 @@ export class ServiceClient implements Service {
   }
 
   private get targets(): readonly Target[] {
-    this.known ??= listServices(this.members, this.name).flatMap((one) => (one.serving ? toTarget(one) : []));
+    this.known ??= listServices(this.members, this.name).flatMap((one) => (this.whyUnused(one) ? [] : toTarget(one)));
     if (this.known.length > 0) this.gap = undefined;
     return this.known;
+  }
+
+  /** Returns "" for an instance that gets calls. An agent's list can arrive before the news of its program. */
+  private whyUnused({ program, serving, why }: ListedInstance): string {
+    if (!serving) return why;
+    const { status = "unknown" } = program === undefined ? { status: "alive" } : (this.deps.serf.member(program) ?? {});
+    return status === "alive" ? "" : `its program is ${status}`;
+  }
+
+  /** Without this, a request to a frozen machine would wait for minutes. A service outlasts a restart of its agent. */
+  private cutIfFailed(name: string): void {
+    const { catalog, serf } = this.deps;
+    const member = serf.member(name);
+    if (member === undefined || catalog.inPools(member).status !== "failed") return;
+    const message = `the request to ${name} may have run: the member was marked as failed`;
+    for (const [exchange, instance] of this.exchanges)
+      if (memberOf(instance) === name)
+        void Promise.resolve().then(() => exchange.cut(new SerfError("CALL_RESULT_UNKNOWN", message)));
   }
 
   private get members() {
@@ -133,7 +168,7 @@ export class ServiceClient implements Service {
     return () => void this.watchers.delete(watcher);
   }
 
-  private async spread<T>({ key, signal, suits, send, whyNotSent }: Way<T>): Promise<T> {
+  private async spread<T>({ key, signal, suits, send, isFailure, whyNotSent }: Way<T>): Promise<T> {
     if (!this.hasView || this.targets.length === 0 || this.deps.serf.state === "shutdown")
       await this.deps.keepingAlive(this.untilAvailable(signal, () => this.isPatient()));
     const refused: ListedInstance[] = [];
@@ -141,16 +176,17 @@ export class ServiceClient implements Service {
       const left = this.targets.filter(({ instance }) => suits(instance, refused));
       const target = this.chooser.choose(left, key);
       if (target === undefined) throw this.noInstance(cause);
-      this.chooser.addLoad(target, 1);
+      const end = this.chooser.begin(target);
       try {
-        return await send(target.instance);
+        const result = await send(target.instance);
+        end(isFailure?.(result) ?? false);
+        return result;
       } catch (error) {
+        end(true);
         // The reason of a signal can be the error of another call.
         cause = signal?.aborted ? undefined : whyNotSent(error as Error);
         if (cause === undefined) throw error;
         refused.push(target.instance);
-      } finally {
-        this.chooser.addLoad(target, -1);
       }
     }
   }
@@ -184,7 +220,7 @@ export class ServiceClient implements Service {
     const { members } = this;
     const unknown = members.filter(({ status, outdated }) => status === "alive" && outdated !== undefined);
     const states = [
-      ...listServices(members, this.name).map((one) => `${toTarget(one).name}: ${one.serving ? "no port" : one.why}`),
+      ...listServices(members, this.name).map((one) => `${toTarget(one).name}: ${this.whyUnused(one) || "no port"}`),
       ...unknown.map(({ name }) => `${name}: its list of instances has not arrived`),
     ];
     if (states.length > namedInstancesMax) states.push(`and ${states.splice(namedInstancesMax).length} more`);
@@ -194,7 +230,7 @@ export class ServiceClient implements Service {
   }
 }
 
-function isConnectError(cause: unknown): cause is Error {
-  const { syscall, code } = Object(cause);
-  return syscall === "connect" || code === "UND_ERR_CONNECT_TIMEOUT";
+/** Returns the member whose process answers for an instance. */
+function memberOf({ node, program = node }: ListedInstance): string {
+  return program;
 }

@@ -34,7 +34,7 @@ export interface Service {
   call(name: string, payload?: Uint8Array | string, options?: ServiceCallOptions): Promise<Payload>;
   /**
    * Requests a path, which begins with "/", by HTTP with Node's `fetch`. It follows no redirect. Rejects as `fetch`
-   * does, or with NO_INSTANCE if none accepts a connection.
+   * does, with NO_INSTANCE if none accepts a connection, or with CALL_RESULT_UNKNOWN if its member is marked as failed.
    */
   fetch(path: string, init?: RequestInit & Pick<ServiceCallOptions, "key">): Promise<Response>;
   /** Returns the instances that get calls and requests, as far as the node knows them now. */

@@ -1,6 +1,13 @@
 import { networkInterfaces } from "node:os";
 import { system } from "../system.ts";
-import { chooseAddress, isAnyAddress, type Machine } from "./advertised-address.ts";
+import {
+  chooseAddress,
+  isAnyAddress,
+  isLinkLocal,
+  isLoopback,
+  listCandidates,
+  type Machine,
+} from "./advertised-address.ts";
 
 /**
  * Reads the addresses of this machine, and the rest only on demand. Throws if the process is out of open files, or in a
@@ -18,6 +25,20 @@ export function readMachine(): Machine {
       return expiring;
     },
   };
+}
+
+/** Returns the addresses at which a process of this machine may listen. Loopback comes first. */
+export function listOwnAddresses(): string[] {
+  try {
+    const all = listCandidates(networkInterfaces()).map(({ address }) => address);
+    return [...new Set(["127.0.0.1", ...all.filter((address) => !isLinkLocal(address))])];
+  } catch {
+    return ["127.0.0.1"];
+  }
+}
+
+export function isOwnAddress(address: string): boolean {
+  return isLoopback(address) || listOwnAddresses().includes(address);
 }
 
 /** Returns the address with which a node starts that listens on `bindAddress`. */

@@ -52,7 +52,7 @@ export class SocketTransport implements Transport {
   private readonly logger: Logger;
   private readonly metrics: Metrics;
   /** True for an IPv6 socket, which uses the IPv4-mapped form for IPv4 addresses. */
-  private readonly isIpv6: boolean;
+  private isIpv6: boolean;
   private readonly streams = new Set<SocketStream>();
   private readonly errorLog: RateLimitedLog;
   private readonly gate: PacketGate | undefined;
@@ -83,13 +83,14 @@ export class SocketTransport implements Transport {
     this.prepareSockets();
   }
 
-  /** Continues with other sockets of the same IP version. */
+  /** Continues with other sockets. Open streams stay. */
   replaceSockets(sockets: BoundSockets): void {
     for (const socket of this.closed ? [sockets.udp, sockets.tcp] : [this.udp, this.tcp]) socket.close();
     if (this.closed) return;
     this.bound = { address: sockets.address, port: sockets.port };
     this.udp = sockets.udp;
     this.tcp = sockets.tcp;
+    this.isIpv6 = isIP(sockets.address) === 6;
     this.prepareSockets();
     this.keepAlive(this.keepsAlive);
     if (this.receiver !== undefined) this.listen(this.receiver);

@@ -74,6 +74,8 @@ export interface ChannelFailure {
 export interface ChannelService {
   /** The limit for its channels at the same time. Further openers get "busy". */
   readonly channelsMax: number;
+  /** @internal The opener need not know the name of this node. */
+  readonly acceptsUnnamed?: boolean;
   /** Returns the handler, or the reason for a refusal. It can already use `channel`. */
   accept(channel: Channel): ChannelHandler | string;
 }

@@ -19,6 +19,12 @@ interface ChannelsDeps extends HandshakeDeps {
   readonly allowed: AllowedNetworks;
 }
 
+/** Whether the opener's address is in the allowed networks, and whether it has named this node. */
+interface Opening {
+  readonly isAllowed: boolean;
+  readonly isNamed: boolean;
+}
+
 /** The channels of one node, and the services that accept them. */
 export class Channels {
   private readonly deps: ChannelsDeps;
@@ -66,11 +72,13 @@ export class Channels {
    * @internal
    */
   answer(stream: Stream, ping: Ping, settled: () => void): { payload: Uint8Array; handler: StreamHandler } | undefined {
-    if (ping.call?.length !== saltBytes || ping.node === "") return undefined;
+    if (ping.call?.length !== saltBytes) return undefined;
+    const isNamed = ping.node !== "";
+    if (!isNamed && ![...this.services.values()].some(({ acceptsUnnamed }) => acceptsUnnamed)) return undefined;
     const { allowed, envelopes, random } = this.deps;
     const peer = { name: ping.sourceNode, address: ping.sourceAddress, port: ping.sourcePort };
     const salt = random.fill(new Uint8Array(saltBytes));
-    const end = this.createAcceptor(peer, allowed.allows(stream.remote.address), settled);
+    const end = this.createAcceptor(peer, { isAllowed: allowed.allows(stream.remote.address), isNamed }, settled);
     end.own(stream);
     end.begin(new FrameCodec("acceptor", ping.call, salt, envelopes.opening().label));
     return { payload: concatBytes(Uint8Array.of(channelAckMark), salt), handler: end };
@@ -97,18 +105,19 @@ export class Channels {
     const { peer } = opener;
     const { label } = envelopes.opening();
     const salt = random.fill(new Uint8Array(saltBytes));
-    const acceptor = this.createAcceptor(peer, true, () => undefined);
+    const acceptor = this.createAcceptor(peer, { isAllowed: true, isNamed: true }, () => undefined);
     acceptor.own(loopbackTo(opener, peer, timers));
     opener.own(loopbackTo(acceptor, peer, timers));
     acceptor.begin(new FrameCodec("acceptor", salt, salt, label));
     opener.begin(new FrameCodec("opener", salt, salt, label), service);
   }
 
-  private createAcceptor(peer: ChannelPeer, isAllowed: boolean, settled: () => void): ChannelEnd {
+  private createAcceptor(peer: ChannelPeer, { isAllowed, isNamed }: Opening, settled: () => void): ChannelEnd {
     const admit = (name: string): ChannelHandler | Refusal => {
       const service = this.services.get(name);
       if (!isAllowed) return { refusal: "abort", reason: "this address is outside the member's allowed networks" };
-      if (service === undefined) return { refusal: "no-service", reason: "the member does not offer this service" };
+      if (service === undefined || !(isNamed || service.acceptsUnnamed))
+        return { refusal: "no-service", reason: "the member does not offer this service" };
       if (this.roomOf(name) <= 0) return { refusal: "busy", reason: "the member is at its limit of open streams" };
       const handler = service.accept(end);
       if (typeof handler === "string") return { refusal: "abort", reason: handler };

@@ -6,6 +6,7 @@ import {
   type JoinStatus,
   judgeJoin,
 } from "../../base/cluster/join-state.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { assert, SerfError } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
@@ -75,6 +76,7 @@ export class Joining {
   private lastFailure = "";
   private readonly waits: Timer[] = [];
   private expectsKnocks = false;
+  private expectsSeed = false;
   private readonly startedMs: number;
   private nextKnockerMs = Number.NEGATIVE_INFINITY;
   private isStopped = false;
@@ -194,6 +196,14 @@ export class Joining {
     this.review();
   }
 
+  /** @internal The node looks for an address to join by itself, and has this problem with it. */
+  expectSeed(problem: string): void {
+    if (this.hasJoined || this.isStopped) return;
+    this.expectsSeed = true;
+    this.lastFailure = problem;
+    this.review();
+  }
+
   /** Tries the addresses until one answers, and keeps them as seeds in place of the former ones. */
   keep(plan: SeedPlan): void {
     if (this.isStopped) return;
@@ -252,6 +262,9 @@ export class Joining {
   noteExchange(wasListed = false): void {
     if (this.isReturning) this.review();
     if (this.hasJoined || this.deps.memberlist().aliveCount <= 1) return;
+    // The programs of its own machine do not show that an agent has found its cluster.
+    const { membership, options } = this.deps;
+    if (membership.members().every((one) => one.name === options.nodeName || isProgram(one))) return;
     this.lastFailure = "";
     this.deps.met(wasListed || this.wasPingedByName);
     this.metMs = this.host.clock.monotonicMs();
@@ -394,7 +407,7 @@ export class Joining {
     const { firstAttempts, hasJoined, loop, ownAnswer, rejoiner } = this;
     const answered =
       ownAnswer === undefined ? "none" : ownAnswer.failures.length > 0 ? "only itself" : "itself, which is all";
-    const seeds = loop.addresses.length === 0 ? "has none" : answered;
+    const seeds = loop.addresses.length === 0 && !this.expectsSeed ? "has none" : answered;
     return {
       hasMetMember: hasJoined,
       isReturning: this.awaitsFormer && rejoiner?.isTrying === true,

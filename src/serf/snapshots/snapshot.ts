@@ -1,4 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Host, OpenedFile } from "../../base/host.ts";
 import { Ticker } from "../../base/limits/ticker.ts";
@@ -151,7 +152,7 @@ export class Snapshot {
 
   private recordAlive(member: SerfMember): void {
     const { name } = member;
-    if (!isOneLine(name)) return;
+    if (!isWorthKeeping(member)) return;
     const address = formatEndpoint(member);
     this.state.failed.delete(name);
     this.state.alive.set(name, address);
@@ -160,7 +161,7 @@ export class Snapshot {
 
   private recordFailed(member: SerfMember): void {
     const { name } = member;
-    if (!isOneLine(name)) return;
+    if (!isWorthKeeping(member)) return;
     const address = formatEndpoint(member);
     this.state.alive.delete(name);
     this.state.failed.set(name, address);
@@ -200,4 +201,9 @@ function isOneLine(name: string): boolean {
 
 function list(addresses: ReadonlyMap<string, string>): PreviousMember[] {
   return [...addresses].map(([name, address]) => ({ name, address }));
+}
+
+/** A program under an agent returns with another name and port, so a restarted node must not wait for it. */
+function isWorthKeeping(member: SerfMember): boolean {
+  return isOneLine(member.name) && !isProgram(member);
 }

@@ -46,7 +46,9 @@ export function announce(set: Tags, declared: readonly AnnouncedInstance[], addr
 
 export function needsList(tags: Tags, instances: readonly AnnouncedInstance[]): boolean {
   const isPlain = (one: AnnouncedInstance) =>
-    hasPort(one) && one.id === one.service && (one.address ?? one.weight ?? one.tags ?? one.maintenance) === undefined;
+    hasPort(one) &&
+    one.id === one.service &&
+    (one.address ?? one.weight ?? one.tags ?? one.maintenance ?? one.program) === undefined;
   return !instances.every(isPlain) || (instances.length > 0 && bytesNeeded(tags, instances) > encodedTagsBytesMax);
 }
 

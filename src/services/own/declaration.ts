@@ -26,7 +26,7 @@ const firstVerdictMsMax = 30_000;
 export interface Declaration extends Omit<AnnouncedInstance, "verdict" | "kept"> {
   /** The target of the check can be incomplete: see `checkAt`. */
   readonly check?: InstanceCheck | undefined;
-  /** The verdict of the plugin that has declared it. The check must pass too. */
+  /** The verdict of the plugin or the attached program that has declared it. The check must pass too. */
   readonly health?: "starting" | "up" | "down" | undefined;
 }
 

@@ -76,7 +76,8 @@ export class InstanceWatch {
     }
     const watch = new InstanceWatch(next, this.deps);
     if (!hasMoved) watch.firstVerdict = this.verdict;
-    const standIn = watch.serves ? undefined : this.findStandIn();
+    // Only its program checks an attached instance, so nobody would notice the end of a stand-in.
+    const standIn = watch.serves || this.declaration.program !== undefined ? undefined : this.findStandIn();
     if (standIn !== this) this.stop();
     if (standIn !== undefined) watch.takeOverFrom(standIn);
     return watch;

@@ -93,11 +93,15 @@ export class OwnInstances {
     return this.declared.some((one) => one.service === service) ? this.of(service) : [];
   }
 
-  /** Returns the checks that must pass after a deploy of `service`, or without one after a run. */
-  judgedChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
+  /** Returns the instances that must pass after a deploy of `service`, or without one after a run. */
+  judged(service?: string): readonly Declaration[] {
     const keys = service === undefined ? undefined : new Set(judgedOf(this.of(service)).map(instanceKey));
-    const judged = this.declared.filter((one) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
-    return judged.flatMap((one) => {
+    return this.declared.filter((one) => keys?.has(instanceKey(one)) ?? one.maintenance === undefined);
+  }
+
+  /** Returns the checks that this node runs for those instances. */
+  judgedChecks(service?: string): readonly (readonly [instance: Declaration, check: HealthCheck])[] {
+    return this.judged(service).flatMap((one) => {
       const check = this.checks.checkOf(one);
       return check === undefined ? [] : [[one, check] as const];
     });
@@ -105,7 +109,7 @@ export class OwnInstances {
 
   /** Counts the instances of a service that only their plugin checks, as with a container's HEALTHCHECK. */
   countCheckedByPlugins(service: string): number {
-    return this.declared.filter((one) => one.service === service && one.health && !one.check).length;
+    return this.declared.filter((one) => one.service === service && one.health && !one.check && !one.program).length;
   }
 
   /** Returns why a deployed service would not serve after its drain, or an empty string. */

@@ -20,7 +20,7 @@ export interface Sources {
   /** `given` is the declaration as the operator wrote it. */
   readonly registered: ReadonlyMap<string, { readonly given: object; readonly declaration: Declaration }>;
   readonly plugins: ReadonlyMap<string, readonly Declaration[]>;
-  /** The instances of a program that embeds the node. */
+  /** The instances of the program that embeds the node, or of the programs that are attached to an agent. */
   readonly provided: readonly Declaration[];
   /** Maintenance outlasts its instance, because a container that restarts is gone for a moment. */
   readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
@@ -161,10 +161,10 @@ export function isChosen(one: InstanceChoice, { service, id }: InstanceChoice): 
   return one.service === service && (id === "" || one.id === id);
 }
 
-function otherOwners({ configured, plugins }: Sources): ReadonlyMap<string, string> {
+function otherOwners({ configured, plugins, provided }: Sources): ReadonlyMap<string, string> {
   const owned = (all: readonly Declaration[], owner: string) => all.map((one) => [instanceKey(one), owner] as const);
   const ofPlugins = [...plugins].flatMap(([name, all]) => owned(all, `the plugin ${name}`));
-  return new Map([...ofPlugins, ...owned(configured, "the configuration")]);
+  return new Map([...owned(provided, "a program"), ...ofPlugins, ...owned(configured, "the configuration")]);
 }
 
 function unknown(sources: Sources, { service, id }: InstanceChoice): SerfError {

@@ -2,7 +2,7 @@
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { utf8Encode } from "../../base/bytes.ts";
-import { isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
+import { isProgram, isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
 import type { Timers } from "../../base/host.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { servicesOf } from "../instances.ts";
@@ -74,7 +74,9 @@ async function askMember(
   details: Uint8Array,
 ): Promise<MemberRoutes> {
   const member = node.serf.member(name);
-  if (member === undefined || member.status === "left") return { member: name, absence: "left", problem: "" };
+  const hasEnded =
+    member === undefined || member.status === "left" || (isProgram(member) && member.status === "failed");
+  if (hasEnded) return { member: name, absence: "left", problem: "" };
   if (member.status === "failed") {
     // A load balancer outlives the restart of its agent, and follows no change meanwhile.
     if (isRestarting(member)) return { member: name, absence: "silent", problem: "its agent restarts" };

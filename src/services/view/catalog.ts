@@ -2,6 +2,7 @@
 
 import { formatEndpoint } from "../../base/address.ts";
 import type { AnnouncedInstance, KnownInstances } from "../../base/cluster/service-instance.ts";
+import { isProgram, isRestarting } from "../../base/cluster/services.ts";
 import type { Host } from "../../base/host.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
@@ -47,7 +48,7 @@ export class Catalog {
       networks,
       ownAddress: () => serf.localMember.address,
     });
-    this.restarts = new Restarts({ after }, changed);
+    this.restarts = new Restarts({ after }, (name) => this.review(name, true));
     this.lists = new MemberLists({
       timers,
       logger,
@@ -92,7 +93,7 @@ export class Catalog {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Returns a member for pools: during an announced restart, it is as before. */
+  /** Returns a member for pools: during a restart of its agent, it is as before. */
   inPools(member: SerfMember): CatalogMember {
     return this.pooled.get(member.name) ?? member;
   }
@@ -100,8 +101,7 @@ export class Catalog {
   /** Returns a member for listings: with its true state, and a mark on the instances that pools keep despite it. */
   describe(member: SerfMember): CatalogMember {
     const listed = this.withList(member);
-    const isRestarting = this.restarts.has(member.name);
-    if (!isRestarting && member.status !== "failed") return listed;
+    if (!this.restarts.has(member.name) && member.status !== "failed") return listed;
     const inPools = new Set(servicesOf(this.inPools(member)).filter(isAvailable).map(instanceKey));
     const mark = (one: AnnouncedInstance): AnnouncedInstance => {
       const instance = describeInstance(listed, one);
@@ -123,15 +123,47 @@ export class Catalog {
   }
 
   private receiveChange(name: string): void {
-    if (name !== this.serf.options.nodeName) this.lists.note(name, this.serf.membership.member(name));
+    const member = this.serf.membership.member(name);
+    if (name !== this.serf.options.nodeName) this.lists.note(name, member);
     this.review(name);
+    if (member !== undefined && isProgram(member) && member.status !== "alive") this.reviewAgentOf(name);
   }
 
-  private review(name: string): void {
+  /**
+   * Whether only the agent has ended, without an announcement, while its programs run on. If it is back before it was
+   * marked as failed, the sign is that it waits for their verdicts again.
+   */
+  private hasCrashed({ instances = [], status }: CatalogMember, before: CatalogMember): boolean {
+    if (before.status !== "alive" || !this.hasLivingProgram(before)) return false;
+    const served = new Set(servicesOf(before).flatMap((one) => (one.available ? instanceKey(one) : [])));
+    const isAwaited = (one: AnnouncedInstance) =>
+      one.program && one.verdict === "starting" && served.has(instanceKey(one));
+    return status === "failed" || (status === "alive" && instances.some(isAwaited));
+  }
+
+  /** An agent that restarts cannot report the end of a program. */
+  private reviewAgentOf(program: string): void {
+    for (const before of this.restarts.all) {
+      if (!before.instances?.some((one) => one.program === program)) continue;
+      const instances = before.instances.filter((one) => one.program !== program);
+      if (isRestarting(before) || this.hasLivingProgram(before)) this.restarts.amend({ ...before, instances });
+      else this.restarts.end(before.name);
+      this.review(before.name);
+    }
+  }
+
+  private hasLivingProgram({ instances = [] }: CatalogMember): boolean {
+    return instances.some(({ program }) => program && this.serf.membership.member(program)?.status === "alive");
+  }
+
+  private review(name: string, hasRestartEnded = false): void {
     if (this.serf.state === "shutdown") return;
     const member = this.serf.membership.member(name);
     const usable = member && this.addresses.withoutMisleading(this.withList(member));
-    const shown = usable && this.show(usable, this.pooled.get(name));
+    const before = this.pooled.get(name);
+    const mayBegin = usable && before && !hasRestartEnded && !this.restarts.has(name);
+    if (mayBegin && this.hasCrashed(usable, before)) this.restarts.begin(before);
+    const shown = usable && this.show(usable, before);
     if (member === undefined) {
       this.restarts.end(name);
       this.addresses.forget(name);

@@ -29,6 +29,11 @@ export class Restarts<M extends ServiceProvider> {
     this.expired = expired;
   }
 
+  /** The members as they were before their restarts. */
+  get all(): readonly M[] {
+    return [...this.restarts.values()].map(({ before }) => before);
+  }
+
   has(name: string): boolean {
     return this.restarts.has(name);
   }
@@ -57,6 +62,11 @@ export class Restarts<M extends ServiceProvider> {
       this.expired(before.name);
     });
     this.restarts.set(before.name, { before, cancel });
+  }
+
+  /** Replaces what is shown during a restart that is under way. Its time runs on. */
+  amend(before: M): void {
+    this.restarts.set(before.name, { ...this.restarts.get(before.name)!, before });
   }
 
   end(name: string): void {

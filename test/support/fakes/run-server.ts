@@ -29,7 +29,7 @@ const versions = {
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
 const withoutInstances = {
   instances: { of: () => [], declaredOf: () => [], judgedChecks: () => [], announceChanges: ignore },
-  readContainers: async () => "",
+  readSources: async () => "",
 };
 
 export function runServer(given: Pick<RunTargetDeps, "host" | "serf" | "startScript">): RunServer {

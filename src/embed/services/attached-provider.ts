@@ -1,0 +1,130 @@
+import { untilAborted } from "../../api/abort.ts";
+import { completed } from "../../api/completed.ts";
+import { programTag } from "../../base/cluster/services.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import { explainResult, type HealthCheck } from "../../checks/health-check.ts";
+import type { Tags } from "../../serf/members/member.ts";
+import { instanceKey } from "../../services/instances.ts";
+import { type Declaration, expectFewInstances } from "../../services/own/declaration.ts";
+import { InstanceChecks } from "../../services/own/instance-checks.ts";
+import { type ReportedInstance, resultLengthMax } from "../../services/programs/attach-messages.ts";
+import { type AgentPlace, Attachment } from "../../services/programs/attachment.ts";
+import { awaitRouting } from "./await-routing.ts";
+import type { ServiceDeps } from "./deps.ts";
+import { drainMs, Provided } from "./provided.ts";
+import type { ProvidedInstance, ProvideOptions } from "./types.ts";
+
+/** What a program with the option `agent` needs beyond a node. */
+export interface UnderAgent extends AgentPlace {
+  /** Tells the instances of this process from those of others, such as its predecessor. */
+  readonly id: string;
+}
+
+/** The instances of a program under an agent. The program checks them, and the agent announces them. */
+export class AttachedProvider {
+  readonly attachment: Attachment;
+  private readonly deps: ServiceDeps;
+  private readonly idSuffix: string;
+  private readonly checked: Provided;
+  private readonly checks: InstanceChecks;
+  private readonly stopped = new AbortController();
+  private provided: readonly Declaration[] = [];
+  private isReportDue = false;
+
+  constructor(deps: ServiceDeps, place: UnderAgent) {
+    const { logger, timers } = deps.host;
+    this.deps = deps;
+    this.idSuffix = `-${place.id}`;
+    this.checked = new Provided(deps, () => this.attachment.agent!.address);
+    this.checks = new InstanceChecks({
+      probe: (one, signal) => this.checked.probe(one, signal).finally(() => this.reportSoon()),
+      after: (delayMs, fire) => {
+        const timer = timers.after(delayMs, fire);
+        return () => timer.cancel();
+      },
+      changed: (one, check) => check && this.logVerdict(one, check),
+    });
+    const instances = () => this.provided.map((one) => this.describe(one));
+    const checkNow = () => this.checkNow();
+    this.attachment = new Attachment({ serf: deps.serf, logger, timers, place, instances, checkNow });
+  }
+
+  get tags(): Tags {
+    return this.deps.serf.tags.own;
+  }
+
+  /** Changes nothing if it throws. */
+  add(options: ProvideOptions): ProvidedInstance {
+    expectFewInstances(this.provided.length + 1);
+    const one = this.checked.read(options, this.provided, this.idSuffix);
+    this.change([...this.provided, one]);
+    return { drain: () => this.drain([one]) };
+  }
+
+  /** Never rejects, because the program must go on to finish its requests. */
+  async drain(drained = this.provided): Promise<void> {
+    const { catalog, host, keepingAlive } = this.deps;
+    const { signal } = this.stopped;
+    const removed = this.provided.filter((one) => drained.includes(one));
+    this.checked.forget(removed);
+    this.change(this.provided.filter((one) => !drained.includes(one)));
+    const owner = this.attachment.agent?.name;
+    if (owner === undefined || signal.aborted) return;
+    const minimum = () => new Promise<void>((resolve) => host.timers.after(drainMs, resolve));
+    // Only the agent's list shows whether another program shares a port, as the workers of `node:cluster` do.
+    const release = catalog.follow();
+    const routing = new Promise<void>((resolve) => catalog.whenComplete(resolve, ({ name }) => name === owner)).then(
+      () => awaitRouting(this.deps, { owner, removed, remaining: () => this.provided }, signal),
+    );
+    await keepingAlive(Promise.all([untilAborted(signal, minimum).catch(() => undefined), routing]));
+    release();
+  }
+
+  setTags(tags: Tags): Promise<void> {
+    return completed((done) => this.deps.serf.setTags({ ...tags, [programTag]: "" }, done));
+  }
+
+  /** Called when the node begins to leave, and after its shutdown. */
+  stop(): void {
+    this.stopped.abort();
+    this.checks.set([]);
+    this.attachment.stop();
+  }
+
+  /** The checks wait for the agent, because they must use its address. */
+  private change(provided: readonly Declaration[]): void {
+    this.provided = provided;
+    if (this.attachment.agent !== undefined && !this.stopped.signal.aborted) this.checks.set(provided);
+    this.reportSoon();
+  }
+
+  private checkNow(): void {
+    for (const one of this.provided) {
+      this.checks.checkOf(one)?.recount();
+      this.checks.hurry(instanceKey(one));
+    }
+    this.change(this.provided);
+  }
+
+  /** Changes that come together share one report. */
+  private reportSoon(): void {
+    if (this.isReportDue) return;
+    this.isReportDue = true;
+    this.deps.host.timers.after(0, () => {
+      this.isReportDue = false;
+      this.attachment.report();
+    });
+  }
+
+  private describe(one: Declaration): ReportedInstance {
+    const check = this.checks.checkOf(one);
+    const result = check === undefined ? "" : explainResult(check).slice(0, resultLengthMax);
+    const lastCheck = one.check && { result, sinceMs: check?.sinceMs ?? 0, passedMs: check?.passedMs };
+    return { ...this.checks.announcedOf(one), lastCheck };
+  }
+
+  private logVerdict(one: Declaration, check: HealthCheck): void {
+    const line = escapeUnprintable(`serf: Service ${instanceKey(one)} is ${check.state}: ${explainResult(check)}`);
+    this.deps.host.logger.log(check.state === "up" ? "INFO" : "WARN", line);
+  }
+}

@@ -1,0 +1,82 @@
+/** The instances that a program provides: reads their options, and runs their checks. */
+
+import { expectRecord } from "../../api/arguments.ts";
+import { isRecord } from "../../api/wrong-types.ts";
+import { SerfError } from "../../base/errors.ts";
+import { withoutUndefined } from "../../base/without-undefined.ts";
+import type { Finding } from "../../checks/probes.ts";
+import { instanceKey } from "../../services/instances.ts";
+import { type Declaration, readFields } from "../../services/own/declaration.ts";
+import { functionCheckOptions, probeFunction } from "../../services/own/function-check.ts";
+import type { ServiceDeps } from "./deps.ts";
+import type { ProvideOptions } from "./types.ts";
+
+/** The least time of a drain. Readers that cannot confirm it have this time to follow. */
+export const drainMs = 3_000;
+
+export class Provided {
+  private readonly deps: ServiceDeps;
+  /** The address at which clients reach the instances. */
+  private readonly address: () => string;
+  /** The checks that are functions of the program, by instance. */
+  private readonly functions = new Map<string, () => unknown>();
+
+  constructor(deps: ServiceDeps, address: () => string) {
+    this.deps = deps;
+    this.address = address;
+  }
+
+  /** Reads a further instance. `idSuffix` follows its default ID. Throws INVALID_OPTION or NOT_SUPPORTED. */
+  read(options: ProvideOptions, others: readonly Declaration[], idSuffix = ""): Declaration {
+    const given = readOptions(options);
+    const one = options.id === undefined ? { ...given, id: `${given.id}${idSuffix}` } : given;
+    const key = instanceKey(one);
+    if (others.some((other) => instanceKey(other) === key))
+      throw invalid(`this node already provides ${key}. Drain it first, or choose another id`);
+    if (this.deps.network === undefined && isRecord(options.check))
+      throw new SerfError("NOT_SUPPORTED", "with the option host, a check must be a function");
+    if (typeof options.check === "function") this.functions.set(key, options.check);
+    else this.functions.delete(key);
+    return one;
+  }
+
+  forget(removed: readonly Declaration[]): void {
+    for (const one of removed) this.functions.delete(instanceKey(one));
+  }
+
+  probe(one: Declaration, signal: AbortSignal): Promise<Finding> {
+    return new Promise((resolve) => this.deps.context(() => resolve(this.probeNow(one, signal))));
+  }
+
+  private async probeNow(one: Declaration, signal: AbortSignal): Promise<Finding> {
+    const { host, network } = this.deps;
+    const check = this.functions.get(instanceKey(one));
+    if (check !== undefined) return probeFunction(check, host.timers);
+    if (network === "test") return { level: "passed", text: "not run in a test" };
+    const { probeInstance } = await import("../../services/own/probe.ts");
+    return probeInstance(one, signal, this.address);
+  }
+}
+
+function readOptions(options: ProvideOptions): Declaration {
+  expectRecord("a service", options);
+  const { check, tags = {}, ...others } = withoutUndefined(options);
+  expectRecord("tags", tags);
+  // In a file, these values choose the default. In a program, they are the mistake of an unset variable.
+  for (const [key, value] of Object.entries(others))
+    if (value === null || value === "") throw invalid(`${key} must not be null or empty`);
+  if (check !== undefined && typeof check !== "function" && !isRecord(check))
+    throw invalid('check must be a function or an object such as { http: "/health" }');
+  const fields = {
+    ...others,
+    tags: withoutUndefined(tags),
+    ...(isRecord(check) && { check: withoutUndefined(check) }),
+  };
+  const read = readFields(fields, { needsPort: false });
+  if ("problem" in read) throw invalid(read.problem);
+  return typeof check === "function" ? { ...read.value, check: functionCheckOptions } : read.value;
+}
+
+function invalid(problem: string): SerfError {
+  return new SerfError("INVALID_OPTION", `invalid service: ${problem}`);
+}

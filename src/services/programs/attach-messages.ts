@@ -1,0 +1,74 @@
+/** What a program and the agent of its machine tell each other, for as long as one channel lasts. Both send JSON. */
+
+import { canonicalIp } from "../../base/address.ts";
+import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import type { Checked } from "../../base/options/options.ts";
+import { listBytesMax, readList } from "../instance-list.ts";
+
+export const attachService = "attach";
+export const messageBytesMax = 2 * listBytesMax;
+/** A program repeats its report this often, which shows that it is not frozen. */
+export const reportEveryMs = 1_000;
+export const resultLengthMax = 600;
+
+/** The last result of a check that the program runs. Both processes have the same clock. */
+export interface ReportedCheck {
+  readonly result: string;
+  /** The last change of the verdict, in milliseconds since 1970, or 0. */
+  readonly sinceMs: number;
+  /** When the last check began. Undefined if it has failed. */
+  readonly passedMs: number | undefined;
+}
+
+/** It has no field for a check to run, so a program can make the agent neither run a command nor connect anywhere. */
+export interface ReportedInstance extends AnnouncedInstance {
+  readonly lastCheck?: ReportedCheck | undefined;
+}
+
+/** The agent sends this at first, and whenever it differs. */
+export interface Greeting {
+  readonly name: string;
+  /** The address that the agent advertises, and the one on which it listens. */
+  readonly address: string;
+  readonly listensOn: string;
+  /** Why it has not taken instances of the last report. */
+  readonly problems: readonly string[];
+  /** It counts up when a run waits for new results of the checks. */
+  readonly checkRound: number;
+}
+
+export function encodeAttachMessage(message: Greeting | readonly ReportedInstance[]): Uint8Array {
+  return utf8Encode(JSON.stringify(message));
+}
+
+export function decodeReport(bytes: Uint8Array): Checked<readonly ReportedInstance[]> {
+  const json = parse(bytes);
+  const read = readList(json);
+  if ("problem" in read) return read;
+  const entries = json as readonly { readonly lastCheck?: unknown }[];
+  return { value: read.value.map((one, index) => ({ ...one, lastCheck: readCheck(entries[index]!.lastCheck) })) };
+}
+
+export function decodeGreeting(bytes: Uint8Array): Greeting | undefined {
+  const { name, address, listensOn, problems, checkRound } = Object(parse(bytes));
+  const isIp = (text: unknown) => typeof text === "string" && canonicalIp(text) !== undefined;
+  const areTexts = Array.isArray(problems) && [name, ...problems].every((text) => typeof text === "string");
+  if (!areTexts || !isIp(address) || !isIp(listensOn) || !Number.isInteger(checkRound)) return undefined;
+  return { name, address, listensOn, problems, checkRound };
+}
+
+function readCheck(json: unknown): ReportedCheck | undefined {
+  const { result, sinceMs, passedMs } = Object(json);
+  const isTime = (ms: unknown) => typeof ms === "number" && ms >= 0 && ms <= 8.64e15;
+  if (typeof result !== "string" || !isTime(sinceMs)) return undefined;
+  return { result: result.slice(0, resultLengthMax), sinceMs, passedMs: isTime(passedMs) ? passedMs : undefined };
+}
+
+function parse(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(utf8Decode(bytes));
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * The agent's side of programs that have set `agent`. Their instances are the agent's own for as long as their channels
+ * last, so maintenance, drains and versions need no special case. The programs run the checks.
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
+import { isProgram } from "../../base/cluster/services.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Host, LogLevel, Timer } from "../../base/host.ts";
+import { RateLimitedLog } from "../../base/limits/rate-limited-log.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { Channel, ChannelHandler } from "../../memberlist/channels/channel.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { isProgramName } from "../instance-list.ts";
+import { instanceKey } from "../instances.ts";
+import type { Declaration } from "../own/declaration.ts";
+import type { OwnInstances } from "../own/own-instances.ts";
+import { declaredIn } from "../own/sources.ts";
+import {
+  attachService,
+  decodeReport,
+  encodeAttachMessage,
+  type Greeting,
+  messageBytesMax,
+  type ReportedCheck,
+  type ReportedInstance,
+  reportEveryMs,
+} from "./attach-messages.ts";
+
+const programsMax = 256;
+/** Silence is counted in turns of a timer, so that a pause of the agent does not look like one of its programs. */
+const silentTurnsMax = 4;
+/** Callers must see that a program has failed before it is removed from their member lists. */
+const forgetMs = 5_000;
+const namedProblemsMax = 3;
+
+export interface AttachedProgramsDeps extends Pick<Host, "clock" | "logger" | "timers"> {
+  readonly instances: Pick<OwnInstances, "announceChanges" | "change" | "state">;
+  isOwnAddress(address: string): boolean;
+  listensOn(): string;
+  /** Keeps the instances for the agent's next process. Called when they differ in more than their verdicts. */
+  save(instances: readonly AnnouncedInstance[]): void;
+}
+
+interface Program {
+  readonly name: string;
+  /** Undefined for a program of the agent's former process, until it attaches again. */
+  readonly channel: Channel | undefined;
+  /** The instances that the agent has taken. */
+  instances: readonly ReportedInstance[];
+  problems: readonly string[];
+  silentTurns: number;
+  greeting?: Greeting;
+}
+
+export class AttachedPrograms {
+  private readonly deps: AttachedProgramsDeps;
+  private readonly limitedLog: RateLimitedLog;
+  private readonly programs = new Map<string, Program>();
+  private readonly forgetting = new Map<string, Timer>();
+  /** Set between `start` and `stop`. */
+  private serf: Serf | undefined;
+  private saved: readonly AnnouncedInstance[];
+  private turn: Timer | undefined;
+  private checkRound = 0;
+
+  /** The `former` instances are "starting" until their programs return. So pools keep them through a restart. */
+  constructor(former: readonly AnnouncedInstance[], deps: AttachedProgramsDeps) {
+    this.deps = deps;
+    this.limitedLog = RateLimitedLog.perMinute(deps, programsMax);
+    this.saved = former;
+    for (const name of new Set(former.flatMap(({ program }) => program ?? []))) {
+      const instances = former.flatMap((one) => (one.program === name ? { ...one, verdict: "starting" as const } : []));
+      this.take(this.add(name, undefined), instances);
+    }
+  }
+
+  start(serf: Serf): void {
+    this.serf = serf;
+    const accept = (channel: Channel) => this.accept(channel);
+    serf.memberlist.channels.serve(attachService, { channelsMax: programsMax, acceptsUnnamed: true, accept });
+    serf.membership.onChange((name) => {
+      const member = serf.membership.member(name);
+      const hasEnded = member?.status === "failed" || member?.status === "left";
+      if (hasEnded && isProgram(member) && this.deps.isOwnAddress(member.address)) this.forgetLater(name);
+    });
+    this.countSilence();
+  }
+
+  /** Call it before the node shuts down. The instances stay, although the channels close. */
+  stop(): void {
+    this.serf = undefined;
+    this.turn?.cancel();
+    for (const timer of this.forgetting.values()) timer.cancel();
+  }
+
+  /** Returns undefined if the instance is not a program's, or has no check. */
+  checkOf({ id, program: name = "", service }: Declaration): ReportedCheck | undefined {
+    const program = this.programs.get(name);
+    const check = program?.instances.find((one) => one.service === service && one.id === id)?.lastCheck;
+    return check && isSilent(program!) ? { ...check, result: "the program is frozen", passedMs: undefined } : check;
+  }
+
+  /** Asks all programs to run their checks now. */
+  hurry(): void {
+    this.checkRound += 1;
+    for (const program of this.programs.values()) this.greet(program);
+  }
+
+  /** Returns what keeps instances of this service, or of programs in general, from serving. */
+  findProblems(service: string): string[] {
+    const failures = this.deps.instances.state.sources.provided.flatMap((one) => {
+      const check = one.service === service && one.health === "down" ? this.checkOf(one) : undefined;
+      return check === undefined ? [] : `${instanceKey(one)}: ${check.result}`;
+    });
+    const refusals = [...this.programs.values()].flatMap(({ problems }) => problems);
+    return [...failures, ...refusals].slice(0, namedProblemsMax);
+  }
+
+  private accept(channel: Channel): ChannelHandler | string {
+    const { name } = channel.peer;
+    const refusal = this.findRefusal(channel);
+    if (refusal !== undefined) {
+      this.warn(`Refused the program ${name} at ${channel.remoteAddress}: ${refusal}`);
+      return refusal;
+    }
+    const program = this.add(name, channel);
+    this.log("INFO", `The program ${name} has attached`);
+    this.greet(program);
+    this.countSilence();
+    const drop = (reason: string): void => {
+      channel.abort(reason);
+      this.remove(program, reason);
+    };
+    return {
+      messageBytesMax,
+      received: (message) => {
+        const report = decodeReport(message);
+        if ("problem" in report) drop(`its report is invalid: ${report.problem}`);
+        else if (this.serf !== undefined) this.receiveReport(program, report.value);
+      },
+      ended: () => drop("it has ended the channel"),
+      closed: (failure) => this.remove(program, failure?.detail ?? ""),
+    };
+  }
+
+  private findRefusal({ peer, remoteAddress = "" }: Channel): string | undefined {
+    if (this.serf?.state !== "alive") return "the agent is stopping";
+    if (!this.deps.isOwnAddress(remoteAddress))
+      return "only a program on the agent's own machine can attach, and in a container only with the host's network";
+    if (!isProgramName(peer.name)) return "its nodeName is too long";
+    const isTaken = peer.name === this.serf.localMember.name || this.programs.get(peer.name)?.channel !== undefined;
+    return isTaken ? "its nodeName is in use. Leave that option out" : undefined;
+  }
+
+  private add(name: string, channel: Channel | undefined): Program {
+    const { instances = [] } = this.programs.get(name) ?? {};
+    const program = { name, channel, instances, problems: [], silentTurns: 0 };
+    this.programs.set(name, program);
+    return program;
+  }
+
+  private remove({ name }: Program, reason: string): void {
+    if (this.serf === undefined) return;
+    this.programs.delete(name);
+    this.log("INFO", `The program ${name} has detached: ${reason}`);
+    this.declare();
+  }
+
+  private receiveReport(program: Program, reported: readonly ReportedInstance[]): void {
+    const { instances: before, problems } = program;
+    program.silentTurns = 0;
+    this.take(program, reported);
+    for (const problem of program.problems) if (!problems.includes(problem)) this.warn(problem);
+    for (const one of program.instances) {
+      const former = before.find(({ id, service }) => id === one.id && service === one.service);
+      if (one.verdict === former?.verdict || !["up", "down"].includes(one.verdict)) continue;
+      const line = `Service ${instanceKey(one)} is ${one.verdict}: ${one.lastCheck?.result ?? ""}`;
+      this.log(one.verdict === "up" ? "INFO" : "WARN", line);
+    }
+    this.greet(program);
+  }
+
+  private take(program: Program, reported: readonly ReportedInstance[]): void {
+    const { name } = program;
+    const { sources } = this.deps.instances.state;
+    // A program of the former process may never return, so it gives way.
+    const provided = sources.provided.filter((one) => one.program !== name && this.programs.get(one.program!)?.channel);
+    const taken = new Set(declaredIn({ ...sources, provided }).map(instanceKey));
+    const problems = reported.map((one) => {
+      if (taken.has(instanceKey(one))) return `the agent already has ${instanceKey(one)}. Choose another id`;
+      const isOwn = one.address === undefined || this.deps.isOwnAddress(one.address);
+      return isOwn ? undefined : `the address of ${instanceKey(one)} is not one of this machine`;
+    });
+    program.instances = reported.filter((_, index) => problems[index] === undefined);
+    try {
+      this.declare();
+    } catch (error) {
+      problems.push(messageOf(error));
+      program.instances = [];
+      this.declare();
+    }
+    program.problems = problems.flatMap((problem) => (problem ? `program ${name}: ${problem}` : []));
+  }
+
+  /** Throws TAGS_TOO_LARGE or INVALID_OPTION if there are too many instances. */
+  private declare(): void {
+    const { instances, save } = this.deps;
+    const { sources } = instances.state;
+    const attachedFirst = [...this.programs.values()].sort((a, b) => Number(!a.channel) - Number(!b.channel));
+    const provided = attachedFirst.flatMap((program) => program.instances.map((one) => toDeclaration(one, program)));
+    if (isDeepStrictEqual(provided, sources.provided)) return;
+    instances.change({ sources: { ...sources, provided } });
+    instances.announceChanges();
+    const lasting = provided.map(({ health: _, ...one }) => ({ ...one, verdict: "starting" as const }));
+    if (this.serf === undefined || isDeepStrictEqual(lasting, this.saved)) return;
+    this.saved = lasting;
+    save(lasting);
+  }
+
+  private greet(program: Program): void {
+    if (this.serf === undefined) return;
+    const { address, name } = this.serf.localMember;
+    const { checkRound } = this;
+    const greeting = { name, address, listensOn: this.deps.listensOn(), problems: program.problems, checkRound };
+    // A program that does not read must not fill the agent's memory.
+    if (isDeepStrictEqual(greeting, program.greeting) || program.channel?.pendingBytes !== 0) return;
+    program.greeting = greeting;
+    program.channel.send(encodeAttachMessage(greeting));
+  }
+
+  private countSilence(): void {
+    if (this.turn !== undefined || this.programs.size === 0) return;
+    this.turn = this.deps.timers.after(reportEveryMs, () => {
+      for (const program of [...this.programs.values()])
+        if (++program.silentTurns === silentTurnsMax + 1) this.noteSilence(program);
+      this.turn = undefined;
+      this.countSilence();
+    });
+  }
+
+  private noteSilence(program: Program): void {
+    if (program.channel === undefined) {
+      this.remove(program, "it has not returned after the start of the agent");
+      this.forgetLater(program.name);
+    } else {
+      this.log("WARN", `The program ${program.name} is frozen, so its instances are down`);
+      this.declare();
+    }
+  }
+
+  /** The next process of a program has another name, so nobody should wait for this one. */
+  private forgetLater(name: string): void {
+    if (this.serf === undefined || this.forgetting.has(name)) return;
+    const forget = (): void => {
+      this.forgetting.delete(name);
+      // After a reboot, only the other members know the programs from before it.
+      const { status = "failed" } = this.serf!.member(name) ?? {};
+      const hasEnded = (status === "failed" || status === "left") && !this.programs.has(name);
+      if (hasEnded && this.serf!.state === "alive") this.serf!.forceLeave(name, true, () => undefined);
+    };
+    this.forgetting.set(name, this.deps.timers.after(forgetMs, forget));
+  }
+
+  private warn(line: string): void {
+    this.limitedLog.log("WARN", line, escapeUnprintable(`agent: ${line}`));
+  }
+
+  private log(level: LogLevel, line: string): void {
+    this.deps.logger.log(level, escapeUnprintable(`agent: ${line}`));
+  }
+}
+
+function isSilent({ silentTurns }: Program): boolean {
+  return silentTurns > silentTurnsMax;
+}
+
+function toDeclaration({ service, id, port, address, weight, tags, verdict }: ReportedInstance, program: Program) {
+  const health = isSilent(program) ? "down" : verdict === "unchecked" ? undefined : verdict;
+  return { service, id, port, address, weight, tags, health, program: program.name } satisfies Declaration;
+}

@@ -1,0 +1,185 @@
+/** The program's side of `agent`: finds the agent of its machine, joins through it, and keeps one channel to it. */
+
+import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Host, Timer } from "../../base/host.ts";
+import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
+import { describeFailures } from "../../serf/join/join-failures.ts";
+import type { Serf } from "../../serf/serf.ts";
+import {
+  attachService,
+  decodeGreeting,
+  encodeAttachMessage,
+  type Greeting,
+  messageBytesMax,
+  type ReportedInstance,
+  reportEveryMs,
+} from "./attach-messages.ts";
+
+/** An agent that restarts is back within this number of quick attempts. */
+const quickAttempts = 100;
+const quickRetryMs = 100;
+const retryMs = 1_000;
+
+/** Where a program finds its agent. */
+export interface AgentPlace {
+  /** The endpoints at which the agent may listen. */
+  candidates(): readonly Endpoint[];
+  /** Moves the node's sockets to this address, and resolves to their port. Absent if the program has chosen its address. */
+  readonly listenOn?: ((address: string) => Promise<number>) | undefined;
+}
+
+export interface AttachmentDeps extends Pick<Host, "logger" | "timers"> {
+  readonly serf: Serf;
+  readonly place: AgentPlace;
+  instances(): readonly ReportedInstance[];
+  /** The agent has greeted for the first time, has another address, or waits for new results. */
+  checkNow(): void;
+}
+
+export class Attachment {
+  /** The last greeting. It stays while the agent restarts. */
+  agent: Greeting | undefined;
+  /** Resolves when the first attempt has begun to join, or has failed. */
+  readonly tried: Promise<void>;
+  private readonly deps: AttachmentDeps;
+  private channel: Channel | undefined;
+  /** The next report while there is a channel, and otherwise the next attempt. */
+  private timer: Timer | undefined;
+  private lastEndpoint: Endpoint | undefined;
+  private listensOn: string | undefined;
+  /** Greetings take effect in their order. */
+  private following = Promise.resolve();
+  private failures = 0;
+  private lastProblem = "";
+  private isStopped = false;
+  private endFirstAttempt: () => void = () => undefined;
+
+  constructor(deps: AttachmentDeps) {
+    this.deps = deps;
+    this.tried = new Promise((resolve) => {
+      this.endFirstAttempt = resolve;
+    });
+    deps.serf.joining.expectSeed("the agent has not answered yet");
+    this.look();
+  }
+
+  /** Sends the instances now, if there is a channel. */
+  report(): void {
+    if (this.channel === undefined) return;
+    // A frozen agent gets the latest report when it wakes, and not all of them.
+    if (this.channel.pendingBytes === 0) this.channel.send(encodeAttachMessage(this.deps.instances()));
+    this.setTimer(reportEveryMs, () => this.report());
+  }
+
+  /** The agent then removes the instances. */
+  stop(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+    this.channel?.abort("it stops");
+    this.channel = undefined;
+    this.endFirstAttempt();
+  }
+
+  private look(): void {
+    const isLast = (one: Endpoint) => Number(this.lastEndpoint !== undefined && isSameEndpoint(one, this.lastEndpoint));
+    this.tryEach(this.deps.place.candidates().toSorted((a, b) => isLast(b) - isLast(a)));
+  }
+
+  private tryEach(endpoints: readonly Endpoint[], index = 0): void {
+    const endpoint = endpoints[index];
+    if (endpoint === undefined) return void this.retry(`no agent listens at ${formatEndpoint(endpoints[0]!)}`);
+    let hasGreeted = false;
+    const fail = (problem: string): void => {
+      channel.abort(problem);
+      if (this.channel === channel) this.retry(problem);
+    };
+    // The program does not know the agent's name yet.
+    const channel = this.deps.serf.memberlist.channels.open({ ...endpoint, name: "" }, attachService, {
+      messageBytesMax,
+      opened: () => {
+        channel.stayIdle();
+        this.report();
+      },
+      received: (message) => {
+        const greeting = decodeGreeting(message);
+        if (greeting === undefined) return fail("the agent's answer is invalid");
+        const isFirst = !hasGreeted;
+        hasGreeted = true;
+        this.following = this.following
+          .then(() => this.follow(greeting))
+          .then(() => (isFirst ? this.join(endpoint) : undefined))
+          .catch((error: unknown) => fail(messageOf(error)));
+      },
+      closed: (failure) => {
+        if (this.isStopped) return;
+        if (isAbsent(failure)) this.tryEach(endpoints, index + 1);
+        else this.retry(explain(failure, endpoint));
+      },
+    });
+    this.channel = channel;
+  }
+
+  /** The node listens where its agent does, so it opens the cluster to no further network. */
+  private async follow(greeting: Greeting): Promise<void> {
+    const { checkNow, logger, place, serf } = this.deps;
+    const { agent: before } = this;
+    const { address, checkRound, listensOn, problems } = greeting;
+    if (place.listenOn !== undefined) {
+      const port = listensOn === this.listensOn ? serf.localMember.port : await place.listenOn(listensOn);
+      this.listensOn = listensOn;
+      if (!isSameEndpoint(serf.localMember, { address, port })) serf.move({ address, port });
+    }
+    if (this.isStopped) return;
+    this.agent = greeting;
+    for (const problem of problems)
+      if (!before?.problems.includes(problem)) logger.log("WARN", escapeUnprintable(`serf: ${problem}`));
+    if (address !== before?.address || checkRound !== before.checkRound) checkNow();
+  }
+
+  /** A node that attaches again joins again: the agent may be alone after its restart, or have removed this member. */
+  private async join(endpoint: Endpoint): Promise<void> {
+    const { logger, serf } = this.deps;
+    const joined = new Promise<void>((resolve, reject) => {
+      serf.join([formatEndpoint(endpoint)], serf.joining.hasJoined, (result) =>
+        result.joined > 0 ? resolve() : reject(new Error(describeFailures(result))),
+      );
+    });
+    this.endFirstAttempt();
+    await joined;
+    [this.lastEndpoint, this.failures, this.lastProblem] = [endpoint, 0, ""];
+    logger.log("INFO", escapeUnprintable(`serf: attached to the agent ${this.agent?.name}`));
+  }
+
+  private retry(problem: string): void {
+    const { logger, serf } = this.deps;
+    this.channel = undefined;
+    this.failures += 1;
+    serf.joining.expectSeed(problem);
+    this.endFirstAttempt();
+    // The restart of an agent is no news.
+    const isQuick = this.lastEndpoint !== undefined && this.failures <= quickAttempts;
+    if (!isQuick && problem !== this.lastProblem) {
+      this.lastProblem = problem;
+      logger.log("WARN", escapeUnprintable(`serf: not attached to an agent, and will try again: ${problem}`));
+    }
+    this.setTimer(isQuick ? quickRetryMs : retryMs, () => this.look());
+  }
+
+  private setTimer(delayMs: number, fire: () => void): void {
+    this.timer?.cancel();
+    this.timer = this.deps.timers.after(delayMs, fire);
+  }
+}
+
+function isAbsent(failure: ChannelFailure | undefined): boolean {
+  return failure?.kind === "unreachable" && /^dial |connection refused$/.test(failure.detail);
+}
+
+function explain(failure: ChannelFailure | undefined, endpoint: Endpoint): string {
+  const { kind, detail } = failure ?? { detail: "the channel has closed" };
+  const node = formatEndpoint(endpoint);
+  if (kind === "unsupported" || kind === "no-service") return `${node} is not an agent of serf-ts 0.6.0 or later`;
+  return kind === "unreachable" ? `${node}: ${detail}. Do both have the same key and label?` : `${node}: ${detail}`;
+}

@@ -96,6 +96,14 @@ test("a binding without a port of the host does not count as published", async (
   expect(bench.problem).toContain("port 8000 is not published");
 });
 
+test("a port that Docker was asked to publish in vain is not advised again", async () => {
+  const { engine, bench } = await setUp();
+  const HostConfig = { NetworkMode: "internal", PortBindings: { "8000/tcp": [{ HostIp: "", HostPort: "" }] } };
+  Object.assign(engine.add("blue"), { HostConfig, NetworkSettings: {} });
+  await bench.start();
+  expect(bench.problem).toContain("as in an internal network");
+});
+
 test("an instance follows its container out of its network and back", async () => {
   const { engine, bench, ids, soon } = await setUp();
   engine.add("steady");

@@ -28,9 +28,12 @@ function application(seen: string[]) {
       return void response.writeHead(200, { "Content-Type": "text/event-stream" }).write("data: 1\n\n");
     if (url === "/login") response.setHeader("Set-Cookie", cookies);
     if (url === "/slow") await sleep(3_000);
-    if (url !== "/hangs") response.end(JSON.stringify({ bytes, headers }));
+    if (url !== "/hangs") response.end(JSON.stringify({ bytes, headers, url }));
   };
-  return createServer({ maxHeaderSize }, (...both) => void handle(...both).catch(() => undefined));
+  const accept = "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=";
+  const switched = `HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\n${accept}\r\n\r\n`;
+  const server = createServer({ maxHeaderSize }, (...both) => void handle(...both).catch(() => undefined));
+  return server.on("upgrade", (_, socket) => socket.on("error", () => undefined).end(switched));
 }
 
 async function open(port: number, path: string, options: RequestOptions = {}, body?: string | Buffer) {
@@ -51,7 +54,7 @@ async function visit(...given: Parameters<typeof open>) {
 function describeContract(plugin: Plugin, program: string, run: "child" | "service") {
   const sandbox = useSandbox();
   const seen: string[] = [];
-  const ports = { plain: 0, site: 0, proxied: 0, limited: 0, half: 0, tcp: 0 };
+  const ports = { plain: 0, site: 0, proxied: 0, limited: 0, half: 0, most: 0, tcp: 0 };
   let machine: Awaited<ReturnType<typeof startMachine>>;
   let quiet: { socket: ReturnType<typeof connect>; sinceMs: number };
   let pools: object[];
@@ -69,6 +72,8 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     await register("one", "a", application(seen));
     for (const id of ["dead1", "dead2"]) await register("half", id);
     await register("half", "live", application(seen));
+    await register("most", "dead");
+    for (const id of ["a", "b", "c"]) await register("most", id, application(seen));
     await register(
       "db",
       "a",
@@ -89,6 +94,7 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
       pool("proxied", "app", { trusted_proxies: ["127.0.0.2", "10.1.0.0/16", "fd00::/8"] }),
       pool("limited", "one", { maxconn: 1 }),
       pool("half", "half"),
+      pool("most", "most", isNginx ? { directives: "rewrite ^/app(/.*)$ $1 break;" } : {}),
       ...(isNginx ? [] : [pool("tcp", "db", { mode: "tcp" })]),
     ];
     const limit = isNginx ? ["timeout_server=4s"] : [];
@@ -127,6 +133,14 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
       response.destroy();
     });
 
+    test("a WebSocket opens", async () => {
+      const headers = { connection: "upgrade", upgrade: "websocket", "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==" };
+      const sent = request({ host: "127.0.0.1", port: ports[kind], agent: false, headers }).end();
+      const [response, socket] = await Promise.race([once(sent, "upgrade"), once(sent, "response")]);
+      socket?.destroy();
+      expect(response.statusCode).toBe(101);
+    });
+
     test("an upload of 50 MB passes", async () => {
       const bytes = 50_000_000;
       expect(await visit(ports[kind], "/", { method: "POST" }, Buffer.alloc(bytes))).toMatchObject({
@@ -140,6 +154,19 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     expect((await visit(ports.plain, "/hangs")).status).toBe(504);
     expect([countOf("GET /hangs"), (await visit(ports.plain, "/")).status]).toEqual([1, 200]);
   }, 60_000);
+
+  test("a page that fails also runs once if an instance has refused it before", async () => {
+    seen.length = 0;
+    for (let count = 0; count < 8; count++)
+      expect((await visit(ports.most, "/broken", { method: "DELETE" })).status).toBe(502);
+    expect(countOf("DELETE /broken")).toBe(8);
+  });
+
+  test.runIf(isNginx)("the operator's rewrite applies once, whichever attempt succeeds", async () => {
+    for (const [method, body] of [["GET"], ["PUT", Buffer.alloc(20_000)]] as const)
+      for (let count = 0; count < 8; count++)
+        expect((await visit(ports.most, "/app/app/x", { method }, body)).url).toBe("/app/x");
+  });
 
   test.each([0, 5, 7_999, 8_000, 500_000])(
     "a request with %i bytes passes two instances that refuse it",
@@ -197,7 +224,8 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
 
   test.runIf(isNginx && run === "service")("the operator's values in http and in directives hold", async () => {
     const main = `${machine.folder}/nginx.conf`;
-    const own = "proxy_buffers 4 4k; proxy_busy_buffers_size 8k; proxy_buffering on; error_page 413 /large;";
+    const own =
+      "proxy_buffers 4 4k; proxy_busy_buffers_size 8k; proxy_buffering on; error_page 413 /large; proxy_set_header X-Own yes; proxy_set_header X-Forwarded-For forged; proxy_connect_timeout 9s;";
     writeFileSync(main, readFileSync(main, "utf8").replace("access_log off;", `access_log off; ${own}`));
     const directives = ["proxy_read_timeout 100ms", 'proxy_set_header Host "inner";'];
     expect(await machine.setPools([{ ...pools[0], directives }])).toMatch(/^0 .* is running/);
@@ -205,7 +233,8 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     expect([(await visit(ports.plain, "/slow")).status, (await visit(ports.plain, "/login")).status]).toEqual([
       504, 502,
     ]);
-    expect(machine.file()).not.toContain("proxy_buffering");
+    expect((await visit(ports.plain, "/")).headers).toMatchObject({ "x-own": "yes", "x-forwarded-for": "127.0.0.1" });
+    expect(machine.file()).not.toMatch(/proxy_buffering|proxy_connect_timeout/);
     expect(machine.file()).toContain("error_page 413");
   });
 

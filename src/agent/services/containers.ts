@@ -13,7 +13,7 @@ const namedMax = 3;
 
 interface ListedContainer {
   readonly name: string;
-  readonly instances: readonly { readonly service: string }[];
+  readonly services: readonly string[];
   readonly problems: readonly string[];
 }
 
@@ -26,8 +26,7 @@ export async function readContainers(
   service: string,
   signal = AbortSignal.timeout(answerMsMax),
 ): Promise<string> {
-  const mayConcern = ({ instances }: ListedContainer) =>
-    instances.length === 0 || instances.some((one) => one.service === service);
+  const mayConcern = ({ services }: ListedContainer) => services.length === 0 || services.includes(service);
   const problems: string[] = [];
   for (const name of plugins === undefined ? [] : await instancesOfPlugin(plugins, "docker").catch(() => [])) {
     try {

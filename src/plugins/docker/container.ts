@@ -39,7 +39,7 @@ export function instancesIn(container: Container, id: string, state: string, nod
     if ("problem" in found) problems.push(found.problem);
     else instances.push({ ...service, ...found.value, id, health: verdicts[state] });
   }
-  return { instances, problems };
+  return { instances, problems, services: services.map(({ name }) => name) };
 }
 
 function withoutPort(service: string, state: string): Checked<{ port: number }> {
@@ -73,6 +73,10 @@ function findEndpoint(container: Container, port: number, node: string): Checked
   if (atNode) return { value: { port: Number(atNode.HostPort) } };
   const other = bindings.find(({ HostIp }) => !["0.0.0.0", "::"].includes(HostIp) && !isLocalAddress(HostIp));
   if (other) return { value: { address: other.HostIp, port: Number(other.HostPort) } };
+  if (bindings.length === 0 && HostConfig.PortBindings[`${port}/tcp`] !== undefined)
+    return {
+      problem: `Docker has not published port ${port}, as in an internal network. Connect the container to another network too`,
+    };
   const how = bindings[0] ? `published only on ${bindings[0].HostIp}` : "not published";
   const publisher = networkOwner ? `${networkOwner.name}, whose network it uses,` : "it";
   const ifNat = isOwnAddress(node) ? "" : `, or with -p ${port} if ${node} is not an address of its machine`;

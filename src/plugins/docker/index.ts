@@ -43,6 +43,8 @@ interface Entry {
   readonly name: string;
   readonly state: string;
   readonly startedMs: number;
+  /** The services that its labels name, also if it has no instance. */
+  readonly services: readonly string[];
   readonly instances: readonly PluginServiceOptions[];
   readonly problems: readonly string[];
 }
@@ -80,15 +82,18 @@ class Registrar {
   private async register(): Promise<void> {
     const { members, services, signal } = this.context;
     const entries = this.watch.containers?.map(({ id, name, state, container, failure, isCrashing }): Entry => {
-      const { instances = [], problems = [] } = container
-        ? instancesIn(container, name, state, members.self().address)
-        : {};
+      const {
+        instances = [],
+        problems = [],
+        services: named = [],
+      } = container ? instancesIn(container, name, state, members.self().address) : {};
       const crashing = isCrashing ? `it crashes again and again. "docker logs ${name}" shows why` : [];
       return {
         id,
         name,
         state,
         startedMs: container?.State.StartedAt ?? 0,
+        services: named,
         instances,
         problems: problems.concat(failure ?? [], crashing),
       };
@@ -120,7 +125,7 @@ class Registrar {
   private describe() {
     const self = this.context.members.self();
     const verdicts = new Map(announcedBy(self.inPools ?? self).map((one) => [`${one.service}/${one.id}`, one.verdict]));
-    return (this.entries ?? []).map(({ name, state, startedMs, ...entry }) => {
+    return (this.entries ?? []).map(({ name, state, startedMs, services, ...entry }) => {
       const problems = [...entry.problems, ...entry.instances.flatMap((one) => this.refusals.get(one) ?? [])];
       const instances = entry.instances
         .filter((one) => !this.refusals.has(one))
@@ -131,7 +136,7 @@ class Registrar {
           problems.push(
             `${one.service} fails its check at ${formatEndpoint(one)}. Check its log, the label's port and path, and that it listens on 0.0.0.0`,
           );
-      return { name, state, instances, problems };
+      return { name, state, services, instances, problems };
     });
   }
 

@@ -45,7 +45,7 @@ export function blocksOf(
     locations: [
       ...locations.flatMap(({ isWebSocket, match, pool, redirect }) => {
         if (redirect) return { match, lines: [`return 308 ${redirect};`] };
-        return isWebSocket ? locationsOf.get(pool)!.namedOfSite() : locationsOf.get(pool)!.entryOfSite(match);
+        return isWebSocket ? locationsOf.get(pool)!.named(true) : locationsOf.get(pool)!.entryOfSite(match);
       }),
       ...(hasDefault ? [] : [{ match: "/", lines: ["return 404;"] }]),
     ],

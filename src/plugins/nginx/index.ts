@@ -12,7 +12,14 @@ import { NginxChild } from "./child.ts";
 import { defaultTemplate } from "./default-template.ts";
 import { siteVariables } from "./frontends.ts";
 import { Nginx, type NginxProcess } from "./nginx.ts";
-import { checkNginxOptions, type NginxOptions, nginxOptions, serverSettings, templatePools } from "./options.ts";
+import {
+  checkNginxOptions,
+  type NginxOptions,
+  nginxOptions,
+  serverSettings,
+  templatePools,
+  timeoutDefaults,
+} from "./options.ts";
 import { NginxService } from "./service.ts";
 
 export const plugin = definePlugin({
@@ -58,7 +65,12 @@ async function variablesOf(options: NginxOptions, instance: string, process: Ngi
   const hasServers = pools.some(({ bind }) => bind.length > 0);
   const inherited = (hasServers && (await process.readInherited?.())) || [];
   return {
-    options: { ...options, failuresMax: options.failuresMax ?? pools[0]!.failuresMax },
+    options: {
+      ...options,
+      failuresMax: options.failuresMax ?? pools[0]!.failuresMax,
+      timeoutConnectMs: options.timeoutConnectMs ?? timeoutDefaults.connect,
+      timeoutServerMs: options.timeoutServerMs ?? timeoutDefaults.read,
+    },
     folder: process.folder,
     // The option can contain two words, the user and the group.
     quoted: { user: options.user.split(" ").map(quoteForNginx).join(" ") },

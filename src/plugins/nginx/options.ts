@@ -44,6 +44,12 @@ const poolFields = {
 
 export type NginxPool = ResolvedOptions<typeof poolFields>;
 
+export const timeoutDefaults = { connect: 5_000, read: 30_000 };
+
+function timeoutOption(kind: keyof typeof timeoutDefaults, msMax: number, doc: string) {
+  return { ...option<number | undefined>(durationMs(1, msMax), undefined, doc), shownDefault: timeoutDefaults[kind] };
+}
+
 export const nginxOptions = {
   ...poolFields,
   pools: {
@@ -54,8 +60,8 @@ export const nginxOptions = {
     ),
     replaces: replacedByPools,
   },
-  timeoutConnectMs: option(durationMs(1, 3_600_000), 5_000, "Time limit for a server to accept a connection."),
-  timeoutServerMs: option(durationMs(1, 86_400_000), 30_000, "Time limit for inactive server connections."),
+  timeoutConnectMs: timeoutOption("connect", 3_600_000, "Time limit for a server to accept a connection."),
+  timeoutServerMs: timeoutOption("read", 86_400_000, "Time limit for inactive server connections."),
   user: option(line(), "", "User of nginx's workers, if the agent is root and runs nginx. Default: nobody."),
   template: option(
     text(4096),

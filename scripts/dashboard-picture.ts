@@ -1,36 +1,54 @@
 /** Writes the picture in README.md: `node --import tsx scripts/dashboard-picture.ts`. Needs Debian's package `chromium`. */
 
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { DashboardStandIn, madeUpMember } from "../test/support/fakes/dashboard-stand-in.ts";
+import { type Agent, createAgent } from "../src/agent/index.ts";
+import { connectSerf } from "../src/client/index.ts";
+import { serveAgent } from "../src/dashboard/index.ts";
 
-const members = Array.from({ length: 100 }, (_, i) => madeUpMember(i));
-const nowMs = Date.now();
-const at = (minutes: number) => ({ timeMs: nowMs - minutes * 60_000 });
-const some = (status: string, ...numbers: readonly number[]) => numbers.map((i) => madeUpMember(i, { status }));
-const [suspect] = some("alive", 94);
-const suspicion = {
-  sinceMs: nowMs - 3_000,
-  accusers: [0, 21].map((i) => ({ name: members[i]!.name, sinceMs: nowMs - 3_000 })),
-};
+const folder = mkdtempSync(join(tmpdir(), "serf-ts-"));
+const servicesByRole = { web: ["shop", "blog"], api: ["api"], db: ["postgres"], lb: [] };
+const roles = ["lb", "web", "web", "web", "web", "api", "api", "db"] as const;
+/** The third member of a deploy of 2.4 takes until the picture is made. */
+const script = `[ "$(cat) $SERF_SELF_NAME" != "2.4 web-3" ] || while [ -d ${folder} ]; do sleep 0.1; done`;
 
-async function draw(page: string): Promise<void> {
-  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
-  const tab = await browser.newPage({ viewport: { width: 1280, height: 600 }, colorScheme: "light" });
-  await tab.goto(page);
-  await tab.getByText("failover").waitFor();
-  await tab.screenshot({ path: join(import.meta.dirname, "../docs/dashboard.png"), fullPage: true });
-  await browser.close();
+const agents: Agent[] = [];
+for (const [index, role] of roles.entries()) {
+  const nodeName = `${role}-${index - roles.indexOf(role) + 1}`;
+  const agent = await createAgent({
+    nodeName,
+    bind: `127.0.0.${index + 1}:0`,
+    rpcAddress: "127.0.0.1:0",
+    dataDir: join(folder, nodeName),
+    tags: { role },
+    startJoin: agents.slice(0, 1).map(({ bound }) => `${bound.address}:${bound.port}`),
+    services: servicesByRole[role].map((name, at) => ({ name, port: 8000 + at, check: { command: "true" } })),
+    eventHandlers: [`run:deploy=${script}`],
+  });
+  agents.push(agent);
 }
+await sleep(3_000);
+const address = agents[0]!.rpcAddress;
+const client = await connectSerf({ address });
+const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0" });
+await client.deploy("api", "1.7", { drainMs: 100 });
+await client.deploy("shop", "2.3", { drainMs: 100 });
+const deploy = client.deploy("shop", "2.4", { drainMs: 100 });
+await sleep(10_000);
 
-const server = new DashboardStandIn(members);
-await server.start();
-server.report({ ...at(130), kind: "member-join", members: members.slice(90, 93) });
-server.report({ ...at(95), kind: "user", name: "deploy", payload: "version=2.4.0 canary", lamportTime: 1 });
-server.report({ ...at(60), kind: "member-leave", members: some("left", 95) });
-server.report({ ...at(14), kind: "query", name: "load", payload: "", lamportTime: 1 });
-server.report({ ...at(6), kind: "member-failed", members: some("failed", 4, 34, 64) });
-server.report({ ...at(4), kind: "user", name: "failover", payload: "primary=db-21", lamportTime: 2 });
-server.report({ timeMs: suspicion.sinceMs, kind: "member-suspicion", members: [{ ...suspect!, suspicion }] });
-await draw(server.url);
-await server.stop();
+const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox"] });
+const tab = await browser.newPage({ viewport: { width: 1280, height: 600 }, colorScheme: "light" });
+await tab.goto(server.url);
+await tab.getByRole("region", { name: "Deploys" }).getByText("shop 2.4").waitFor();
+await tab.screenshot({ path: join(import.meta.dirname, "../docs/dashboard.png"), fullPage: true });
+await browser.close();
+
+rmSync(folder, { recursive: true });
+await deploy;
+await server.close();
+client.close();
+await Promise.all(agents.map((agent) => agent.shutdown()));
+rmSync(folder, { recursive: true, force: true });

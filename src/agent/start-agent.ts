@@ -1,3 +1,5 @@
+import { SerfError } from "../base/errors.ts";
+import { isNameOfProgram } from "../host/machine-name.ts";
 import { createMachineHost } from "../host/node-host.ts";
 import { type AgentNetwork, decideAdvertised, sourceOf } from "./addresses.ts";
 import { Agent } from "./agent.ts";
@@ -44,7 +46,9 @@ async function startNode(
   const { logs: logger, telemetry, shared } = deps;
   const { streams: acceptedStreamsMax } = shareOpenFiles();
   const bound = await prefixErrors(what, () =>
-    createMachineHost({ bindAddress, bindPort, logger, metrics: telemetry.metrics, acceptedStreamsMax }),
+    createMachineHost({ bindAddress, bindPort, logger, metrics: telemetry.metrics, acceptedStreamsMax }).catch(
+      blameProgram,
+    ),
   );
   const host = shared?.wrapHost(bound) ?? bound;
   try {
@@ -60,4 +64,11 @@ async function startNode(
     await host.close();
     throw error;
   }
+}
+
+/** A program with the default options has both the host name and the agent's port. */
+async function blameProgram(error: SerfError): Promise<never> {
+  if (error.code !== "ADDRESS_IN_USE" || !(await isNameOfProgram())) throw error;
+  const hint = `${error.hint} If it is a program with serf-ts, set the option \`agent: true\` of createSerf.`;
+  throw new SerfError(error.code, error.message, { cause: error, hint });
 }

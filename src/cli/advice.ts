@@ -23,6 +23,10 @@ const advice: readonly (readonly [error: RegExp, advice: string])[] = [
     / has not joined its cluster yet(?!.*"serf wait -members)/,
     'Run "serf wait -joined" first. "serf info" shows the state of the join.',
   ],
+  [
+    /: Feature not supported$/,
+    'The agent runs with a "protocol" below 4, which has no queries. Remove that option, and restart it.',
+  ],
   [/: Authentication required$/, "Set the key with -rpc-auth or SERF_RPC_AUTH."],
   [/: Invalid authentication token$/, "The agent has another key than the one in -rpc-auth or SERF_RPC_AUTH."],
   [/: Unknown log level: .*$/, "Use trace, debug, info, warn or err."],

@@ -33,13 +33,24 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
   return { name: words[at]!, args: words.slice(at + 1), wantsHelp, flagsBeforeName: at > 0 };
 }
 
+/** Commands of other tools, and what does their job here. */
+const otherNames = new Map([
+  [
+    "logs",
+    'Use "serf monitor" for the agent, "serf plugin logs NAME" for a plugin, or "serf run -result ID" for a deploy.',
+  ],
+  ["history", 'Use "serf run -list" for deploys and runs, or "serf plugin dashboard history" for all changes.'],
+  ["status", 'Use "serf services -detailed" for services, "serf members" for machines, or "serf doctor" for problems.'],
+  ["rollback", 'Deploy the former version: "serf deploy SERVICE VERSION". "serf run -list" shows the past ones.'],
+]);
+
 /** Runs the command and resolves to the exit code. */
 export async function runCommandLine(words: readonly string[], terminal: Terminal): Promise<number> {
   const { name, args, wantsHelp, flagsBeforeName } = parseCommandLine(words);
   const load = Object.hasOwn(commandLoaders, name) ? commandLoaders[name] : undefined;
   if (load === undefined) {
-    terminal.printError(renderOverview(await loadAll(), commandsByTask));
-    if (name !== "") terminal.printError(`\n${unknownCommand(name)}`);
+    if (!otherNames.has(name)) terminal.printError(renderOverview(await loadAll(), commandsByTask));
+    if (name !== "") terminal.printError(`${otherNames.has(name) ? "" : "\n"}${unknownCommand(name)}`);
     return name === "" && wantsHelp ? 0 : 127;
   }
   const command = await load();
@@ -58,6 +69,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
 }
 
 function unknownCommand(name: string): string {
+  if (otherNames.has(name)) return `Unknown command "${name}". ${otherNames.get(name)}`;
   const nearest = nearestWord(name, Object.keys(commandLoaders));
   return `Unknown command ${JSON.stringify(name)}.${nearest === undefined ? "" : ` Did you mean "${nearest}"?`}`;
 }

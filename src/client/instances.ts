@@ -59,7 +59,7 @@ export class InstanceCalls {
     return { saved: (await this.link.call("maintenance", request)).Saved };
   }
 
-  /** @internal For `serf doctor`. */
+  /** @internal For `serf doctor` and `serf services`. Without `members`, all are asked. */
   routes(question: RouteQuestion, members: readonly string[]): Promise<readonly MemberRoutes[]> {
     return askForRoutes(this.link, question, members);
   }

@@ -3,11 +3,13 @@ import { listTag } from "../base/cluster/services.ts";
 import { messageOf } from "../base/errors.ts";
 import type { ClientEvent } from "../client/events.ts";
 import type { AgentStats } from "../rpc/views.ts";
+import { announcedBy } from "../services/instances.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
 import { History, type Topic } from "./history/history.ts";
-import { compareInstances, memberEvents } from "./history/member-events.ts";
+import { InstanceChanges } from "./history/instance-changes.ts";
+import { memberEvents } from "./history/member-events.ts";
 import { Roster } from "./history/roster.ts";
 import { InstanceLists, needsList } from "./instance-lists.ts";
 import { Journal } from "./journal.ts";
@@ -49,6 +51,7 @@ export class ClusterWatch {
   /** Called with each new event about members, and its number in the history. */
   onMemberEvent: ((event: MemberEvent, number: number) => void) | undefined;
   private readonly roster: Roster;
+  private readonly instanceChanges = new InstanceChanges();
   private readonly cluster: Cluster;
   private readonly pollMs: number;
   private readonly answerMs: number;
@@ -94,12 +97,8 @@ export class ClusterWatch {
   async followInstances(pool: ConnectionPool): Promise<void> {
     this.pool = pool;
     await this.readLists();
-    this.lists.onChange = (list, before) => {
-      const member = this.members.get(list.name);
-      const instances = compareInstances(before?.instances, list.instances);
-      if (member?.tags[listTag] === undefined || instances === undefined || this.stopping.signal.aborted) return;
-      this.record("health", { timeMs: Date.now(), kind: "member-update", members: [member], instances });
-    };
+    for (const member of this.members) this.instanceChanges.take(member.name, announcedBy(this.lists.complete(member)));
+    this.lists.onChange = ({ name }) => this.recordInstances(name);
   }
 
   /** The agent's statistics of a moment ago. */
@@ -214,6 +213,23 @@ export class ClusterWatch {
     const hasList = (member: Member) => this.isSerfTs && this.lists.isExpected(member);
     for (const [topic, event] of memberEvents(change, Date.now(), hasList)) this.report(topic, event);
     if (change.kind === "member-failed") this.onFailed?.(change.members.map(({ name }) => name));
+    for (const { name } of change.members) {
+      const old = change.before.get(name);
+      if (this.pool !== undefined) this.recordInstances(name, old !== undefined && hasList(old));
+    }
+  }
+
+  /** While a member has no list, the changes of its tags tell everything. */
+  private recordInstances(name: string, hadList = false): void {
+    const listed = this.members.get(name);
+    if (listed === undefined) return void this.instanceChanges.forget(name);
+    const member = this.lists.complete(listed);
+    const hasList = Object.hasOwn(member.tags, listTag);
+    const isCurrent = !hasList || (member.instances !== undefined && member.outdated === undefined);
+    if (member.status !== "alive" || !isCurrent || this.stopping.signal.aborted) return;
+    const changes = this.instanceChanges.take(name, announcedBy(member));
+    for (const [topic, change] of hasList || hadList ? changes : [])
+      this.record(topic, { timeMs: Date.now(), kind: "member-update", members: [listed], ...change });
   }
 
   /** An event without a topic stays out of the history. */

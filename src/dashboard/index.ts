@@ -18,11 +18,13 @@ import { Diagnostics } from "./diagnostics.ts";
 import { checkExposure, readPublicUrl } from "./exposure.ts";
 import { CheckRecorder } from "./history/check-recorder.ts";
 import { DataDirectory } from "./history/data-directory.ts";
+import { recordRuns } from "./history/run-recorder.ts";
 import { Access } from "./http/access.ts";
 import { createListener } from "./http/app.ts";
 import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
+import type { LogEntry } from "./page/cluster-event.ts";
 import { ServedRuns } from "./served-runs.ts";
 
 export { readTls } from "./exposure.ts";
@@ -52,6 +54,8 @@ export interface DashboardServer {
   readonly url: string;
   /** Everyone on this machine can use the server. */
   readonly isOpen: boolean;
+  /** @internal Returns the events of the history since this time, the newest first. */
+  history(sinceMs: number): readonly LogEntry[];
   close(): Promise<void>;
 }
 
@@ -82,9 +86,8 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
     await closed;
   };
   const access = new Access(token, scheme, publicUrl);
-  const ready = openDashboard(options, publicUrl, closing.signal).then((parts) =>
-    createListener(parts, access, limits),
-  );
+  const opened = openDashboard(options, publicUrl, closing.signal);
+  const ready = opened.then((parts) => createListener(parts, access, limits));
   server.on("request", (request, response) => {
     ready.then((listener) => request.destroyed || listener(request, response)).catch(() => response.destroy());
   });
@@ -92,8 +95,10 @@ export async function startDashboard(options: DashboardOptions): Promise<Dashboa
     await close();
     throw error;
   });
+  const { watch } = await opened;
+  const history = (since: number) => watch.history.find({ since }).map(({ json }) => JSON.parse(json));
   const { port } = server.address() as AddressInfo;
-  return { url: `${scheme}://${formatEndpoint({ ...endpoint, port })}`, isOpen: token === "", close };
+  return { url: `${scheme}://${formatEndpoint({ ...endpoint, port })}`, isOpen: token === "", history, close };
 }
 
 /** Follows the cluster until `closed` fires. */
@@ -128,6 +133,8 @@ async function openDashboard(
     directory?.repair();
   });
   await watch.followInstances(pool);
+  const runs = new ServedRuns(cluster, watch, closed);
+  void recordRuns({ cluster, runs, watch }, closed);
   return {
     cluster,
     pool,
@@ -140,7 +147,7 @@ async function openDashboard(
     readOnly,
     metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), directory),
     logs: new LogFeed(cluster),
-    runs: new ServedRuns(cluster, watch, closed),
+    runs,
     epoch: randomBytes(4).toString("hex"),
   };
 }

@@ -20,7 +20,7 @@ interface Entry {
 export class InstanceLists {
   /** A higher number after each change. */
   revision = 0;
-  onChange: ((list: InstanceList, before: InstanceList | undefined) => void) | undefined;
+  onChange: ((list: InstanceList) => void) | undefined;
   private readonly members: () => readonly Member[];
   private readonly entries = new Map<string, Entry>();
   private isAgentOlder = false;
@@ -97,7 +97,7 @@ export class InstanceLists {
     const mayChange = status === "failed" || outdated !== undefined || instances?.some(({ kept }) => kept);
     const dueMs = mayChange ? nowMs + Math.min(pauseMsMax, (nowMs - changedMs) / 4) : Infinity;
     this.entries.set(name, { list, revision, changedMs, dueMs });
-    if (!isSame) this.onChange?.(list, old?.list);
+    if (!isSame) this.onChange?.(list);
   }
 }
 

@@ -15,6 +15,11 @@ const keptMsMin = 2_000;
  */
 const keptMsPerMember = { changed: 50, unchanged: 1_000 };
 
+/** The caller's agent pings the cluster after each step of a run. So a new count of pings indicates a change. */
+export async function countPings(cluster: Pick<Cluster, "telemetry">): Promise<number | undefined> {
+  return (await cluster.telemetry()).find(({ name }) => name === `serf.queries.${pingQueryName}`)?.count;
+}
+
 export class RunListing {
   private readonly cluster: Pick<Cluster, "listRuns" | "telemetry">;
   private readonly targets: RunTargets;
@@ -37,8 +42,7 @@ export class RunListing {
 
   private async renew(members: number): Promise<RunList> {
     const { cluster, last } = this;
-    // The caller's agent pings the cluster after each step of a run. So a new count of pings indicates a change.
-    const pings = (await cluster.telemetry()).find(({ name }) => name === `serf.queries.${pingQueryName}`)?.count;
+    const pings = await countPings(cluster);
     if (last !== undefined) {
       const hasChanged = pings !== last.pings || last.list.runs.some(({ state }) => state === "running");
       const limitMs = Math.max(keptMsMin, members * keptMsPerMember[hasChanged ? "changed" : "unchanged"]);

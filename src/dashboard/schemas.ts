@@ -73,6 +73,10 @@ export const event = v.variant("kind", [
         'Only in the history: instances whose checks began or ceased to fail. A long list ends in "N more".',
       ),
     ),
+    changes: v.pipe(
+      v.exactOptional(v.array(v.object({ services: v.array(v.string()), text: v.string() }))),
+      v.description("Only in the history: instances that were added or removed, or whose maintenance began or ended."),
+    ),
     checks: v.pipe(
       v.exactOptional(
         v.array(
@@ -107,7 +111,16 @@ export const runState = v.picklist(["running", "ok", "failed", "unknown"]);
 export const historyEvent = v.union([
   event,
   v.object({ timeMs, kind: v.literal("failure"), name: v.string(), failure }),
-  v.object({ timeMs, kind: v.literal("run"), name: v.string(), id: v.string(), state: runState, summary: v.string() }),
+  v.object({
+    timeMs,
+    kind: v.literal("run"),
+    name: v.string(),
+    id: v.string(),
+    state: runState,
+    summary: v.string(),
+    deploy: v.exactOptional(v.object({ service: v.string(), version: v.string() })),
+    by: v.exactOptional(v.string()),
+  }),
 ]);
 
 export const problem = v.object({ title: v.string(), status: count, detail: v.string() });

@@ -11,6 +11,7 @@ import type {
   RunResult,
   RunTargets,
 } from "../client/runs/types.ts";
+import { describeCaller } from "../rpc/runs.ts";
 import type { Cluster } from "./cluster.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ClusterEvent } from "./page/cluster-event.ts";
@@ -68,6 +69,7 @@ export class ServedRuns {
     begun: (run: Run) => void,
     start: (control: RunOptions) => Promise<RunReport>,
   ): Promise<Run> {
+    tracker.begin(Date.now(), describeCaller({ From: this.watch.selfName, Signer: "", User: "dashboard" }));
     const onProgress = (progress: RunProgress): void => {
       tracker.take(progress);
       if (progress.kind === "targets" && progress.nodes.length > 0) begun(this.record(tracker));
@@ -97,11 +99,18 @@ export class ServedRuns {
       .find({ topic: ["runs"] })
       .map(({ json }) => JSON.parse(json).event as ClusterEvent);
     const end = events.find((event) => event.kind === "run" && event.id === id);
+    const { from: From = "", signer: Signer = "", startedMs, user: User = "" } = report;
+    if (startedMs !== undefined) tracker.begin(startedMs, describeCaller({ From, Signer, User }));
     const missed = report.ok && end?.kind === "run" && end.summary.includes("unreachable");
     tracker.end(
       missed ? { ...report, ok: false, state: "failed", problem: `The run ended with ${end.summary}` } : report,
     );
     return known !== undefined && tracker.view.state === "unknown" ? known.view : tracker.view;
+  }
+
+  /** Whether this server has started the run. It then adds it to the history itself. */
+  isOwn(id: string): boolean {
+    return this.kept.has(id);
   }
 
   /** The runs that members remember, wherever they began. */
@@ -126,13 +135,12 @@ export class ServedRuns {
 
   private record(tracker: RunTracker): Run {
     const { view } = tracker;
-    const { dryRun, id, name, state } = view;
+    const { dryRun, id } = view;
     this.kept.delete(id);
     this.kept.set(id, tracker);
     for (const [oldId, old] of this.kept)
       if (this.kept.size > keptMax && old.view.state !== "running") this.kept.delete(oldId);
-    const summary = state === "running" ? "" : summarizeRun(view);
-    if (!dryRun) this.watch.history.add("runs", { timeMs: Date.now(), kind: "run", name, id, state, summary });
+    if (!dryRun) this.watch.history.add("runs", runEvent(view, Date.now()));
     return view;
   }
 
@@ -169,6 +177,13 @@ function withUnlisted(
     : { ...report, ok: false, state: "failed", results: [...report.results, ...missed] };
 }
 
+export function runEvent(run: Omit<Run, "dryRun">, timeMs: number): ClusterEvent {
+  const { by, deploy, id, name, state } = run;
+  const summary = state === "running" ? "" : summarizeRun(run);
+  const what = deploy && { deploy: { service: deploy.service, version: deploy.version } };
+  return { timeMs, kind: "run", name, id, state, summary, ...what, ...(by !== undefined && { by }) };
+}
+
 export function rowOf({ phase, ...result }: RunResult): RunRow {
   return phase === undefined ? result : { ...result, status: phase, reason: "" };
 }
@@ -185,6 +200,10 @@ class RunTracker {
 
   get view(): Run {
     return { ...this.head, results: [...this.rows.values()] };
+  }
+
+  begin(startedMs: number, by: string): void {
+    this.head = { ...this.head, startedMs, by };
   }
 
   take(progress: RunProgress): void {

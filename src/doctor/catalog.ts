@@ -186,11 +186,15 @@ export const catalog = {
   ),
   "no-encryption": note(
     "Traffic is not encrypted",
-    "Create a key with serf keygen, and start all agents with -encrypt.",
+    "Create a key with serf keygen, and set it as encrypt_key in the configuration of all agents.",
   ),
   "rpc-open": note(
     "RPC is open to the network",
     "Bind -rpc-addr to 127.0.0.1 or a Unix socket, or protect it with rpc_auth and a firewall.",
+  ),
+  "protocol-pinned": note(
+    "Members are set to an old protocol",
+    "Remove the option protocol from their configuration, and restart them. Below 4 there are no queries, and below 3 no tags.",
   ),
   "mixed-versions": note(
     "Members run different versions",

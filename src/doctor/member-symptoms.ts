@@ -156,15 +156,25 @@ function checks(facts: Facts): Symptom[] {
   return grouped("check-failed", pairs);
 }
 
+const queryProtocolMin = 4;
+
 function versions({ examinations, members }: Facts): Symptom[] {
   const programs = examinations.flatMap(({ name, report, failure }): [string, string][] => {
     if (report !== undefined) return [[`serf-ts ${releaseOf(report.version)}`, name]];
     return failure?.kind === "older" ? [["HashiCorp Serf or serf-ts before 0.3.0", name]] : [];
   });
-  const protocols = members.map(({ name, versions }) => [`protocol ${versions.delegateCurrent}`, name] as const);
-  return [programs, protocols]
-    .map((pairs) => grouped("mixed-versions", pairs))
-    .flatMap((all) => (all.length > 1 ? all : []));
+  const protocolOf = ({ name, versions }: (typeof members)[number]) =>
+    [`protocol ${versions.delegateCurrent}`, name] as const;
+  // No upgrade helps a member that could speak a newer protocol.
+  const newest = members.reduce((most, { versions }) => Math.max(most, versions.delegateCurrent), queryProtocolMin);
+  const isPinned = ({ versions }: (typeof members)[number]) =>
+    versions.delegateCurrent < Math.min(newest, versions.delegateMax);
+  const protocols = members.filter((one) => !isPinned(one)).map(protocolOf);
+  const mixed = [programs, protocols].map((pairs) => grouped("mixed-versions", pairs));
+  return [
+    ...grouped("protocol-pinned", members.filter(isPinned).map(protocolOf)),
+    ...mixed.flatMap((all) => (all.length > 1 ? all : [])),
+  ];
 }
 
 /** Accounts for every live member without a report. */

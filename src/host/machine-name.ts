@@ -44,8 +44,20 @@ export async function holdNameForAgent(isInCluster: (seed: string) => boolean): 
   return () => close(server);
 }
 
-function askAgent({ host, path, port }: ListenOptions, seeds: () => Promise<readonly string[]>): Promise<boolean> {
-  const socket = connect(path === undefined ? { host: host!, port: port! } : { path });
+/** Whether a program on this machine has taken the host name. */
+export function isNameOfProgram(): Promise<boolean> {
+  const socket = connectTo(system.lockAddress(hostname()));
+  return new Promise((resolve) =>
+    socket.once("connect", () => resolve(Boolean(socket.destroy()))).on("error", () => resolve(false)),
+  );
+}
+
+function connectTo({ host, path, port }: ListenOptions): Socket {
+  return connect(path === undefined ? { host: host!, port: port! } : { path });
+}
+
+function askAgent(address: ListenOptions, seeds: () => Promise<readonly string[]>): Promise<boolean> {
+  const socket = connectTo(address);
   socket.once("connect", () => void seeds().then((found) => socket.end(found.join("\n"))));
   return readAll(socket).then((answer) => answer === yes);
 }

@@ -99,7 +99,7 @@ describe("agents", () => {
     const lines = agent.logs.lines().map((line) => line.slice(20));
     expect(lines).toContain("[INFO] agent: joining: [127.0.0.1:1 x/] replay: true");
     expect(lines).toContainEqual(
-      expect.stringMatching(/^\[WARN\] agent: error joining: 2 errors occurred:\n\t\* Failed to join/),
+      expect.stringMatching(/^\[WARN\] agent: error joining: 2 errors occurred: \* Failed to join/),
     );
     expect(lines).toContain('[DEBUG] agent: Requesting user event send: a\\nb. Coalesced: true. Payload: "\\xff"');
     expect(lines).toContainEqual(expect.stringMatching(/^\[WARN\] agent: failed to send user event: .*limit/));

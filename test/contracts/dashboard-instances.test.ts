@@ -1,7 +1,7 @@
 /** The dashboard with members that have lists of instances. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compareInstances } from "../../src/dashboard/history/member-events.ts";
+import { InstanceChanges } from "../../src/dashboard/history/instance-changes.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
 import { commandHere } from "../support/agents/command-here.ts";
 import { startBrokenShop, startInstancePair } from "../support/agents/instance-pair.ts";
@@ -72,10 +72,20 @@ test("metrics count failing instances in one series, and the history names them 
 test("a check that fails while a deploy drains its instance is news only after the drain", () => {
   const down = { service: "shop", id: "shop", port: 80, verdict: "down" } as const;
   const drained = { ...down, maintenance: "serf deploy" };
-  expect([compareInstances([], [drained]), compareInstances([drained], [down])]).toEqual([
-    undefined,
-    { down: ["shop"], up: [] },
+  const changes = new InstanceChanges();
+  changes.take("web", [{ ...down, verdict: "up" }]);
+  expect([changes.take("web", [drained]), changes.take("web", [down])]).toEqual([
+    [],
+    [["health", { instances: { down: ["shop"], up: [] } }]],
   ]);
+});
+
+test("containers that come, start slowly and go take room only in their own topic", () => {
+  const changes = new InstanceChanges();
+  const topics = (["starting", "down", "up", undefined] as const).flatMap((verdict) =>
+    changes.take("web", verdict ? [{ service: "shop", id: "a", port: 80, verdict }] : []).map(([topic]) => topic),
+  );
+  expect(topics).toEqual(Array(4).fill("instances"));
 });
 
 test("changes of a list add nothing to the history, and its hash cannot be edited", async () => {

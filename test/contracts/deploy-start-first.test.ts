@@ -25,6 +25,19 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
     expect((await client.services("shop")).map(({ id, tags }) => id + tags["version"])).toEqual(["v22", "v22"]);
   });
 
+  test("an instance that an interrupted script has started does not get the former version", async () => {
+    const script = `${startFirst.replace("\n", '\n[ "$v" != slow ] || exec sleep 60\n')}`;
+    const { client } = await start(script, [{}], { start_first: "shop" });
+    const options = { handler: "job", nodes: ["web-1"] };
+    await client.deploy("shop", "1", options);
+    expect(statuses(await client.deploy("shop", "slow", { ...options, timeoutMs: 500 }))).toBe("timeout");
+    await client.register({ name: "shop", id: "late", port: 80 });
+    expect((await client.services("shop")).map(({ id, tags }) => `${id} ${tags["version"]}`)).toEqual([
+      "late ?",
+      "v1 1",
+    ]);
+  });
+
   test("a service that is not in start_first cannot cut over", async () => {
     const { client } = await startSites(`${serf} cutover`, 1, { start_first: ["blog"] });
     const { results } = await client.deploy("shop", "2", quick);

@@ -105,7 +105,8 @@ describe("banner and log", () => {
     const agent = await sandbox.launchAgent({ kind, name: "web", args });
     expect(await agent.process.exited).toBe(1);
     expect(agent.log).toContain("==> Warning: 'RetryInterval' is too low. Setting to 1s\n");
-    expect(agent.log).toMatch(/\[WARN\] agent: Join failed: 1 error occurred:\n\t\* .*\n\n, retrying in 1s\n/);
+    // HashiCorp Serf breaks this line.
+    expect(agent.log).toMatch(/\[WARN\] agent: Join failed: 1 error occurred:\s+\* .*\s*, retrying in 1s\n/);
     expect(agent.log).toContain("[ERR] agent: maximum retry join attempts made, exiting\n");
   });
 });

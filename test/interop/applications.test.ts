@@ -216,6 +216,16 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     60_000,
   );
 
+  test("`serf services -detailed` shows which instances the balancer reaches", async () => {
+    const line = (id: string, facts: string) => `id=${id}\\n {4}${plugin} on lb, pool half: routed, ${facts} under way`;
+    expect(await machine.command("services", "-detailed", "half")).toMatch(
+      new RegExp(
+        `${line("dead2", "NOT reachable from there, 0 requests")}.*${line("live", "reachable, 0 requests")}`,
+        "s",
+      ),
+    );
+  });
+
   test("a mistake in the pools has its line", async () => {
     expect(await machine.command("plugin", "configure", plugin, 'pools=[\n{"name": "a"},\n]')).toMatch(
       /^1 .*line 3, column 1/s,

@@ -41,5 +41,13 @@ test.skipIf(executablePath === undefined)(
     await page.getByRole("button", { name: "Yes, run it" }).click();
     await page.getByText("The deploy of shop 1.2 succeeded").waitFor();
     await expect.poll(shown).toBe("up 1.2, up 1.2");
+
+    await client.deploy("shop", "1.3", { drainMs: quick.drainMs });
+    await page.goto(`${url}/#/services/shop`);
+    await page.getByText("Check: exit code 0").first().waitFor();
+    await page.getByText("No balancer routes to it").first().waitFor();
+    await deploys.getByRole("link", { name: "shop 1.3" }).click();
+    await page.getByText(/^Started .* by claimed:/).waitFor();
+    await page.getByText(/^serf deploy .*shop 1\.2$/).waitFor();
   },
 );

@@ -38,6 +38,10 @@ test.skipIf(!canOpenShellSession()).for(pages)(
     const text = readFileSync(page, "utf8");
     const hashicorp = requirePeer("serf");
     skip(hashicorp === undefined && text.includes("/usr/bin/serf"), "HashiCorp Serf is missing");
+    skip(
+      text.includes("plugin install haproxy bind=127") && requirePeer("haproxy") === undefined,
+      "HAProxy is missing",
+    );
     const steps = readSteps(text.replaceAll("/usr/bin/serf", `'${hashicorp}'`));
     expect(steps.length).toBeGreaterThanOrEqual(stepsMin);
     const clone = await sandbox.folder();
@@ -86,13 +90,13 @@ function readSteps(page: string): readonly Step[] {
 }
 
 /**
- * Ignores the order of tags, and the width of columns. Also ignores the header of `members`, which serf-ts
- * prints only on a terminal, and the shell's message about a killed process.
+ * Ignores the order of tags, and the width of columns. Also ignores the headers of `members` and `services`, which serf-ts
+ * prints only on a terminal, the shell's message about a killed process, and the progress of a slow installation.
  */
 function comparable(lines: readonly string[]): readonly string[] {
   const words = lines.map((line) => line.trim().replace(/\S+=\S+$/, (tags) => tags.split(",").sort().join(",")));
   return words
-    .filter((line) => line !== "" && !/^NAME |^bash: .* Killed /.test(line))
+    .filter((line) => line !== "" && !/^(NAME|SERVICE) |^bash: .* Killed |^Installing \w+ \.\.\.$/.test(line))
     .map((line) => line.replace(/\s+/g, " "));
 }
 

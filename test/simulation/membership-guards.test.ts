@@ -135,7 +135,7 @@ describe("advice after a failed join", () => {
       "without a key",
       { keys: [keyA] },
       {},
-      "the cluster is encrypted. Start this agent with -encrypt or -keyring-file",
+      "the cluster is encrypted. Start this agent with its key, as encrypt_key or in keyring_file",
     ],
     [
       "with a key to an unencrypted cluster",

@@ -1,6 +1,6 @@
 /** Programs under an agent, in virtual time. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { AnnouncedInstance } from "../../src/base/cluster/service-instance.ts";
 import type { Host } from "../../src/base/host.ts";
 import { SerfNode } from "../../src/embed/serf-node.ts";
@@ -108,6 +108,16 @@ test("an agent that knows only its programs has not found its cluster", async ()
   expect([serf.members().length, serf.joining.status.state]).toEqual([2, "searching"]);
 });
 
+test("an agent without other members does not join its programs again and again", async () => {
+  const { run, startAgent, startProgram } = createCluster();
+  const { serf } = startAgent([]);
+  const join = vi.spyOn(serf.memberlist, "join");
+  startProgram("a");
+  await run(20_000);
+  expect(serf.members()).toHaveLength(2);
+  expect(join.mock.calls.length).toBeLessThanOrEqual(1);
+});
+
 test("the agent's maintenance applies to a program's instances", async () => {
   const { agent, pool, run } = await startTwo();
   const { instances } = agent;
@@ -186,13 +196,13 @@ test("the instances of an agent that stays away leave the pools after a minute",
   expect(pools).toEqual(["api-a api-b", ""]);
 });
 
-test("after a reboot, the agent removes the programs from before it", async () => {
+test("after a reboot, no member keeps the programs from before it", async () => {
   const { a, agent, b, listed, members, run, startAgent, startProgram } = await startTwo();
   for (const { host } of [a, b, agent]) host.crash();
   await run(60_000);
   startAgent();
   startProgram("c");
-  await run(20_000);
+  await run(40_000);
   expect([listed().map(({ id }) => id), members()]).toEqual([["api-c"], ["c alive", "lb alive", "web alive"]]);
 });
 

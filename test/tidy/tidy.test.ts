@@ -72,7 +72,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "services",
   ],
   /** A node for whoever embeds one: the protocol with promises. */
-  embed: ["base", "services", "api", "wire", "memberlist", "coordinate", "serf", "host"],
+  embed: ["base", "services", "checks", "api", "wire", "memberlist", "coordinate", "serf", "host"],
   /** src/index.ts, what the library exports. */
   "index.ts": ["embed", "api", "base", "wire", "memberlist", "coordinate", "serf", "host"],
   /** Clusters in memory and made-up nodes, for tests of what is built on the library. */

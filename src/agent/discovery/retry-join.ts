@@ -8,11 +8,13 @@ import { joinErrorText } from "../messages.ts";
 
 type RetryOptions = Pick<AgentConfig, "retryJoin" | "retryIntervalMs" | "retryMax" | "replay">;
 
-/** The plan of -retry-join, with HashiCorp Serf's log lines. `gaveUp` is called when -retry-max is reached. */
+/** The plan of -retry-join, with the words of HashiCorp Serf's log. A failed attempt takes one line. `gaveUp` is called when -retry-max is reached. */
 export function retryJoinPlan(options: RetryOptions, logger: Logger, gaveUp: () => void): SeedPlan {
   const { retryJoin: addresses, retryIntervalMs: intervalMs, retryMax: retriesMax, replay } = options;
+  let hasFailed = false;
   const listener: RetryListener = {
     began: () => {
+      if (hasFailed) return;
       logger.log("INFO", `agent: Joining cluster...(replay: ${replay})`);
       logJoining(logger, addresses, replay);
     },
@@ -21,8 +23,8 @@ export function retryJoinPlan(options: RetryOptions, logger: Logger, gaveUp: () 
       if (result.joined > 0) logger.log("INFO", `agent: Join completed. Synced with ${result.joined} initial agents`);
     },
     failed: (result, waitMs) => {
-      logJoined(logger, result);
-      logger.log("WARN", `agent: Join failed: ${joinErrorText(result)}, retrying in ${formatDuration(waitMs)}`);
+      hasFailed = true;
+      logger.log("WARN", `agent: Join failed: ${joinErrorLine(result)}, retrying in ${formatDuration(waitMs)}`);
     },
     gaveUp: (result) => {
       logJoined(logger, result);
@@ -39,6 +41,10 @@ export function logJoining(logger: Logger, addresses: readonly string[], replay:
 
 export function logJoined(logger: Logger, result: JoinResult): void {
   if (result.joined > 0) logger.log("INFO", `agent: joined: ${result.joined} nodes`);
-  const problem = joinErrorText(result);
+  const problem = joinErrorLine(result);
   if (problem !== "") logger.log("WARN", `agent: error joining: ${problem}`);
+}
+
+function joinErrorLine(result: JoinResult): string {
+  return joinErrorText(result).replaceAll("\n\t", " ").trimEnd();
 }

@@ -23,7 +23,7 @@ import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps } from "./run
 
 export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSources"> {
   readonly drains: Drains;
-  readonly instances: CutoverDeps["instances"] & Pick<OwnInstances, "judgedChecks" | "of">;
+  readonly instances: CutoverDeps["instances"] & Pick<OwnInstances, "expectFailures" | "judgedChecks" | "of">;
   readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly health: {
@@ -74,8 +74,10 @@ export class LocalRun {
   /** The steps of a run or deploy on this node. Resolves when the record has the result, or never if the agent stops. */
   async perform(start: Start): Promise<void> {
     const { record } = this;
-    const { drains, versions } = this.deps;
+    const { drains, instances, versions } = this.deps;
     const isDrained = record.plan.drainMs > 0;
+    const expectHealth =
+      isDrained || record.deploy ? instances.expectFailures(record.id, record.deploy?.service) : undefined;
 
     // From here on, the instances stay out of their pools even if the caller is lost.
     if (isDrained) drains.keep(record.id);
@@ -93,8 +95,10 @@ export class LocalRun {
 
     // Back into the pools, with the new version. An instance that has not passed stays out by its check.
     drains.end(record.id);
+    expectHealth?.();
     if (outcome === ok) outcome = this.confirmVersion();
-    else if (record.isFirst || record.cutover) attempt(() => versions.restore(record));
+    else if (record.isFirst || (record.cutover && !wasInterrupted(record, outcome)))
+      attempt(() => versions.restore(record));
     if (isDrained || record.deploy) await this.announce();
 
     this.saveResult(outcome);
@@ -301,6 +305,11 @@ export class LocalRun {
   private tell(kind: "started" | "restarting" | "checking"): void {
     this.report({ kind, run: this.record, isSaved: this.isSaved });
   }
+}
+
+/** A script that fails by itself cleans up. One that was stopped may have started instances that are yet to come. */
+function wasInterrupted({ cancelledBy, exitCode, isLate }: StoredRun, outcome: Outcome): boolean {
+  return hasStarted(outcome) && (cancelledBy !== "" || isLate || exitCode < 0 || exitCode > 128);
 }
 
 function hasStarted({ status }: Outcome): boolean {

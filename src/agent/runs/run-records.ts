@@ -58,6 +58,8 @@ const schema = v.object({
   lateBytes: number,
   /** What the caller found wrong with the whole run. */
   problem: text,
+  /** The caller of a deploy has reported that all targets were ok. That stays true when some of them are retired. */
+  hasRunSucceeded: v.optional(v.boolean()),
   /** `former`: the last version that is known to have run before. */
   deploy: v.optional(v.object({ service: text, version: text, force: v.boolean(), former: text })),
   /** The node did not have the service before this deploy. */

@@ -158,7 +158,8 @@ export class RunTarget {
       wasInMaintenance: this.deps.isInMaintenance(),
     };
     records.add(record);
-    this.log.about(record, "INFO", `started '${handler.script}' with a payload of ${payload.length} bytes`);
+    const withPayload = payload.length > 0 ? ` with a payload of ${payload.length} bytes` : "";
+    this.log.about(record, "INFO", `started '${handler.script}'${withPayload}`);
     const run = new LocalRun(record, this.deps, report);
     const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload }));
     return { kind: "started", run, result: ended.then(() => ({ kind: "run", run: record, isHeld: false })) };
@@ -168,7 +169,7 @@ export class RunTarget {
   release(order: Order): Answer {
     const { drains, records, versions } = this.deps;
     if (!this.check.isOfCaller(order) || order.Nonce === "") return refused({ kind: "other-caller" });
-    const { Problem = "", Reason = "", Status = "" } = order.Verdict ?? {};
+    const { Problem = "", Reason = "", Status = "", Succeeded = false } = order.Verdict ?? {};
     const hold = this.holds.get(order.ID);
     const hasMissedItsTurn = records.get(order.ID) === undefined && hold?.blocks === true && Status !== "";
     const record = hasMissedItsTurn ? this.recordWithoutScript(hold, "skipped", Reason) : records.get(order.ID);
@@ -181,7 +182,8 @@ export class RunTarget {
       this.log.about(record, "ERR", `failed afterwards: ${record.reason}`);
     }
     record.problem ||= cut(Problem);
-    if (hasFallen || Problem !== "") void records.save(record);
+    if (Succeeded && record.status === "ok") record.hasRunSucceeded = true;
+    if (hasFallen || Problem !== "" || record.hasRunSucceeded) void records.save(record);
     if (hasFallen) versions.doubt(record);
     return { kind: "released" };
   }

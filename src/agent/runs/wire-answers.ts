@@ -106,6 +106,7 @@ function factsOf(run: StoredRun, isHeld: boolean): RunFacts {
   const { deploy } = run;
   return {
     ...(deploy && { Deploy: { Force: deploy.force, Service: deploy.service, Version: deploy.version } }),
+    ...(deploy && deploy.former !== "" && { Former: deploy.former }),
     From: run.from,
     Held: isHeld,
     ID: run.id,
@@ -117,6 +118,7 @@ function factsOf(run: StoredRun, isHeld: boolean): RunFacts {
     Saved: false,
     Signer: run.signer,
     Started: run.startedMs,
+    ...(run.hasRunSucceeded && { Succeeded: true }),
     User: run.user,
   };
 }

@@ -237,7 +237,9 @@ export class ScriptRunner {
       const cut = `generated ${outputBytes} bytes of output, truncated to ${output.length}`;
       this.logger.log("WARN", `agent: Script '${script}' ${cut}`);
     }
-    const logged = Buffer.from(output.subarray(-loggedOutputBytesMax)).toString("utf8");
+    const logged = Buffer.from(output.subarray(-loggedOutputBytesMax))
+      .toString("utf8")
+      .replace(/[^\P{Cc}\n\r\t]/gu, escapeUnprintable);
     const mark = output.length > loggedOutputBytesMax ? "… " : "";
     this.logger.log("DEBUG", `agent: Event '${event.kind}' script output: ${mark}${logged}`);
     this.failures.delete(script);

@@ -33,7 +33,7 @@ export interface ListedInstance extends ListedService {
   readonly weight: number;
   /** Its own tags, without those of its member. */
   readonly tags: Readonly<Record<string, string>>;
-  /** Whether load balancers send requests to it. */
+  /** Whether it belongs in the pools of load balancers. They may still be unable to reach it. */
   readonly serving: boolean;
   /** The cause of `serving`. */
   readonly why: InstanceStanding;

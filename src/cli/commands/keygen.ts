@@ -5,7 +5,7 @@ export const keygenCommand = defineCommand({
   name: "keygen",
   usage: "",
   synopsis: "Generate an encryption key",
-  description: ["Print a random key of 32 bytes in base64, for `serf agent -encrypt`."],
+  description: ["Print a random key of 32 bytes in base64, for `encrypt_key` in the configuration."],
   example: "keygen",
   options: {},
   async run(_invocation, terminal) {

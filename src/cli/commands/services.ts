@@ -3,6 +3,9 @@ import type { ListedInstance, ServiceInstance } from "../../base/cluster/service
 import { boolean } from "../../base/options/options.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import type { SerfClient } from "../../client/client.ts";
+import { type DetailedInstance, type InstanceDetails, readDetails } from "../../client/instance-details.ts";
+import type { AgentStats } from "../../rpc/views.ts";
 import {
   announcedBy,
   hasPort,
@@ -11,6 +14,7 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
+import { describeBalancer } from "../../services/readers/balancer-view.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
@@ -34,6 +38,12 @@ export const servicesCommand = defineCommand({
       doc: "Show only the instances whose health is up or unchecked.",
       flag: "available",
     },
+    detailed: {
+      type: boolean(),
+      default: false,
+      doc: "Also show the result of each check, and what each balancer does with the instance.",
+      flag: "detailed",
+    },
     format: formatOption("Output format: text or json."),
     ...rpcOptions,
   },
@@ -49,10 +59,12 @@ export const servicesCommand = defineCommand({
         (one) => (name ?? one.service) === one.service && (!options.available || isAvailable(one)),
       );
       const isPlain = plainTest(members);
-      const report = servicesReport(shown, isPlain, terminal.screen !== undefined);
+      const details = options.detailed ? await askForDetails(client, stats, shown) : undefined;
+      const report = servicesReport(shown, isPlain, terminal.screen !== undefined, details);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
       if (terminal.screen !== undefined && options.format === "text") noteStandings(shown.filter(isPlain), terminal);
+      noteDetails(shown, details, terminal);
       for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
         terminal.printError(
           escapeUnprintable(`The instances of ${name} may have changed: ${outdated || "its list has not arrived yet"}`),
@@ -65,6 +77,30 @@ export const servicesCommand = defineCommand({
     });
   },
 });
+
+/** HashiCorp Serf closes the connection for a command that it does not know. */
+async function askForDetails(client: SerfClient, stats: AgentStats, shown: readonly ListedInstance[]) {
+  if (stats["join"] === undefined) throw new Error("-detailed needs an agent of serf-ts");
+  return readDetails(client, shown);
+}
+
+function noteDetails(shown: readonly ListedInstance[], details: InstanceDetails | undefined, terminal: Terminal): void {
+  for (const problem of details?.problems ?? []) terminal.printError(escapeUnprintable(problem));
+  if (terminal.screen !== undefined && details === undefined && shown.some(({ health }) => health === "down"))
+    terminal.printError('"serf services -detailed" shows why an instance is down.');
+}
+
+function linesBelow(one: DetailedInstance): string[] {
+  const ofChecks = one.checks.flatMap(({ name, output = "", result, service, state }) => [
+    `${service === "" ? `check ${name} of the node` : "check"}: ${state}${result && `, ${result}`}`,
+    ...output
+      .trimEnd()
+      .split("\n")
+      .flatMap((line) => (line === "" ? [] : `  ${line.trimEnd()}`)),
+  ]);
+  const none = hasPort(one) && one.balancers.length === 0 ? ["no balancer routes to it"] : [];
+  return [...ofChecks, ...one.balancers.map(describeBalancer), ...none].map((line) => `    ${escapeUnprintable(line)}`);
+}
 
 type InstanceTest = (instance: ListedInstance) => boolean;
 
@@ -118,18 +154,26 @@ function detailsOf({ service, id, weight, tags, health, reason, why }: ListedIns
   return [reason, words.join(" "), standingNotes[why]].filter(Boolean).join("  ");
 }
 
-function servicesReport(services: readonly ListedInstance[], isPlain: InstanceTest, hasHeader: boolean): Report {
+function servicesReport(
+  services: readonly ListedInstance[],
+  isPlain: InstanceTest,
+  hasHeader: boolean,
+  explained?: InstanceDetails,
+): Report {
   return {
-    json: () => ({ services }),
+    json: () => explained ?? { services },
     text: () => {
       const rows = services.map((one) => {
         const details = isPlain(one) ? one.reason : detailsOf(one);
         return [one.service, one.node, showAddress(one), one.health, details].map(escapeUnprintable);
       });
       const header = hasHeader ? [["SERVICE", "NODE", "ADDRESS", "HEALTH", ""]] : [];
-      return padColumns([...header, ...rows])
-        .map((row) => row.join("  ").trimEnd())
-        .join("\n");
+      const lines = padColumns([...header, ...rows]).map((row) => row.join("  ").trimEnd());
+      const below = (index: number) => {
+        const one = explained?.services[index - header.length];
+        return one === undefined ? [] : linesBelow(one);
+      };
+      return lines.flatMap((line, index) => [line, ...below(index)]).join("\n");
     },
   };
 }

@@ -43,8 +43,13 @@ export function stepsAfterDeploy(report: RunReport, { args, given, options }: In
     const flags = { ...given, ...((isPartial || own !== results) && only(own)), force: undefined, pauseMs: undefined };
     return own.length > 0 ? `\n  ${formatRunCommand(deployOptions, flags, [args[0]!, version], "deploy")}` : [];
   });
+  const { rpcAddress } = given;
+  const showOutput = formatRunCommand(runOptions, { rpcAddress, result: report.id }, []);
   return [
     ...warnings(report, given),
+    results.some(({ status }) => status === "failed" || status === "timeout")
+      ? `\nTo see the output again:\n  ${showOutput}`
+      : "",
     `\nTo try again:\n  ${formatRunCommand(deployOptions, repeat, args, "deploy")}`,
     changed.length > 0
       ? `To go back:${back.join("") || " deploy the former version, which the members do not know."}`

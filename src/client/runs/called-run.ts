@@ -108,8 +108,13 @@ export class CalledRun {
       for (const stop of stopListening) stop();
       const problem = this.problem || this.describeMissed();
       // A run that never began adds nothing to the records.
-      const { hasBegun } = this;
-      await reservations.release((target) => (hasBegun ? this.verdictOf(target, problem) : undefined));
+      const { hasBegun, results } = this;
+      const hasSucceeded =
+        this.order.deploy !== undefined &&
+        problem === "" &&
+        results.length === this.targets.size &&
+        results.every(({ status }) => status === "ok");
+      await reservations.release((target) => (hasBegun ? this.verdictOf(target, problem, hasSucceeded) : undefined));
     }
     return this.writeReport();
   }
@@ -230,9 +235,9 @@ export class CalledRun {
   }
 
   /** A caller that has stopped waiting knows only the failures for certain. */
-  private verdictOf({ result }: Target, Problem: string): RunRequest["Verdict"] {
+  private verdictOf({ result }: Target, Problem: string, hasSucceeded: boolean): RunRequest["Verdict"] {
     if (result === undefined || (this.left.signal.aborted && result.status !== "failed")) return undefined;
-    return { Problem, Reason: result.reason, Status: result.status };
+    return { Problem, Reason: result.reason, Status: result.status, ...(hasSucceeded && { Succeeded: true }) };
   }
 
   /** Names the members whose records cannot show that the run is incomplete. */

@@ -6,14 +6,16 @@ import { type RunRecord, type RunRequest, runRequest, runVersions } from "../../
 import type { AgentLink } from "../connection.ts";
 import { askMember, MemberOutput } from "./ask-member.ts";
 import { forEachTarget } from "./for-each-target.ts";
-import { stateOf } from "./report.ts";
+import { describeDeploy, stateOf } from "./report.ts";
 import type { Selected } from "./targets.ts";
 import type { ListedRun, RunList, RunReport } from "./types.ts";
 
 type Answer = readonly [node: string, record: RunRecord];
 
 export async function recall(link: AgentLink, id: string, selected: Selected): Promise<RunReport> {
-  return reportOf(id, await askAll(link, runRequest("result", id), selected), selected.problem);
+  const answers = await askAll(link, runRequest("result", id), selected);
+  const isDescribed = answers.some(([, { Run }]) => Run !== undefined);
+  return { ...reportOf(id, answers, selected.problem), ...(isDescribed && originOf(answers)) };
 }
 
 export async function cancel(link: AgentLink, request: RunRequest, selected: Selected): Promise<RunReport> {
@@ -54,10 +56,14 @@ export async function list(link: AgentLink, { nodes }: Selected): Promise<RunLis
 }
 
 function listed(id: string, answers: readonly Answer[]): ListedRun {
+  return { ...reportOf(id, answers, ""), ...originOf(answers) };
+}
+
+function originOf(answers: readonly Answer[]): Pick<ListedRun, "from" | "signer" | "startedMs" | "user"> {
   const facts = answers.flatMap(([, { Run }]) => Run ?? []);
   const { From: from, Signer: signer, User: user } = facts.find(({ Signer }) => Signer !== "") ?? facts[0]!;
   const startedMs = facts.reduce((first, { Started }) => Math.min(first, Started), Infinity);
-  return { ...reportOf(id, answers, ""), startedMs, signer, user, from };
+  return { startedMs, signer, user, from };
 }
 
 async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected): Promise<Answer[]> {
@@ -69,7 +75,10 @@ async function askAll(link: AgentLink, request: RunRequest, { nodes }: Selected)
   return nodes.map((node) => [node, records.get(node)!]);
 }
 
-/** Only the caller knew the list of targets. Each target knows their number, which shows whether one is missing. */
+/**
+ * Only the caller knew the list of targets. Each target knows their number, which shows whether one is missing. That does
+ * not matter if the caller of a deploy has reported the success of all.
+ */
 function reportOf(
   id: string,
   answers: readonly Answer[],
@@ -78,7 +87,7 @@ function reportOf(
   const known = answers.filter(([, { Targets }]) => Targets > 0);
   const count = known[0]?.[1].Targets;
   const facts = known.flatMap(([, { Run }]) => Run ?? []);
-  const isComplete = count !== undefined && known.length >= count;
+  const isComplete = count !== undefined && (known.length >= count || facts.some(({ Succeeded }) => Succeeded));
   const lack =
     count === undefined
       ? noTarget || `No member that answered remembers the run ${id}.`
@@ -93,6 +102,8 @@ function reportOf(
   const ok = !isRunning && problem === "" && results.every(({ status }) => status === "ok");
   const state = isRunning ? "running" : ofCaller !== "" ? "failed" : stateOf(ok, results, isComplete);
   const { Deploy, Name: name = "" } = facts[0] ?? {};
+  const former = new Map(known.flatMap(([node, { Run }]) => (Run?.Former ? [[node, { Version: Run.Former }]] : [])));
+  const deploy = Deploy && describeDeploy(Deploy, former);
   const waiting = known.filter(([, record]) => isWaiting(record));
   const obeysUnsignedStop = ([, { Run, Version }]: Answer) => Run?.Signer === "" && Version >= runVersions.deploys;
   return {
@@ -102,7 +113,7 @@ function reportOf(
     results,
     name,
     state,
-    ...(Deploy && { deploy: { service: Deploy.Service, version: Deploy.Version } }),
+    ...(deploy && { deploy: former.size > 0 ? deploy : { service: deploy.service, version: deploy.version } }),
     ...(waiting.length > 0 && waiting.every(obeysUnsignedStop) && { stoppable: true }),
   };
 }

@@ -139,12 +139,17 @@ export interface RunReport {
   readonly name?: string;
   /** What the caller should know besides, such as members that are left out. */
   readonly notes?: readonly string[];
-  /** Only for a deploy. Its caller also learns which other version each target had before. */
+  /** Only for a deploy. `former` has the other version that each target had before, if that is known. */
   readonly deploy?: {
     readonly service: string;
     readonly version: string;
     readonly former?: Readonly<Record<string, string>>;
   };
+  /** Only from `runResult`, as in `ListedRun`. */
+  readonly startedMs?: number;
+  readonly signer?: string;
+  readonly user?: string;
+  readonly from?: string;
   /** Only for the caller of a run that has drained. */
   readonly drains?: readonly DrainReport[];
   /** Set if `stopRun` would end the run early without a signature. */

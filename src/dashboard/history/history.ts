@@ -8,7 +8,7 @@ import type { DataDirectory } from "./data-directory.ts";
 import type { RecordFile } from "./record-file.ts";
 
 /** Each topic has its own limit, so that routine events never push out failures. */
-export const topics = ["failures", "health", "members", "messages", "runs"] as const;
+export const topics = ["failures", "health", "members", "messages", "runs", "instances"] as const;
 export type Topic = (typeof topics)[number];
 
 export const historyLimits = { topicBytesMax: 4_000_000, ageMsMax: 30 * 86_400_000 };

@@ -1,10 +1,7 @@
-import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
-import { listTag, serviceNamesIn } from "../../base/cluster/services.ts";
-import { isServiceDrain } from "../../services/drain-marks.ts";
-import { instanceKey } from "../../services/instances.ts";
+import { isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import type { AppliedChange } from "../member-map.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
-import { abridge, describeFailing, type Member } from "../page/member.ts";
+import { describeFailing, type Member } from "../page/member.ts";
 import { explainTagChanges, type TagChange } from "../page/tag-changes.ts";
 import type { Topic } from "./history.ts";
 
@@ -46,22 +43,11 @@ export function memberEvents(
   return events;
 }
 
-/** Returns the instances whose checks have begun or ceased to fail, if any. Those that a deploy drains do not count. */
-export function compareInstances(
-  old: readonly AnnouncedInstance[] = [],
-  now: readonly AnnouncedInstance[] = [],
-): MemberEvent["instances"] {
-  const keysOf = (list: typeof now, verdict: string) =>
-    list.filter((one) => one.verdict === verdict && !isServiceDrain(one.maintenance)).map(instanceKey);
-  const wasDown = new Set(keysOf(old, "down"));
-  const down = abridge(keysOf(now, "down").filter((key) => !wasDown.has(key)));
-  const up = abridge(keysOf(now, "up").filter((key) => wasDown.has(key)));
-  return down.length + up.length === 0 ? undefined : { down, up };
-}
-
 /** A recovery has the topic of its failure, so that the history keeps both equally long. */
 function topicOf(old: Member, now: Member): Topic {
   if (old.status === "failed" || now.status === "failed") return "failures";
+  // Each deploy of a program brings a new member.
+  if (isProgram(now)) return "instances";
   const troubles = (member: Member) => `${describeFailing(member)} ${member.suspicion?.accusers.length}`;
   return troubles(old) === troubles(now) ? "members" : "health";
 }

@@ -1,4 +1,5 @@
 import * as v from "valibot";
+import { isProgram } from "../../base/cluster/services.ts";
 import type { MemberChange } from "../member-map.ts";
 import type { Member } from "../page/member.ts";
 import { groupServices } from "../page/services.ts";
@@ -63,7 +64,11 @@ export class Roster {
       const { name, status, unlistedSinceMs } = member;
       if (unlistedSinceMs !== undefined) {
         if (nowMs - unlistedSinceMs > unlistedMsMax) gone.push(name);
-      } else if (mayHaveRestarted && (status === "alive" || status === "failed" || lastProviders.has(name)))
+      } else if (
+        mayHaveRestarted &&
+        !isProgram(member) &&
+        (status === "alive" || status === "failed" || lastProviders.has(name))
+      )
         forgotten.push({ ...member, unlistedSinceMs: nowMs });
       else gone.push(name);
     }

@@ -1,8 +1,8 @@
 import type { MemberFailure } from "../../base/cluster/member-failure.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import type { Member } from "./member.ts";
-import type { Run } from "./run.ts";
-import { agree, explainTagChanges, type TagChange } from "./tag-changes.ts";
+import { type Run, titleOf } from "./run.ts";
+import { agree, explainTagChanges, type Statement, type TagChange } from "./tag-changes.ts";
 
 /** What `GET /v1/events` sends. Only the history has the kinds "failure" and "run". */
 export type ClusterEvent = { readonly timeMs: number } & (
@@ -17,7 +17,7 @@ export type ClusterEvent = { readonly timeMs: number } & (
   | { readonly kind: "agent"; readonly connected: boolean; readonly problem?: string }
   | { readonly kind: "missed"; readonly count?: number; readonly reason?: string }
   | { readonly kind: "failure"; readonly name: string; readonly failure: MemberFailure }
-  | ({ readonly kind: "run"; readonly summary: string } & Pick<Run, "id" | "name" | "state">)
+  | ({ readonly kind: "run"; readonly summary: string } & Pick<Run, "by" | "deploy" | "id" | "name" | "state">)
 );
 
 export interface MemberEvent {
@@ -27,6 +27,8 @@ export interface MemberEvent {
   readonly tagChanges?: readonly TagChange[];
   /** Only in the history: the instances of a list whose checks have begun or ceased to fail. */
   readonly instances?: Readonly<Record<"down" | "up", readonly string[]>>;
+  /** Only in the history: the instances of a list that have come or gone, or whose maintenance has changed. */
+  readonly changes?: readonly Statement[];
   /** Only in the history. They arrive a moment after the event. */
   readonly checks?: readonly FailedCheck[];
 }
@@ -95,8 +97,11 @@ export function describeEvent(event: ClusterEvent): EventText {
       return { names: [], text: `${event.count ?? "Some"} events are missing here` };
     case "failure":
       return { names: [event.name], text: describeFailure(event.failure) };
-    case "run":
-      return { names: [event.name], text: event.state === "running" ? "run started" : `run ended: ${event.summary}` };
+    case "run": {
+      const { by, deploy, state, summary } = event;
+      const text = `${deploy ? "deploy" : "run"} ${state === "running" ? "started" : `ended: ${summary}`}`;
+      return { names: [titleOf(event)], text: by === undefined ? text : `${text} (by ${by})` };
+    }
     default:
       return describeMemberEvent(event);
   }
@@ -107,13 +112,13 @@ export function toSentence({ lead = "", names, text }: EventText): string {
   return `${lead}${names.join(", ")} ${text}`;
 }
 
-function describeMemberEvent({ instances, kind, members, tagChanges = [] }: MemberEvent): EventText {
+function describeMemberEvent({ changes, instances, kind, members, tagChanges = [] }: MemberEvent): EventText {
   const names = members.map(({ name }) => name);
   const statements = instances
     ? Object.entries(instances).flatMap(([health, services]) =>
         services.length === 0 ? [] : { services, text: agree(`is ${health}`, services) },
       )
-    : explainTagChanges(members[0]?.tags ?? {}, tagChanges);
+    : (changes ?? explainTagChanges(members[0]?.tags ?? {}, tagChanges));
   const [first, ...others] =
     kind === "member-update" && statements.length > 0
       ? statements

@@ -37,6 +37,12 @@ export function queryCommand(query: QueryToSend, rpcAddress: string): string {
   return commandLine(["query", ...targetFlags(query, rpcAddress)], [query.name, query.payload]);
 }
 
+export function deployCommand(service: string, version: string, handler: string, rpcAddress: string): string {
+  const flags = targetFlags({ name: "", payload: "", nodes: [], tags: [], timeout: "" }, rpcAddress);
+  const isUsual = handler === "deploy" || !/^[\w.-]+$/.test(handler);
+  return commandLine(["deploy", ...flags, ...(isUsual ? [] : [`-handler=${handler}`])], [service, version]);
+}
+
 export function runCommand(run: RunToStart, rpcAddress: string): string {
   const flags = [...(run.batch === "" ? [] : [`-batch=${run.batch}`]), ...(run.waitHealthy ? ["-wait-healthy"] : [])];
   return commandLine(

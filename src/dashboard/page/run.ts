@@ -24,6 +24,9 @@ export interface Run {
     | { readonly service: string; readonly version: string; readonly former?: Readonly<Record<string, string>> }
     | undefined;
   readonly notes?: readonly string[] | undefined;
+  /** As in `RunEntry`. Absent if only members of 0.3.0 remember the run. */
+  readonly startedMs?: number | undefined;
+  readonly by?: string | undefined;
   /** Set while this server can keep further scripts from starting. */
   readonly stoppable?: true | undefined;
   readonly problem: string;

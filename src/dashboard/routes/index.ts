@@ -20,13 +20,21 @@ import { showMetrics } from "./metrics.ts";
 import { listPlugins } from "./plugins.ts";
 import { listDeploys, listRuns, showRun, startDeploy, startRun, stopRun } from "./runs.ts";
 import { sendEvent, sendQuery } from "./sending.ts";
-import { listChangedLists, listChecks, listServices, listTargets, showService } from "./services.ts";
+import {
+  listChangedLists,
+  listChecks,
+  listServices,
+  listTargets,
+  showService,
+  showServiceDetails,
+} from "./services.ts";
 
 const described: readonly Route[] = [
   listMembers,
   showMember,
   listServices,
   showService,
+  showServiceDetails,
   listChangedLists,
   listTargets,
   listChecks,

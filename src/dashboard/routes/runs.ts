@@ -38,6 +38,8 @@ const answers = [
       dryRun: v.boolean(),
       deploy,
       notes: v.exactOptional(v.array(v.string())),
+      startedMs: v.exactOptional(v.number()),
+      by: v.exactOptional(v.string()),
       stoppable: v.exactOptional(v.boolean()),
       problem: v.string(),
       results: v.array(row),

@@ -1,6 +1,7 @@
 import * as v from "valibot";
 import { formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
+import { readDetails } from "../../client/instance-details.ts";
 import { hasPort, servicesOf, listServices as servicesOfAll } from "../../services/instances.ts";
 import { instanceLabels, memberLabels } from "../../services/prometheus-labels.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
@@ -19,8 +20,12 @@ const instance = v.object({
   id: v.string(),
   weight: v.number(),
   tags,
-  serving: v.pipe(v.boolean(), v.description("Load balancers send requests to it.")),
+  serving: v.pipe(v.boolean(), v.description("It belongs in the pools of load balancers.")),
   why: v.pipe(v.string(), v.description('The cause of `serving`: its health, "weight 0", "restarting" or "silent".')),
+  program: v.pipe(
+    v.exactOptional(v.string()),
+    v.description("The member that takes its calls, if that is not `node`."),
+  ),
   outdated: v.pipe(v.exactOptional(v.literal(true)), v.description("Its member may have a newer list of instances.")),
 });
 const example = {
@@ -46,10 +51,36 @@ export const showService = defineRoute({
   path: "/v1/services/{name}",
   summary: "Show one service",
   answers,
-  handle({ name }, { watch }) {
-    const services = instancesOf(watch).filter(({ service }) => service === name.toLowerCase());
-    if (services.length > 0) return json({ services });
-    throw new Problem(404, `No member provides the service "${name}". GET /v1/services lists all services.`);
+  handle: ({ name }, { watch }) => json({ services: instancesNamed(name, watch) }),
+});
+
+export const showServiceDetails = defineRoute({
+  method: "GET",
+  path: "/v1/service-details/{name}",
+  summary: "Show one service with its checks and balancers",
+  description: "As `serf services -detailed`. Each request asks all members.",
+  answers: [
+    {
+      type: "application/json",
+      schema: v.object({
+        services: v.array(
+          v.object({
+            ...instance.entries,
+            checks: v.array(v.looseObject({ state: v.string(), result: v.string() })),
+            balancers: v.array(
+              v.looseObject({ member: v.string(), balancer: v.string(), pool: v.string(), state: v.string() }),
+            ),
+          }),
+        ),
+        problems: v.array(v.string()),
+      }),
+      example: { services: [{ ...example, checks: [], balancers: [] }], problems: [] },
+    },
+  ],
+  async handle({ name, signal }, { pool, watch }) {
+    const instances = instancesNamed(name, watch);
+    if (!watch.isSerfTs) throw new Problem(502, "Checks and balancers need an agent of serf-ts.");
+    return json(await pool.use(signal, (client) => readDetails(client, instances)));
   },
 });
 
@@ -146,6 +177,13 @@ export const listChecks = defineRoute({
     return json({ checks });
   },
 });
+
+/** Throws a Problem if there is none. */
+function instancesNamed(name: string, watch: ClusterWatch) {
+  const services = instancesOf(watch).filter(({ service }) => service === name.toLowerCase());
+  if (services.length > 0) return services;
+  throw new Problem(404, `No member provides the service "${name}". GET /v1/services lists all services.`);
+}
 
 function instancesOf(watch: ClusterWatch) {
   return servicesOfAll(currentMembers(watch));

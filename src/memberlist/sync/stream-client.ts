@@ -139,7 +139,7 @@ export class StreamConversation implements StreamHandler {
   private explain({ reason, detail }: Rejected): string {
     const hasKeys = this.deps.envelopes.opening().keys.length > 0;
     if (reason === "undecryptable" && !hasKeys)
-      return "the cluster is encrypted. Start this agent with -encrypt or -keyring-file";
+      return "the cluster is encrypted. Start this agent with its key, as encrypt_key or in keyring_file";
     if (reason === "not-encrypted")
       return "the cluster is not encrypted. Start this agent without -encrypt and -keyring-file";
     return detail;

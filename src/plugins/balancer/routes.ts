@@ -2,7 +2,7 @@
 
 import { parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
-import { isEndpoint, type Reader, type Route } from "../../services/readers/routes.ts";
+import { isEndpoint, type Reader, type Route, textLengthMax } from "../../services/readers/routes.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import { table } from "../text/table.ts";
 import type { PoolsModel } from "./pools.ts";
@@ -83,11 +83,16 @@ export async function withReachability(routes: readonly Route[], { pools }: Plug
   });
 }
 
+/** Adds where each pool takes its clients. */
 export function withFronts(routes: readonly Route[], model: PoolsModel | undefined): Route[] {
   const fronts = new Map(
-    model?.pools.map(({ bind, name }) => [name, Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1])]),
+    model?.pools.map(({ bind, host: hosts, name }) => {
+      const front = Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1]);
+      const host = hosts.join(", ").slice(0, textLengthMax);
+      return [name, { ...(front > 0 && { front }), ...(host !== "" && { host }) }];
+    }),
   );
-  return routes.map((route) => (fronts.get(route.pool) ? { ...route, front: fronts.get(route.pool)! } : route));
+  return routes.map((route) => ({ ...route, ...fronts.get(route.pool) }));
 }
 
 export function routesReport(json: Omit<Reader, "name">) {

@@ -39,6 +39,9 @@ export const plugin = definePlugin({
   name: "dashboard",
   description: "Serves a page, an HTTP API and metrics of the cluster",
   options,
+  actions: {
+    history: { usage: "[AGE]", doc: "Prints what has changed in the cluster within this time, by default 24h." },
+  },
   checkOptions,
   async start({ agent, dataDirectory, logger, options, setStatus }) {
     const { listen, publicUrl, readOnly, tlsCert, tlsKey, token } = options;
@@ -64,7 +67,8 @@ export const plugin = definePlugin({
     if (server.isOpen && isGuarded && !readOnly)
       logger.warn("Everyone on this machine can now use the agent through the dashboard. Set token to prevent that.");
     setStatus(server.url);
-    return { stop: () => server.close() };
+    const { historyReport } = await import("./history-report.ts");
+    return { actions: { history: (words) => historyReport(server.history, words) }, stop: () => server.close() };
   },
 });
 

@@ -36,7 +36,8 @@ export class HaproxyChild extends ChildProgram implements HaproxyProcess {
   ) {
     const log = (line: string): void => {
       if (line.startsWith("[ALERT]")) logger.warn(line);
-      else if (line.startsWith("[WARNING]")) logger.info(line);
+      // HAProxy calls each change of a server a warning.
+      else if (line.startsWith("[WARNING]")) logger.info(line.replace(/^\[WARNING\]\s*/, ""));
       else logger.debug(line);
     };
     super({ title: "HAProxy", stopSignal: "SIGUSR1", explain, log, ended }, processes);

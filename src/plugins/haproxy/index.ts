@@ -35,7 +35,11 @@ export const plugin = definePlugin({
   actions: {
     render: { usage: "", doc: "Prints the file without writing it." },
     ...routeActions,
-    servers: { usage: "", doc: "Prints the servers that HAProxy uses, from `show servers state`.", open: true },
+    servers: {
+      usage: "",
+      doc: "Prints the servers that HAProxy uses, from `show servers state`. For people, `routes` is easier to read.",
+      open: true,
+    },
     template: { usage: "", doc: "Prints the built-in template, as a start for yours.", open: true },
   },
   checkOptions: checkHaproxyOptions,

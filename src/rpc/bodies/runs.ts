@@ -14,6 +14,7 @@ const deployRecord = v.object({
 /** The facts that a target has about a run, besides its result. */
 const runFactsRecord = v.object({
   Deploy: v.exactOptional(deployRecord),
+  Former: v.exactOptional(text),
   From: text,
   Held: flag,
   ID: text,
@@ -25,6 +26,7 @@ const runFactsRecord = v.object({
   Saved: flag,
   Signer: text,
   Started: wallTime,
+  Succeeded: v.exactOptional(v.boolean()),
   User: text,
 });
 
@@ -62,7 +64,9 @@ export const run = {
       Tickets: bytes,
       TimeoutMs: natural,
       User: text,
-      Verdict: v.exactOptional(v.object({ Problem: text, Reason: text, Status: text })),
+      Verdict: v.exactOptional(
+        v.object({ Problem: text, Reason: text, Status: text, Succeeded: v.exactOptional(v.boolean()) }),
+      ),
     }),
   ),
   record: body(

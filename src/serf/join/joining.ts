@@ -242,6 +242,7 @@ export class Joining {
     const mayBeSeed = memberlist.joiner.hasReachedSelf || !this.hasTriedAddresses;
     // A member that leaves still probes until it shuts down.
     const isFromMember = known !== undefined && known.status !== "failed" && isSameEndpoint(known, sender);
+    if (isFromMember && isProgram(known)) return;
     const knock = { isByName, isFromMember };
     const state = this.hasJoined ? "joined" : this.current;
     if (!joinsKnocker({ state, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
@@ -367,7 +368,8 @@ export class Joining {
     if (result.failures.length === 0 && leftMs > 0) this.awaitMembers(leftMs);
     const others = result.failures.length > 0 ? ` (${describeFailures(result)})` : "";
     const advice = "Other members can join it. It keeps trying these addresses until there is another member";
-    this.host.logger.log("WARN", `serf: [${addresses.join(" ")}] led only to this node itself${others}. ${advice}`);
+    const level = others === "" ? "INFO" : "WARN";
+    this.host.logger.log(level, `serf: [${addresses.join(" ")}] led only to this node itself${others}. ${advice}`);
   }
 
   /** The wait counts as a first attempt. */

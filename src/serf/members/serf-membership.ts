@@ -1,4 +1,4 @@
-import { isRestarting } from "../../base/cluster/services.ts";
+import { isProgram, isRestarting } from "../../base/cluster/services.ts";
 import { assert } from "../../base/errors.ts";
 import type { Host, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
@@ -12,6 +12,9 @@ import type { MemberStatus, SerfMember } from "./member.ts";
 import { RecentIntents } from "./recent-intents.ts";
 import { decideDeparture, decideJoin, decideLeave } from "./status-rules.ts";
 import { decodeTags } from "./tags.ts";
+
+/** Its agent removes a program sooner, but can be gone too, as after a reboot. */
+const programMsMax = 60_000;
 
 /** A member with the data that only this class needs. */
 interface MemberRecord {
@@ -261,7 +264,8 @@ export class SerfMembership implements MemberDelegate {
     const nowMs = this.host.clock.monotonicMs();
     for (const record of this.records.values()) {
       if (record.goneAtMs === undefined || record.view.name === this.node.name) continue;
-      const usualMs = record.view.status === "failed" ? timeouts.failedMs : timeouts.leftMs;
+      const ofStatusMs = record.view.status === "failed" ? timeouts.failedMs : timeouts.leftMs;
+      const usualMs = isProgram(record.view) ? Math.min(ofStatusMs, programMsMax) : ofStatusMs;
       const timeoutMs = timeouts.override?.(record.view, usualMs) ?? usualMs;
       // With NaN the member stays.
       if (!(nowMs - record.goneAtMs > timeoutMs)) continue;

@@ -42,6 +42,8 @@ export class OwnInstances {
   private current: OwnState;
   private declared: readonly Declaration[];
   private isRestarting = false;
+  /** The runs that replace instances now, each with its service, or with none for all. */
+  private readonly replacing = new Map<string, string | undefined>();
   /** Set by `start`. */
   private serf: Serf | undefined;
   /** Checks run only between `start` and `stop`. */
@@ -166,6 +168,12 @@ export class OwnInstances {
     if (this.serf?.state === "alive") this.publish(this.serf);
   }
 
+  /** A failed check is no warning while a run replaces the instance. Returns the function that ends this. */
+  expectFailures(run: string, service: string | undefined): () => void {
+    this.replacing.set(run, service);
+    return () => void this.replacing.delete(run);
+  }
+
   /** The tag is not saved, so the next process begins without it. Rejects with TAGS_TOO_LARGE or TIMEOUT. */
   async announceRestart(): Promise<void> {
     checkTags({ ...this.serf!.localMember.tags, [restartTag]: "" }, this.deps.protocolVersion);
@@ -225,7 +233,8 @@ export class OwnInstances {
     if (check !== undefined) {
       const what = check.state === "warning" ? "has a warning" : `is ${check.state}`;
       const line = escapeUnprintable(`agent: Service ${instanceKey(one)} ${what}: ${explainResult(check)}`);
-      this.deps.logger.log(check.state === "up" ? "INFO" : "WARN", line);
+      const isExpected = [...this.replacing.values()].some((service = one.service) => service === one.service);
+      this.deps.logger.log(check.state === "up" || isExpected ? "INFO" : "WARN", line);
     }
     this.announceVerdicts();
   }

@@ -241,10 +241,8 @@ export class AttachedPrograms {
   }
 
   private noteSilence(program: Program): void {
-    if (program.channel === undefined) {
-      this.remove(program, "it has not returned after the start of the agent");
-      this.forgetLater(program.name);
-    } else {
+    if (program.channel === undefined) this.remove(program, "it has not returned after the start of the agent");
+    else {
       this.log("WARN", `The program ${program.name} is frozen, so its instances are down`);
       this.declare();
     }
@@ -255,8 +253,7 @@ export class AttachedPrograms {
     if (this.serf === undefined || this.forgetting.has(name)) return;
     const forget = (): void => {
       this.forgetting.delete(name);
-      // After a reboot, only the other members know the programs from before it.
-      const { status = "failed" } = this.serf!.member(name) ?? {};
+      const status = this.serf!.member(name)?.status;
       const hasEnded = (status === "failed" || status === "left") && !this.programs.has(name);
       if (hasEnded && this.serf!.state === "alive") this.serf!.forceLeave(name, true, () => undefined);
     };

@@ -49,6 +49,8 @@ export interface Route {
   readonly requests?: number;
   /** A port at which the pool takes its clients, if the plugin opens one. */
   readonly front?: number;
+  /** The hosts for which the pool takes requests, if it is a site. */
+  readonly host?: string;
 }
 
 /**
@@ -128,14 +130,14 @@ function isReader(json: unknown): json is Reader {
 }
 
 function isRoute(json: unknown): json is Route {
-  const { pool, service, endpoint, state, isReachable = false, requests = 0, front = 1 } = Object(json);
+  const { pool, service, endpoint, state, isReachable = false, requests = 0, front = 1, host = "" } = Object(json);
   const isCount = Number.isSafeInteger(requests) && requests >= 0;
   const isPort = Number.isInteger(front) && front > 0 && front <= 65_535;
-  const hasTexts = isText(pool) && isText(service) && isEndpoint(endpoint);
+  const hasTexts = isText(pool) && isText(host) && isText(service) && isEndpoint(endpoint);
   return hasTexts && routeStates.includes(state) && typeof isReachable === "boolean" && isCount && isPort;
 }
 
-function copyRoute({ pool, service, endpoint, state, isReachable, requests, front }: Route): Route {
+function copyRoute({ pool, service, endpoint, state, isReachable, requests, front, host }: Route): Route {
   return {
     pool,
     service,
@@ -144,6 +146,7 @@ function copyRoute({ pool, service, endpoint, state, isReachable, requests, fron
     ...(isReachable !== undefined && { isReachable }),
     ...(requests !== undefined && { requests }),
     ...(front !== undefined && { front }),
+    ...(host !== undefined && { host }),
   };
 }
 

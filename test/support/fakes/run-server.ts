@@ -28,7 +28,13 @@ const versions = {
 };
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
 const withoutInstances = {
-  instances: { of: () => [], declaredOf: () => [], judgedChecks: () => [], announceChanges: ignore },
+  instances: {
+    of: () => [],
+    declaredOf: () => [],
+    judgedChecks: () => [],
+    expectFailures: () => () => {},
+    announceChanges: ignore,
+  },
   readSources: async () => "",
 };
 

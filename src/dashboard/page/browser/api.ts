@@ -1,6 +1,9 @@
 /** Requests to the server that the page came from. */
 
 import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
+import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
+import type { CheckView } from "../../../rpc/checks.ts";
+import type { BalancerView } from "../../../services/readers/balancer-view.ts";
 import type { LogEntry } from "../cluster-event.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";
@@ -29,6 +32,14 @@ export interface HistoryPage {
   readonly entries: readonly LogEntry[];
   readonly more: boolean;
   readonly droppedMs?: number;
+}
+
+export interface ServiceDetails {
+  readonly services: readonly (ListedInstance & {
+    readonly checks: readonly CheckView[];
+    readonly balancers: readonly BalancerView[];
+  })[];
+  readonly problems: readonly string[];
 }
 
 export interface RoundTripTime {

@@ -19,6 +19,7 @@ const groups = [
   ["failures health members", "Members"],
   ["messages", "User events and queries"],
   ["runs", "Runs"],
+  ["runs instances members", "Deploys, instances and maintenance"],
 ] as const;
 
 interface EventsPageProps {

@@ -41,3 +41,16 @@ export function OpenDeploys({ members }: { readonly members: readonly Member[] }
     </section>
   );
 }
+
+/** The latest deploys of one service. */
+export function DeploysOf({ service }: { readonly service: string }): JSX.Element | null {
+  const { value } = useAnswer<ListedRuns>("/v1/runs", { againMs: () => 5_000 });
+  const runs = value?.runs.filter(({ deploy }) => deploy?.service === service).slice(0, 10) ?? [];
+  if (runs.length === 0) return null;
+  return (
+    <section aria-labelledby="deploys">
+      <h2 id="deploys">Deploys</h2>
+      <RunRows runs={runs} />
+    </section>
+  );
+}

@@ -1,9 +1,12 @@
 import type { JSX } from "preact";
+import { deployCommand } from "../command-line.ts";
+import { fullTime } from "../format.ts";
 import { type MemberState, memberStates } from "../member.ts";
 import { type Run, type RunRow, runStates, summarizeRun, titleOf } from "../run.ts";
 import { Action } from "./action.tsx";
 import { Shown, useAnswer } from "./answer.tsx";
 import { type AgentInfo, stopRun } from "./api.ts";
+import { CommandLine } from "./command-line-view.tsx";
 import { MemberLink } from "./member-link.tsx";
 import { Output } from "./output-view.tsx";
 import { useRows } from "./rows.tsx";
@@ -17,27 +20,40 @@ export function RunPage({ agent, id }: { readonly id: string; readonly agent: Ag
     againMs: (run) =>
       run === undefined || run.state === "unknown" ? 15_000 : run.state === "running" ? 1_000 : undefined,
   });
-  return <Shown answer={answer}>{(run) => <RunResults run={run} mayStop={agent?.readOnly === false} />}</Shown>;
+  return <Shown answer={answer}>{(run) => <RunResults run={run} agent={agent} />}</Shown>;
 }
 
-function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boolean }): JSX.Element {
-  const { deploy, dryRun, id, notes = [], results, state, stoppable } = run;
+function RunResults({ agent, run }: { readonly run: Run; readonly agent: AgentInfo | undefined }): JSX.Element {
+  const { by, deploy, dryRun, id, notes = [], results, startedMs, state, stoppable } = run;
   const rank = (row: RunRow): number => memberStates.indexOf(stateOfRow(row));
   const [rows, more] = useRows(
     results.toSorted((one, other) => rank(one) - rank(other)),
     50,
   );
-  const former = [...new Set(Object.values(deploy?.former ?? {}))].join(" or ");
+  const former = [...new Set(Object.values(deploy?.former ?? {}))];
+  const back = (version: string) => deployCommand(deploy!.service, version, run.name, agent?.rpcAddress ?? "");
   const text = `${dryRun ? "The dry run" : deploy ? "The deploy of" : "The run"} ${titleOf(run)} ${verbs[state]}`;
   return (
     <div class="send">
       <Headline state={runStates[state]} text={text} more={summarizeRun(run)} />
+      {startedMs !== undefined && (
+        <p class="muted text">
+          Started {fullTime(startedMs)} by {by}
+        </p>
+      )}
       {notes.length > 0 && <p class="text">{notes.join(" ")}</p>}
-      {state === "failed" && !dryRun && former && <p>To go back, deploy the former version: {former}.</p>}
+      {state !== "running" && !dryRun && former.length > 0 && (
+        <>
+          <p>To go back, deploy the former version: {former.join(" or ")}.</p>
+          {former.slice(0, 3).map((version) => (
+            <CommandLine key={version} text={back(version)} />
+          ))}
+        </>
+      )}
       {state === "running" && !stoppable && (
         <p class="muted">To end it: serf run -cancel {id}, with -sign if it is signed.</p>
       )}
-      {stoppable && mayStop && !dryRun && (
+      {stoppable && agent?.readOnly === false && !dryRun && (
         <Action label="Start no more scripts" done="Waiting for the running scripts." act={() => stopRun(id)} />
       )}
       <ul class="rows">
@@ -45,7 +61,7 @@ function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boo
           <li key={row.node}>
             <StateMark state={stateOfRow(row)} label={row.status} />
             <span class="text">
-              <MemberLink name={row.node} /> {row.reason}
+              <MemberLink name={row.node} /> {reasonOf(row)}
             </span>
             <span class="muted">{row.durationMs > 0 && `${(row.durationMs / 1000).toFixed(1)} s`}</span>
             {row.output !== "" && <Output text={`${row.outputCut ? "[the beginning is cut]\n" : ""}${row.output}`} />}
@@ -55,6 +71,13 @@ function RunResults({ mayStop, run }: { readonly run: Run; readonly mayStop: boo
       <p>{more}</p>
     </div>
   );
+}
+
+/** After a member's name, "stopped after 1 failure" would seem to be about that member. */
+function reasonOf({ reason, status }: RunRow): string {
+  return status === "skipped" && reason.startsWith("stopped after")
+    ? `did not start, because the run ${reason}`
+    : reason;
 }
 
 function stateOfRow({ status }: RunRow): MemberState {

@@ -1,15 +1,20 @@
-import type { JSX } from "preact";
+import { Fragment, type JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
 import { instanceKey, showAddress } from "../../../services/instances.ts";
+import { describeBalancer } from "../../../services/readers/balancer-view.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
+import { escapeDisturbing, withoutColours } from "../disturbing.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
-import type { AgentInfo } from "./api.ts";
+import { useAnswer } from "./answer.tsx";
+import type { AgentInfo, ServiceDetails } from "./api.ts";
 import { MemberLink } from "./member-link.tsx";
+import { Output } from "./output-view.tsx";
 import { linkTo } from "./place.ts";
 import { RetireService } from "./retire-service.tsx";
 import { useRows } from "./rows.tsx";
+import { DeploysOf } from "./run-entries.tsx";
 import { StateMark } from "./state-mark.tsx";
 
 const healths = Object.keys(healthStates);
@@ -32,6 +37,12 @@ export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.E
   const all = useMemo(() => groupServices(members), [members]);
   const versions = useMemo(() => countVersions(members), [members]);
   const [services, more] = useRows(name === undefined ? all : all.filter((one) => one.name === name), 30);
+  const rowsOf = ({ instances }: Service) =>
+    name === undefined ? (
+      <Instances instances={instances} atFirst={8} />
+    ) : (
+      <ExplainedInstances name={name} instances={instances} memberCount={members.length} />
+    );
   return (
     <div>
       <h1 class="hidden">Services</h1>
@@ -49,16 +60,64 @@ export function ServicesPage({ agent, members, name }: ServicesPageProps): JSX.E
             {versions.has(service.name) && (
               <p class="muted text">Versions: {describeVersions(versions.get(service.name)!)}</p>
             )}
-            {service.left.length > 0 ? (
-              <RetireService service={service} all={all} agent={agent} />
-            ) : (
-              <Instances instances={service.instances} atFirst={name === undefined ? 8 : 100} />
-            )}
+            {service.left.length > 0 ? <RetireService service={service} all={all} agent={agent} /> : rowsOf(service)}
           </section>
         ))}
       </div>
       {more}
+      {name !== undefined && <DeploysOf key={name} service={name} />}
     </div>
+  );
+}
+
+interface ExplainedInstancesProps extends Pick<Service, "instances" | "name"> {
+  readonly memberCount: number;
+}
+
+/** Why does an instance get no requests? The server asks all members, so a larger cluster is asked more rarely. */
+function ExplainedInstances({ instances, memberCount, name }: ExplainedInstancesProps): JSX.Element {
+  const { problem, value } = useAnswer<ServiceDetails>(`/v1/service-details/${encodeURIComponent(name)}`, {
+    againMs: () => Math.max(3_000, 100 * memberCount),
+  });
+  const known = new Map(value?.services.map((one) => [`${one.node} ${one.id}`, one]));
+  const explain = ({ id, node }: ListedInstance) => {
+    const one = known.get(`${node} ${id}`);
+    return one && <Explanation {...one} />;
+  };
+  return (
+    <>
+      <Instances instances={instances} atFirst={100} explain={explain} />
+      {[...(problem ? [problem] : []), ...(value?.problems ?? [])].slice(0, 10).map((text) => (
+        <p key={text} class="muted text">
+          {text}
+        </p>
+      ))}
+    </>
+  );
+}
+
+function Explanation({ balancers, checks, port }: ServiceDetails["services"][number]): JSX.Element {
+  return (
+    <>
+      {checks.map(({ name, output, result, service, state }) => (
+        <Fragment key={`${service} ${name}`}>
+          <span class={`${state === "down" ? "problem" : "muted"} text details`}>
+            {service === "" ? `Check ${name} of the node` : "Check"}:{" "}
+            {escapeDisturbing(withoutColours(result)) || state}
+          </span>
+          {output !== undefined && <Output text={output} />}
+        </Fragment>
+      ))}
+      {balancers.map((one) => (
+        <span
+          key={`${one.member} ${one.balancer} ${one.pool}`}
+          class={`${one.isReachable === false || one.state === "missing" ? "problem" : "muted"} text details`}
+        >
+          {describeBalancer(one)}
+        </span>
+      ))}
+      {port !== 0 && balancers.length === 0 && <span class="muted text details">No balancer routes to it</span>}
+    </>
   );
 }
 
@@ -89,9 +148,11 @@ interface InstancesProps {
   readonly atFirst: number;
   /** Names the services instead of the members. */
   readonly isOfMember?: boolean;
+  /** Returns further lines about an instance. */
+  readonly explain?: (instance: ListedInstance) => JSX.Element | undefined;
 }
 
-export function Instances({ atFirst, instances, isOfMember }: InstancesProps): JSX.Element {
+export function Instances({ atFirst, explain, instances, isOfMember }: InstancesProps): JSX.Element {
   const [shown, more] = useRows(
     useMemo(() => instances.toSorted(worstFirst), [instances]),
     atFirst,
@@ -108,6 +169,7 @@ export function Instances({ atFirst, instances, isOfMember }: InstancesProps): J
             </span>
             <span class="muted text">{showAddress(one)}</span>
             <InstanceDetails instance={one} />
+            {explain?.(one)}
           </li>
         ))}
       </ul>

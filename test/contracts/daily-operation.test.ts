@@ -1,0 +1,137 @@
+/** The questions of docs/guides/OPERATION.md, and a log that is quiet while all is well. */
+
+import { writeFileSync } from "node:fs";
+import { expect, onTestFinished, test } from "vitest";
+import { createAgent } from "../../src/agent/index.ts";
+import { serveAgent } from "../../src/dashboard/index.ts";
+import { historyReport } from "../../src/plugins/dashboard/history-report.ts";
+import { commandHere } from "../support/agents/command-here.ts";
+import { runDoctor } from "../support/agents/doctor.ts";
+import { startBrokenShop, startInstancePair } from "../support/agents/instance-pair.ts";
+import { askJson } from "../support/fakes/dashboard.ts";
+import { useSandbox } from "../support/sandbox.ts";
+import { startSites } from "./deploy-cluster.ts";
+import { start } from "./run-cluster.ts";
+
+const sandbox = useSandbox();
+const soon = { timeout: 20_000 };
+
+async function serve(address: string, dataDirectory = "") {
+  const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", pollMs: 50, dataDirectory });
+  onTestFinished(server.close);
+  return { ...server, lines: () => historyReport(server.history, []).json.map(({ text }) => text) };
+}
+
+test("the command and the dashboard show the output of another member's check", async () => {
+  const { client, reader } = await startInstancePair(sandbox);
+  await client.register((await startBrokenShop(sandbox)).broken);
+  const services = (...flags: string[]) =>
+    commandHere(["services", "-detailed", ...flags], { SERF_RPC_ADDR: reader.rpcAddress });
+  await expect
+    .poll(async () => (await services()).stdout, soon)
+    .toMatch(/ down\n {4}check: down, HTTP 503\n.*\n {6}no database\n.*no balancer routes to it\n$/s);
+  const { url } = await serve(reader.rpcAddress);
+  const wanted = { services: [{ checks: [{ result: "HTTP 503" }], balancers: [] }], problems: [] };
+  expect(JSON.parse((await services("-format=json")).stdout)).toMatchObject(wanted);
+  expect(await askJson(`${url}/v1/service-details/shop`)).toMatchObject(wanted);
+});
+
+test("the history has a deploy of the command, instances and maintenance, each once, also after a restart", async () => {
+  const { agents, client, deploy } = await startSites("true", 1);
+  const folder = await sandbox.folder();
+  const first = await serve(agents[0]!.rpcAddress, folder);
+  const steps = [
+    [() => deploy("shop", "1.1"), /^shop 1.1 deploy ended: 1 ok \(by claimed:.*web-1\)$/],
+    [() => client.register({ name: "shop", id: "blue", port: 81 }), /^shop\/blue on web-1 was added$/],
+    [() => client.setMaintenance("blog", true, { reason: "disk" }), /^blog on web-1 is in maintenance: disk$/],
+    [() => client.setMaintenance("blog", false), /^blog on web-1 is out of maintenance$/],
+    [() => client.deregister("shop", { id: "blue" }), /^shop\/blue on web-1 was removed$/],
+  ] as const;
+  for (const [act, line] of steps) {
+    await act();
+    await expect.poll(first.lines, soon).toContainEqual(expect.stringMatching(line));
+  }
+  await first.close();
+  await deploy("shop", "1.2");
+  const { lines } = await serve(agents[0]!.rpcAddress, folder);
+  await expect.poll(lines, soon).toContainEqual(expect.stringMatching(/^shop 1.2 deploy ended/));
+  expect(steps.map(([, line]) => lines().filter((one) => line.test(one)).length)).toEqual([1, 1, 1, 1, 1]);
+});
+
+test("a failed deploy names the command for its output, and its page has time, author and former version", async () => {
+  const { agents, command, deploy } = await startSites('[ "$v" != 2 ] || { echo "no disk"; exit 1; }');
+  await deploy("shop", "1");
+  const [, words, id] = /To see the output again:\n {2}serf (run -result=(\w+))/.exec(
+    (await deploy("shop", "2")).stdout,
+  )!;
+  expect((await command(...words!.split(" "))).stdout).toContain("no disk");
+  const { url } = await serve(agents[1]!.rpcAddress);
+  expect(await askJson(`${url}/v1/runs/${id}`)).toMatchObject({
+    startedMs: expect.closeTo(Date.now(), -5),
+    by: expect.stringMatching(/^claimed:.*web-1$/),
+    deploy: { former: { "web-1": "1" } },
+  });
+});
+
+test("after a machine is retired, a good deploy stays ok, and one that failed there does not become ok", async () => {
+  const { agents, client, deploy } = await startSites('[ "$v $SERF_SELF_NAME" != "2 web-2" ]');
+  for (const version of ["1", "2"]) await deploy("shop", version);
+  await agents[1]!.leave();
+  await client.forceLeave("web-2", { prune: true });
+  await agents[1]!.ended;
+  const states = async () => (await client.listRuns()).runs.map(({ deploy, state }) => `${deploy?.version} ${state}`);
+  await expect.poll(states, soon).toEqual(["2 unknown", "1 ok"]);
+});
+
+test("a healthy start, join and deploy log no warning, but a later failure does", async () => {
+  const { deploy, log, path } = await startSites("f=down-shop-$SERF_SELF_NAME; touch $f; sleep 1; rm $f");
+  expect((await deploy("shop", "1")).code).toBe(0);
+  expect(log.join("\n")).toContain("[INFO] agent: Service shop is down");
+  expect(log.filter((line) => /WARN|ERR|payload/.test(line))).toEqual([]);
+  writeFileSync(path("down-shop-web-1"), "");
+  await expect.poll(() => log.join("\n"), soon).toContain("[WARN] agent: Service shop is down");
+});
+
+test("the first seed logs no warning, and each failed attempt to join takes one line", async () => {
+  const [own, closed] = [`127.0.0.1:${await sandbox.port()}`, `127.0.0.1:${await sandbox.port()}`];
+  const logOf = async (bind: string, seed: string) => {
+    const lines: string[] = [];
+    const options = { nodeName: bind, bind, rpcAddress: "127.0.0.1:0", retryJoin: [seed] };
+    const agent = await createAgent(options, { printLine: (line) => lines.push(...line.split("\n")) });
+    onTestFinished(() => agent.shutdown());
+    return lines;
+  };
+  const [ofSeed, ofOther] = [await logOf(own, own), await logOf("127.0.0.1:0", closed)];
+  const sinceFirstFailure = () =>
+    ofOther
+      .slice(ofOther.findIndex((line) => line.includes("WARN")))
+      .filter((line) => !line.includes("Received event"));
+  const failure = expect.stringMatching(/\[WARN\] agent: Join failed: .*connection refused, retrying in [\d.]+s$/);
+  await expect.poll(sinceFirstFailure, soon).toEqual([failure, failure]);
+  expect(ofSeed.join("\n")).toMatch(/\[INFO\] serf: .* led only to this node itself/);
+  expect(ofSeed.join("\n")).not.toContain("WARN");
+});
+
+test("the output of a handler reaches the log without raw bytes", async () => {
+  const { agents, log } = await start("true", [{ logLevel: "DEBUG", eventHandlers: ["user=printf 'a\\033b\\000'"] }]);
+  await agents[0]!.userEvent("go", "", false);
+  await expect.poll(() => log.join("\n")).toContain("script output: a\\x1bb\\x00");
+});
+
+test.each([
+  ["logs", "serf monitor"],
+  ["history", "serf run -list"],
+  ["status", "serf services -detailed"],
+  ["rollback", "serf deploy SERVICE VERSION"],
+])("serf %s names %s in one line", async (name, advice) => {
+  const { code, stderr } = await commandHere([name]);
+  expect([code, stderr.trimEnd().split("\n")]).toEqual([127, [expect.stringContaining(advice)]]);
+});
+
+test("an old protocol in the configuration is named as the cause, and no upgrade is advised", async () => {
+  const { agents } = await start("true", [{ protocolVersion: 3 }, {}]);
+  const { stderr } = await commandHere(["query", "load"], { SERF_RPC_ADDR: agents[0]!.rpcAddress });
+  expect(stderr).toContain('"protocol" below 4');
+  const { ids } = await runDoctor(agents[1]!.rpcAddress);
+  expect(ids.filter((id) => /protocol|versions/.test(id))).toEqual(["protocol-pinned"]);
+});

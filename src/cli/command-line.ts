@@ -39,7 +39,11 @@ const otherNames = new Map([
     "logs",
     'Use "serf monitor" for the agent, "serf plugin logs NAME" for a plugin, or "serf run -result ID" for a deploy.',
   ],
-  ["history", 'Use "serf run -list" for deploys and runs, or "serf plugin dashboard history" for all changes.'],
+  [
+    "history",
+    'Use "serf run -list" for deploys and runs, or "serf plugin dashboard history" on a member with that plugin.',
+  ],
+  ["stop", 'Use "serf leave" to stop the agent, or "serf maint -enable" to take its services out of their pools.'],
   ["status", 'Use "serf services -detailed" for services, "serf members" for machines, or "serf doctor" for problems.'],
   ["rollback", 'Deploy the former version: "serf deploy SERVICE VERSION". "serf run -list" shows the past ones.'],
 ]);

@@ -44,6 +44,11 @@ test("the doctor names an instance that a balancer cannot reach, but not one tha
   expect(findings.find(({ id }) => id === "instance-unreachable")?.evidence).toEqual([
     "b: nginx on lb cannot reach 10.0.0.2:2 of shop/green",
   ]);
+  const alone = [{ ...readers[0]!, routes: routes.slice(1) }];
+  const outage = judge({ ...facts, routes: [{ member: "lb", isBehind: false, readers: alone }] });
+  expect(outage.findings.find(({ id }) => id === "instance-unreachable")?.evidence).toEqual([
+    "b: nginx on lb cannot reach 10.0.0.2:2 of shop/green, and its pool has no other server that works",
+  ]);
 });
 
 test("the doctor reports a list that cannot be fetched, but not one that is being replaced", () => {

@@ -40,7 +40,9 @@ function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Sym
   const owners = new Map(alive.flatMap(servicesOf).map((one) => [formatEndpoint(one), one]));
   const pairs = findUnserved(routes).flatMap((note) => {
     const owner = owners.get(note.endpoint);
-    return owner && !note.isMissing ? [[`${describeNote(note)} of ${instanceKey(owner)}`, owner.node] as const] : [];
+    if (owner === undefined || note.isMissing) return [];
+    const outage = note.hasOthers ? "" : ", and its pool has no other server that works";
+    return [[`${describeNote(note)} of ${instanceKey(owner)}${outage}`, owner.node] as const];
   });
   return grouped("instance-unreachable", pairs);
 }

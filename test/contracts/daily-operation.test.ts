@@ -118,10 +118,47 @@ test("the output of a handler reaches the log without raw bytes", async () => {
   await expect.poll(() => log.join("\n")).toContain("script output: a\\x1bb\\x00");
 });
 
+test("maintenance warns a person when it takes the last instance of a service", async () => {
+  const { agents } = await startSites("true", 2);
+  const screen = { write: () => {}, onKey: () => () => {} };
+  const warnings = async (at: number, ...flags: string[]) => {
+    const { stderr } = await commandHere(["maint", ...flags], { SERF_RPC_ADDR: agents[at]!.rpcAddress }, screen);
+    return [...stderr.matchAll(/Warning: (\w+) has no instance left/g)].map(([, service]) => service).sort();
+  };
+  expect(await warnings(0, "-enable")).toEqual([]);
+  await expect
+    .poll(async () => (await commandHere(["services"], { SERF_RPC_ADDR: agents[1]!.rpcAddress })).stdout, soon)
+    .toMatch(/shop +web-1 .*maintenance/);
+  expect(await warnings(1, "-enable", "-service", "shop")).toEqual(["shop"]);
+  expect(await warnings(1, "-enable")).toEqual(["blog"]);
+  expect(await warnings(1, "-disable")).toEqual([]);
+});
+
+test("a restart after a leave logs no warning", async () => {
+  const lines: string[] = [];
+  const options = { bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0" };
+  const seed = await createAgent({ ...options, nodeName: "seed" });
+  sandbox.onClose(() => seed.shutdown());
+  const own = {
+    ...options,
+    nodeName: "web",
+    bind: `127.0.0.1:${await sandbox.port()}`,
+    startJoin: [`127.0.0.1:${seed.bound.port}`],
+  };
+  const first = await createAgent(own);
+  await first.leave();
+  await first.shutdown();
+  const second = await createAgent(own, { printLine: (line) => lines.push(line) });
+  sandbox.onClose(() => second.shutdown());
+  await expect.poll(() => lines.join("\n"), soon).toContain("Refuting a dead message");
+  expect(lines.filter((line) => line.includes("[WARN]"))).toEqual([]);
+});
+
 test.each([
   ["logs", "serf monitor"],
   ["history", "serf run -list"],
   ["status", "serf services -detailed"],
+  ["stop", "serf leave"],
   ["rollback", "serf deploy SERVICE VERSION"],
 ])("serf %s names %s in one line", async (name, advice) => {
   const { code, stderr } = await commandHere([name]);

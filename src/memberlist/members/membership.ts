@@ -202,7 +202,11 @@ export class Membership {
         return;
       case "refute":
         this.refute(verdict.accused);
-        logger.log("WARN", `memberlist: Refuting a dead message (from: ${dead.from})`);
+        // Its own leave comes back to a node after each ordinary restart.
+        logger.log(
+          dead.from === dead.node ? "INFO" : "WARN",
+          `memberlist: Refuting a dead message (from: ${dead.from})`,
+        );
         return;
       case "gone":
         if (verdict.state === "dead")

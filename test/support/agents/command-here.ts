@@ -8,11 +8,13 @@ import type { CommandResult } from "./serf-command.ts";
 export async function commandHere(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
+  screen?: Terminal["screen"],
 ): Promise<CommandResult> {
   let stdout = "";
   let stderr = "";
   const terminal: Terminal = {
     environment,
+    ...(screen && { screen }),
     print: (line) => {
       stdout += `${line}\n`;
     },

@@ -48,7 +48,7 @@ export function RunsPage({ agent }: { readonly agent: AgentInfo | undefined }): 
       <section aria-labelledby="past" class="send">
         <h2 id="past">Runs that members remember</h2>
         <Shown answer={listed}>{(list) => <RunEntries list={list} />}</Shown>
-        <h2>Runs of this dashboard</h2>
+        <h2>Runs in the history</h2>
         <Shown answer={history}>
           {({ entries }) => (entries.length === 0 ? <p class="muted">None yet.</p> : <EventList entries={entries} />)}
         </Shown>

@@ -1,5 +1,5 @@
 // `npm run bench -- floods [--only NAME] [--seconds 20] [--rate 100000]`: floods one agent of a cluster of five, kind
-// by kind, and prints the results. docs/dev/SECURITY-TESTS.md has a summary.
+// by kind, and prints the results. docs/dev/RELIABILITY.md has a summary.
 
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";

@@ -1,4 +1,10 @@
-/** The ways to check a service once, for services and for the plugins `check` and `process`. */
+/**
+ * The ways to check a service once, for services and for the plugins `check` and `process`.
+ *
+ * An HTTP check fails if the body hangs or breaks off in its first 64 KiB. An endless body can still pass. A streaming
+ * content type, such as server-sent events, passes at once. Any other body without `Content-Length` passes at the
+ * `timeout`, if some of it has arrived.
+ */
 
 import type { IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";

@@ -1,9 +1,6 @@
 /** docs/reference/HTTP.md, made from the declarations of the routes. */
 
-import type * as v from "valibot";
 import { limitsDefault } from "./limits.ts";
-import { describeValues } from "./openapi.ts";
-import { isRepeatable } from "./request-check.ts";
 import type { Route } from "./route.ts";
 import { routes } from "./routes/index.ts";
 import { outputCharactersMax, runsAtOnceMax } from "./served-runs.ts";
@@ -14,26 +11,25 @@ const lineLengthMax = 120;
 /** The whole page. */
 export function renderHttpPage(): string {
   const sections = [...new Set(routes.map(({ path }) => path))].filter(hasSection).map(renderPath);
-  return `${[introduction, renderOverview(), access, proxy, restarts, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
+  return `${[introduction, renderOverview(), access, proxy, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
 }
 
 const introduction = `# HTTP API
 
-\`serf dashboard\` serves a page, an HTTP API and metrics for any cluster of serf-ts or HashiCorp Serf agents. To run the
-same server inside an agent, use the plugin [dashboard](../plugins/dashboard.md).
+The [dashboard](../plugins/dashboard.md) serves this API.
 
 \`\`\`console
 $ serf dashboard -rpc-addr=127.0.0.1:7373    # prints ${address}
 $ curl ${address}/v1/members
 \`\`\`
 
-Answers are JSON. \`GET /v1/openapi.json\` has the schema and an example of each. Requests that only change something
+Answers are JSON. \`GET /v1/openapi.json\` has the schema and an example of each, and the types of parameters. Requests that only change something
 return status 204 and no body. Errors have the type \`application/problem+json\`, and their \`detail\` says what failed and
 what to do next.`;
 
 const access = `## Access
 
-- Without \`-token\`, everyone on this machine can use the server. It listens only on loopback, and answers only for the
+- Without \`-token\`, the server listens only on loopback, and answers only for the
   host names \`localhost\`, \`127.0.0.1\` and \`::1\`.
 - With \`-token\`, send the header \`Authorization: Bearer TOKEN\`. Browsers show a form for the token. \`/healthz\` and
   \`/readyz\` need no token.
@@ -53,26 +49,6 @@ location /serf/ {
     proxy_read_timeout 1h;
 }
 \`\`\``;
-
-const restarts = `## Restarts
-
-With \`-data-dir\`, history and members survive a restart or \`kill -9\` of the server. While the disk is full, new events
-wait in memory, and the page shows a warning.
-
-A restarted agent learns only of living members, so the server remembers the others for 24 hours. Failed members stay
-failed. Members that were alive and do not return are *missing*. Remove either kind on the page or with
-\`POST /v1/force-leave/{name}\`: \`serf force-leave\` does not reach the server.
-
-The server does not save lists of instances. If both it and the agent restart, a failed or missing member has only the
-instances that its tags show.
-
-## Retiring a service
-
-If the last member of a service leaves, the page, the metrics and the alerts report the service as unavailable. That ends
-when the cluster forgets its members, after 24 hours by default. To retire it at once, use the button on its page, or run
-\`serf force-leave -prune NAME\` for each of them. That retires all services that only these members had. After a
-restart of the agent, use the button or the [route](#restarts). If the last member is *missing*, the metrics and alerts
-report its service as unavailable too.`;
 
 const prometheus = `## Prometheus
 
@@ -121,21 +97,21 @@ function hasSection(path: string): boolean {
 /** One section for all methods of a path. */
 function renderPath(path: string): string {
   const ofPath = routes.filter((route) => route.path === path);
-  const parameters = ofPath.flatMap(parameterRows);
+  const parameters = ofPath.flatMap(parameterNames);
   const examples = ofPath.filter(({ body }) => body !== undefined).map(renderRequest);
   return [
     `## ${path}`,
     ...ofPath.flatMap(renderText),
-    ...(parameters.length === 0 ? [] : [`| Parameter | Values |\n|---|---|\n${parameters.join("\n")}`]),
+    ...(parameters.length === 0 ? [] : [fill(`Parameters: ${parameters.join(", ")}.`.split(" "))]),
     ...(examples.length === 0 ? [] : [`\`\`\`console\n${examples.join("\n")}\n\`\`\``]),
   ].join("\n\n");
 }
 
 /** Leaves out a switch that the description explains, as `name=true` or `name=false`. */
-function parameterRows({ description = "", query }: Route): readonly string[] {
-  return Object.entries(query)
-    .filter(([name]) => !new RegExp(`\`${name}=(true|false)\``).test(description))
-    .map(parameterRow);
+function parameterNames({ description = "", query }: Route): readonly string[] {
+  return Object.keys(query)
+    .filter((name) => !new RegExp(`\`${name}=(true|false)\``).test(description))
+    .map((name) => `\`${name}\``);
 }
 
 /** The summary is in the overview. */
@@ -149,10 +125,6 @@ function renderRequest({ bodyExample, method, path }: Route): string {
   const url = `${address}${path.replace("{name}", name)}`;
   const text = typeof bodyExample === "string" ? bodyExample : JSON.stringify(bodyExample);
   return `$ curl ${method === "POST" ? "" : `-X ${method} `}-d '${text}' ${url}`;
-}
-
-function parameterRow([name, schema]: readonly [string, v.GenericSchema]): string {
-  return `| \`${name}\` | ${describeValues(schema)}${isRepeatable(schema) ? "; can be repeated" : ""} |`;
 }
 
 /** Joins the parts into lines of limited length. */

@@ -16,7 +16,12 @@ interface Entry {
   readonly dueMs: number;
 }
 
-/** Reads the instances of the members whose tags do not show everything, when these members change. */
+/**
+ * Reads the instances of the members whose tags do not show everything, when these members change.
+ *
+ * The lists are not saved. If both the server and the agent restart, a failed or missing member has only the instances
+ * that its tags show.
+ */
 export class InstanceLists {
   /** A higher number after each change. */
   revision = 0;

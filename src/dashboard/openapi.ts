@@ -109,19 +109,6 @@ function operationId({ method, path }: Route): string {
   return method.toLowerCase() + words.map((word) => word[0]!.toUpperCase() + word.slice(1)).join("");
 }
 
-/** The values of a query parameter in words, for people. */
-export function describeValues(schema: v.GenericSchema): string {
-  const { description, items, ...single } = toSchema(schema) as ParameterSchema;
-  const words = (items ?? single).enum?.map((word) => `\`${word}\``);
-  return description ?? words?.join(", ") ?? "string";
-}
-
-interface ParameterSchema {
-  readonly description?: string;
-  readonly enum?: readonly string[];
-  readonly items?: ParameterSchema;
-}
-
 /** Named schemas become references. */
 function toSchema(schema: v.GenericSchema): object {
   const { $schema: _, $defs: __, ...converted } = toJsonSchema(schema, { ...conversion, definitions: namedSchemas });

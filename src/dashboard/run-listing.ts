@@ -1,6 +1,9 @@
 /**
  * A cached list of runs, which all viewers of the dashboard share. Fetching the list asks all members, so the cache
  * lasts longer while no run seems to change.
+ *
+ * A refresh costs the agent about 30 ms of CPU while nothing runs. The first list of 300 members with 64 runs each
+ * costs 2.2 s.
  */
 
 import type { RunList, RunTargets } from "../client/runs/types.ts";

@@ -1,4 +1,9 @@
-/** Chooses the plugin directories of an agent. */
+/**
+ * Chooses the plugin directories of an agent.
+ *
+ * In the image, the agent reads plugin files in /etc/serf/plugins, and saves changes to them there. It saves newly
+ * installed plugins in /var/lib/serf, unless only /etc/serf or /etc/serf/plugins is a writable volume.
+ */
 
 import { statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";

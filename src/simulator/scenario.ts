@@ -1,6 +1,8 @@
 /**
  * A scenario is plain data: the settings of a cluster and a list of steps. It has the same form in TypeScript and in
  * JSON files. All of it is checked before it runs.
+ *
+ * Computing takes no time, unless the scenario sets `processor`.
  */
 
 import * as v from "valibot";

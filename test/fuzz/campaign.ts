@@ -121,14 +121,6 @@ function emptyLog(): TargetLog {
   };
 }
 
-/** One sentence for the manual. */
-export function summarizeCampaign(log: CampaignLog): string {
-  const all = Object.values(log.targets);
-  const findings = all.flatMap((target) => target.findings).length;
-  const slowestMs = Math.max(...all.map((target) => target.slowestMs)).toFixed(1);
-  return `${describeEffort(log)}: ${findings} findings in ${all.length} targets. The slowest input took ${slowestMs} ms of CPU.`;
-}
-
 function describeEffort(log: CampaignLog): string {
   const hours = (log.seconds / 3600).toFixed(1);
   return `${grouped(totalInputs(log))} inputs in ${hours} hours, Node ${process.versions.node}, serf-ts ${log.versions.join(", ")}`;

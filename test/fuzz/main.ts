@@ -9,22 +9,19 @@
  * - `--blind`: does not measure which code runs.
  * - `--campaign FILE`: alternates between all targets until they had `--inputs` together. Ctrl-C ends the campaign, and
  *   the same command continues it.
- * - `--log FILE`: prints the table of a campaign. With `--write`, also writes a summary into docs/dev/SECURITY-TESTS.md.
+ * - `--log FILE`: prints the table of a campaign.
  */
 
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { replaceSection } from "../../bench/experiments/section.ts";
 import { hexDecode, hexEncode } from "../../src/base/bytes.ts";
 import { version } from "../../src/base/version.ts";
-import { type CampaignLog, describeCampaign, readCampaign, runCampaign, summarizeCampaign } from "./campaign.ts";
+import { type CampaignLog, describeCampaign, readCampaign, runCampaign } from "./campaign.ts";
 import { readCorpus, writeCorpus } from "./corpus.ts";
 import { Coverage, isFuzzed } from "./coverage.ts";
 import { fuzz } from "./fuzz.ts";
 import { targets } from "./targets.ts";
 
-const page = new URL("../../docs/dev/SECURITY-TESTS.md", import.meta.url);
 /** What is kept of one run, of each target. */
 const keptInputs = 80;
 const keptBytesMax = 400;
@@ -38,7 +35,6 @@ const { values } = parseArgs({
     blind: { type: "boolean", default: false },
     campaign: { type: "string" },
     log: { type: "string" },
-    write: { type: "boolean", default: false },
   },
 });
 const names = values.target === undefined ? Object.keys(targets) : [values.target];
@@ -82,7 +78,6 @@ async function startCampaign(file: string): Promise<void> {
 
 function finishCampaign(log: CampaignLog): void {
   console.log(describeCampaign(log));
-  if (values.write) writeFileSync(page, replaceSection(readFileSync(page, "utf8"), "fuzzing", summarizeCampaign(log)));
   for (const [name, { slowest, findings, furthest }] of Object.entries(log.targets)) {
     console.log(`\n${name}: slowest ${slowest.slice(0, 200)}`);
     for (const { kind, what, input } of findings) console.log(`${kind}: ${what}\n  input ${input}`);

@@ -1,4 +1,9 @@
-/** Finds the other agents of a cluster by multicast DNS, and answers their questions. */
+/**
+ * Finds the other agents of a cluster by multicast DNS, and answers their questions.
+ *
+ * While an agent is alone, it asks after 1, 2, 4 … 60 seconds, otherwise every minute. Each agent answers with its
+ * advertised address. It uses the interface of `-mdns-iface` or `-iface`, otherwise all except loopback.
+ */
 
 import { type Endpoint, formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";

@@ -1,6 +1,8 @@
 /**
  * A target's records of its runs. With a data directory, each has up to four files in its folder `runs`: the record,
  * the end of the output, and those of a lasting script. The payload can be a secret, and is not kept.
+ *
+ * On a full disk, a script still runs and is taken over, but a restart makes its result "unknown".
  */
 
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";

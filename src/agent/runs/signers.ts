@@ -1,4 +1,9 @@
-/** Verifies the signature of an order against a file of allowed signers, as git does. */
+/**
+ * Verifies the signature of an order against a file of allowed signers, as git does.
+ *
+ * `ssh-keygen` judges a file of signers, with a sample key. A parser of our own could disagree with the installed
+ * OpenSSH.
+ */
 
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

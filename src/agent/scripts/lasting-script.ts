@@ -1,6 +1,8 @@
 /**
  * Lets a script outlive its agent on Linux, with two shells. The parent of the script notes its own process and the
  * exit code in a file. The keeper holds the output's pipe open, and reads it once the agent is gone.
+ *
+ * The script's parent is a shell, and not the agent. SIGINT and SIGPIPE show as the exit codes 130 and 141.
  */
 
 import { spawn } from "node:child_process";

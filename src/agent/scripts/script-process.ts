@@ -1,4 +1,9 @@
-/** Runs one script for one event, and collects its output. */
+/**
+ * Runs one script for one event, and collects its output.
+ *
+ * A script with a time limit has its own process group, so Ctrl-C in the agent's terminal does not reach it. On Linux,
+ * standard input is a pipe, which a script can also open as /dev/stdin. If /bin/sh is Bash before 5.1, it is a file.
+ */
 
 import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";

@@ -1,4 +1,9 @@
-/** A bounded queue of tasks, in the order of the events. */
+/**
+ * A bounded queue of tasks, in the order of the events.
+ *
+ * A member event is dropped only if a later one repeats it for the same script and member. After a reload, waiting
+ * events keep the old handlers.
+ */
 
 import type { SerfEvent } from "../../serf/events/events.ts";
 import type { EventScript } from "./event-handler.ts";

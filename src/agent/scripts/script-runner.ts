@@ -1,4 +1,9 @@
-/** Runs event handler scripts. */
+/**
+ * Runs event handler scripts.
+ *
+ * Scripts on events share one queue, queries have their own. With a queue for each script, a slow leave script removes
+ * a member from a load balancer after the join script has added it again.
+ */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";

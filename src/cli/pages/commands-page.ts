@@ -11,7 +11,7 @@ const width = 120;
 /** Pages with more about a command. */
 const guides: Readonly<Record<string, string>> = {
   agent: "AGENT.md",
-  dashboard: "HTTP.md",
+  dashboard: "../plugins/dashboard.md",
   doctor: "../guides/TROUBLESHOOTING.md",
   keys: "../guides/ENCRYPTION.md",
   deploy: "../guides/DEPLOY.md",
@@ -47,13 +47,23 @@ ${table(["Option", "Description"], Object.values(rpcOptions).map(optionCells))}
 
 Some commands have more:
 
-${table(["Command", "Option", "Description"], [formatRow, ...commands.flatMap(optionRows)])}
+${table(["Command", "Option", "Description"], [formatRow, ...mergeRows(commands.flatMap(optionRows))])}
 `;
 }
 
 function commandRow({ name, synopsis, example }: Command): readonly string[] {
   const guide = guides[name];
   return [guide === undefined ? name : `[${name}](${guide})`, synopsis, `\`serf ${example}\``];
+}
+
+/** Commands with the same option share its row. */
+function mergeRows(rows: readonly (readonly string[])[]): readonly (readonly string[])[] {
+  const merged = new Map<string, readonly string[]>();
+  for (const [command = "", ...cells] of rows) {
+    const [others] = merged.get(cells.join()) ?? [];
+    merged.set(cells.join(), [others === undefined ? command : `${others}, ${command}`, ...cells]);
+  }
+  return [...merged.values()];
 }
 
 /** Returns the options that only this command has. Those of the agent have their own page. */

@@ -1,4 +1,10 @@
-/** Which targets of a rolling run can go next without taking a service down. Pure. */
+/**
+ * Which targets of a rolling run can go next without taking a service down. Pure.
+ *
+ * A run takes a member whose services are all down even if its pool is at the default minimum, unless it has the tag
+ * `check=up`. With `-service`, a minimum above 1 applies to services, and not to roles. If at most four instances would
+ * remain, the run waits for the first result of their plugin `check`.
+ */
 
 import { healthTag, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";

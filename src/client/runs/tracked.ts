@@ -1,6 +1,9 @@
 /**
  * What a rolling run knows of one member. A member never leaves a pool in which the run has seen it, and only a passed
  * check ends "down". These functions are pure.
+ *
+ * A member that loses its service or role during the run stays in its pool, and counts as down. Without a drain, its
+ * own script may remove them. One that has lost its role by a failed check counts only while its agent runs.
  */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";

@@ -108,7 +108,7 @@ export const listTargets = defineRoute({
   path: "/v1/http_sd",
   summary: "List the services as targets for Prometheus",
   description:
-    "For [`http_sd_configs`](../plugins/monitoring.md#prometheus-by-http). Unhealthy instances are included, and so are failed and [missing](#restarts) members. Returns status 503 while the agent does not answer or has not joined.",
+    "For [`http_sd_configs`](../plugins/monitoring.md#prometheus-by-http). Unhealthy instances are included, and so are failed and [missing](../plugins/dashboard.md#members-and-services-that-are-gone) members. Returns status 503 while the agent does not answer or has not joined.",
   query: { service: v.optional(v.array(v.string())) },
   answers: [
     {

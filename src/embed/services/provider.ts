@@ -9,7 +9,11 @@ import type { ServiceDeps } from "./deps.ts";
 import { drainMs, Provided } from "./provided.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 
-/** The instances of an embedded node. From the first one on, all changes of its tags pass through here. */
+/**
+ * The instances of an embedded node. From the first one on, all changes of its tags pass through here.
+ *
+ * A program's drain removes its instance. Maintenance needs a list, and older readers would show a failed check.
+ */
 export class Provider {
   /** The tags that the program has set. */
   tags: Tags;

@@ -10,6 +10,10 @@ import { suspicionTimeoutMs } from "../scaling.ts";
  * - those that it suspected and that live;
  * - those that were declared dead and came back so soon that the declaration looks wrong;
  * - those whose name another node claims.
+ *
+ * Ordinary probes alone decide if the host is down, if there are only two members, and for ten minutes about a member
+ * that was suspected wrongly. A crashed member that is back within a few seconds looks the same. So its next crash
+ * takes as long to detect as in HashiCorp Serf. `fast_failure_truce` sets these ten minutes.
  */
 export class CrashBackoff extends RecentKeys {
   private readonly options: MemberlistOptions;

@@ -50,6 +50,8 @@ export type DisseminationKind = MemberlistOptions["dissemination"] | "none";
  * something is pending.
  *
  * Updates about members multiply when a cluster is short of processor time, so they can lose that haste: see `canWait`.
+ *
+ * Gossip alone can miss a node under heavy packet loss. Such a node must wait for a push/pull.
  */
 export class Dissemination {
   private readonly deps: Deps;

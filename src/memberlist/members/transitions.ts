@@ -2,6 +2,10 @@
  * The rules of SWIM as pure functions. They compare what this node knows of a member with what a message says, and
  * return a verdict that `Membership` carries out. All rules are those of HashiCorp's memberlist, because nodes with
  * other rules would never agree.
+ *
+ * A node that has left and restarted may not know its old incarnation. So a node sends a member its own `dead` message
+ * when it hears an older `alive` about it, or learns of its leave from a push/pull. If the member runs, it refutes the
+ * message.
  */
 
 import { bytesEqual } from "../../base/bytes.ts";

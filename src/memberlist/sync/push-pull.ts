@@ -20,6 +20,9 @@ type ExchangeDone = (problem: string | undefined, reachedSelf: boolean) => void;
 /**
  * Anti-entropy: at a long interval, this node and a random member exchange everything they know. This repairs what
  * gossip lost and what happened during a partition. A join is the same exchange with the first known address.
+ *
+ * A node recognizes itself by its own push/pull, not by its address. A load balancer, another interface or `127.0.1.1`
+ * in `/etc/hosts` can lead back to it.
  */
 export class PushPull {
   private readonly deps: MergerDeps;

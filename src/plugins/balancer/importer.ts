@@ -1,6 +1,9 @@
 /**
  * Finds out which inputs a load balancer has loaded if the note of note.ts is missing. That happens after an upgrade,
  * and without a data folder.
+ *
+ * A starting plugin without saved members keeps the servers in its file, if it uses the built-in template. A new
+ * `service` or `tag` then waits for the join. So does a new `bind` that comes with one of those, or at the first start.
  */
 
 import * as v from "valibot";

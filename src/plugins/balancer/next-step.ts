@@ -41,7 +41,16 @@ export interface Facts<O = object> {
 /** "write" checks the text first. "set-servers" changes the running program, whatever its file has. */
 export type Step<O = object> = readonly ["render" | "write" | "load" | "set-servers", Candidate<O>];
 
-/** Returns undefined when the update is complete. */
+/**
+ * Returns undefined when the update is complete.
+ *
+ * - The program runs: render, write and load the applied inputs. Then do the same with the wanted ones.
+ * - The applied inputs are not loaded: set their servers over the socket.
+ * - The wanted inputs do not render, or the check refuses them: touch nothing.
+ * - Their reload fails: write the applied inputs, or else the former file. If the check refuses both, keep the new file.
+ * - The program has not heard of a fully checked file, or is stopped when an operator changes it: keep that file.
+ * - A child is down: start it with the first that works of wanted, applied and former file.
+ */
 export function nextStep<O>({ runs, file, trial, wanted, applied, former }: Facts<O>): Step<O> | undefined {
   if (wanted.outcome === "loaded") return undefined;
   const advance = (one: Candidate<O> | undefined): Step<O> | undefined => {

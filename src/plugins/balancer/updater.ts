@@ -1,4 +1,11 @@
-/** One update of a load balancer: it collects the inputs, runs the reconciler, and judges the result. */
+/**
+ * One update of a load balancer: it collects the inputs, runs the reconciler, and judges the result.
+ *
+ * `configure` fails, and keeps the old file, if the program refuses the reload, or if its reload command fails after an
+ * incomplete check. It waits with the new file if the operator's other files no longer fit the old one, if the reload
+ * command fails, or if the program is stopped. It waits with the old file on a full disk. `install` with `run=service`
+ * waits in all these cases.
+ */
 
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";

@@ -2,6 +2,9 @@
  * DNS names: labels of 1 to 63 bytes, 255 bytes in total. Labels may contain any byte, and ASCII letters are
  * case-insensitive (RFC 1035, 2181, 4343). A label is a string with one character per byte ("latin1"), so that received
  * bytes stay unchanged.
+ *
+ * Names beyond ASCII work in both forms: `müller.node.serf` and `xn--mller-kva.node.serf`. Other characters, such as a
+ * space, stay as they are: `dig 'R 1.rack.tag.serf'`.
  */
 
 import { createHash } from "node:crypto";

@@ -4,6 +4,15 @@
  *
  * The states and weights that an operator sets stay. The plugin takes a server out by drain and the weight 0 together,
  * so that its next process can tell such a server from one that an operator has drained, also after a crash.
+ *
+ * If HAProxy had a server down when it left, the plugin tests a connection to it when it returns. If that fails, the
+ * server stays down until HAProxy's own check passes. A restart of the plugin forgets which deleted servers were down.
+ *
+ * Sticky clients still reach a server in `drain`. So in a backend with `cookie`, `stick`, `persist` or `use-server`,
+ * the plugin also disables the checks of a leaving server, and marks it as down. If the configuration has
+ * `on-marked-down`, `track` or `option persist`, sticky clients reach the server until it has no request. They also
+ * reach it while the plugin is stopped. If you change the server's state while the plugin has crashed, also run `enable
+ * health` and `set server … health up`.
  */
 
 import { formatEndpoint } from "../../base/address.ts";

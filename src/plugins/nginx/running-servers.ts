@@ -1,6 +1,9 @@
 /**
  * Knows which servers the running nginx has. nginx cannot be asked, but a worker keeps its configuration for life. So
  * this module records the servers of each worker, in a note that outlasts a restart of the agent.
+ *
+ * The requests of a server are the connections that nginx's user has to it. After a restart without a data directory,
+ * all servers outside the file are doubtful until the plugin's next reload.
  */
 
 import * as v from "valibot";

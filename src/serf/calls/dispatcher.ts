@@ -71,7 +71,12 @@ export class Job {
 /** Never throws, and reads `payload` at once. It calls `Dispatcher.finish` once, at once or later. */
 export type JobHandler = (job: Job) => void;
 
-/** Admits calls within the limits of this node, and starts their handlers in turns. */
+/**
+ * Admits calls within the limits of this node, and starts their handlers in turns.
+ *
+ * Calls beyond a limit fail, and wait only if their handler sets `concurrency`. With a queue, nested calls can
+ * deadlock, and a queued call tends to time out just as its turn comes.
+ */
 export class Dispatcher {
   isDraining = false;
   private readonly deps: CallDeps;

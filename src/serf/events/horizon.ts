@@ -1,4 +1,14 @@
-/** The rule for old user events: those from before this node's time in the cluster, which must not run its handlers. */
+/**
+ * The rule for old user events: those from before this node's time in the cluster, which must not run its handlers.
+ *
+ * A restarted agent counts as new, and skips the events between its start and its join, after `force-leave -prune` of
+ * it, or if it had left and first meets a restarted seed that is still alone. The same holds after `serf join` on an
+ * agent that is listed as failed or left, and if the join takes more than 10 seconds and finds only members of the
+ * snapshot at new addresses.
+ *
+ * A member that starts during a burst of events, and first meets another restarted member, can run the cluster's first
+ * 32 events again. Neither knows which are old.
+ */
 
 import type { PushPullMessage } from "../push-pull-message.ts";
 

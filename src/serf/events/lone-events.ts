@@ -19,7 +19,7 @@ const eventsMax = 512;
 /**
  * The user events that a node has sent as a cluster of one, before it met a member. If the first members that it meets
  * list it, it has restarted without knowing that. Its Lamport clock was behind theirs then, so it takes the events back
- * to send them again.
+ * to send them again: those of the last 10 minutes, at most 512.
  */
 export class LoneEvents {
   private readonly deps: Pick<SerfDeps, "broadcasts">;

@@ -18,6 +18,12 @@ const outputAgeMsMax = 5 * 60_000;
  * Brings restarted seeds back. The only seed of a cluster knows no member after its start. So a few members knock at the
  * seeds each second, and a seed that is alone joins them: see `joinsKnocker`. That includes seeds that are listed as
  * alive, because a restart can be faster than the detection of a failure.
+ *
+ * Members ping their seeds, and the seed begins the join. A restarted seed knows no member. A ping is cheap, but only a
+ * push/pull would show a member whether the seed is alone.
+ *
+ * A node of another cluster could answer a ping without a name. So without a key or label, only seeds send it, and
+ * members that have no live seed. The others put the former member's name into the ping.
  */
 export class SeedKnocks {
   private readonly deps: Pick<SerfDeps, "memberlist" | "membership">;

@@ -1,6 +1,12 @@
 /**
  * How a member's status changes, as pure functions. Memberlist reports whether a member is up, and intents whether it
  * meant to leave. Together they distinguish a leave from a failure.
+ *
+ * A push/pull carries the Lamport time of a leave intent, but not the intent. A live member that learns the time of a
+ * `force-leave` in this way later ignores the intent as old. It then never refutes it, and stays listed as `leaving`.
+ * So in serf-ts, a member also refutes an intent whose time equals its own. A node that lists a member as `leaving` for
+ * 30 seconds gossips the intent once more. 15 seconds later, it lists the member as alive again if it has neither left
+ * nor answered.
  */
 
 import type { MemberStatus } from "./member.ts";

@@ -18,7 +18,12 @@ export interface QueriesDeps extends KeyAnswersDeps {
   shutdown(): void;
 }
 
-/** Connects the modules for queries: received queries and their answers, sent queries, keys and name votes. */
+/**
+ * Connects the modules for queries: received queries and their answers, sent queries, keys and name votes.
+ *
+ * A member that has restarted with a snapshot ignores queries whose Lamport time is not newer than the snapshot's. So
+ * if the asker has missed earlier queries, it can lack that member's response until its next push/pull.
+ */
 export class Queries {
   readonly received: ReceivedQueries;
   readonly keys: KeyManager;

@@ -28,6 +28,9 @@ const informantsMax = 2;
 /**
  * Finds out whether members can connect to this node. Its own streams can keep it a member if they cannot. A node that
  * gets traffic sends nothing for this. After some seconds of silence, it asks members for a dial-back.
+ *
+ * An unreachable node takes itself out of pools, by a tag. All members then agree, older versions included. One
+ * observer cannot tell its own firewall from that of the node.
  */
 export class Reach {
   /** Members have tried to connect to this node, and have failed. Any traffic from a member ends this. */

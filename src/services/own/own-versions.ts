@@ -1,4 +1,9 @@
-/** The versions of this node's services, as deploys read and set them. */
+/**
+ * The versions of this node's services, as deploys read and set them.
+ *
+ * A target decides whether it already has a version. The caller's lists can be stale, and only the target knows that a
+ * script has failed since.
+ */
 
 import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";

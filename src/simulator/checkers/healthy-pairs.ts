@@ -1,4 +1,10 @@
-/** The rule for events, answers and calls: between two healthy members on a sound link, they arrive within seconds. */
+/**
+ * The rule for events, answers and calls: between two healthy members on a sound link, they arrive within seconds.
+ *
+ * There is no deadline for events that spread by chance, or whose sender's Lamport time is behind. Nor is there one for
+ * queries that are not newer than the receiver's snapshot, or in scenarios that set `processor` or options that the
+ * seeds do not draw.
+ */
 
 import { isSameEndpoint } from "../../base/address.ts";
 import { isGone } from "../../memberlist/members/transitions.ts";

@@ -10,7 +10,8 @@ const { errorCodes } = await loadSource("src/base/errors.ts");
 const rows = Object.entries(errorCodes).map(([code, meaning]) => `| \`${code}\` | ${meaning} |`);
 writeFileSync(
   new URL("docs/reference/ERRORS.md", root),
-  `# Errors
+  `<!-- \`npm run docs\` writes this page from src/base/errors.ts. -->
+# Errors
 
 Mistakes of a caller or an operator are of the class \`SerfError\`. Check its \`code\`, which is stable. The message names
 the option, file or address and the cause, and can change. RPC errors have HashiCorp Serf's messages.

@@ -14,7 +14,8 @@ export function renderHttpPage(): string {
   return `${[introduction, renderOverview(), access, proxy, renderLimits(), prometheus, ...sections].join("\n\n")}\n`;
 }
 
-const introduction = `# HTTP API
+const introduction = `<!-- \`npm run docs\` writes this page from src/dashboard/routes. -->
+# HTTP API
 
 The [dashboard](../plugins/dashboard.md) serves this API.
 

@@ -22,6 +22,9 @@ const simulate = "test/e2e/simulate.test.ts";
 const dnsRepeats =
   "The plugin `dns` forwarded 256 copies of one question at once, also those that a resolver had passed back. Copies wait for the first.";
 
+const oneLineOfJoin = "The log's entry about a failed join has the same words on one line.";
+const joinFailed = /Join failed: 1 error occurred: \* .*, retrying in 1s/;
+
 /** A comparison in which only the standard error differs, and was empty. */
 const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s\S]*\n- +"stderr": "",/;
 
@@ -264,5 +267,23 @@ export const differences: readonly Difference[] = [
       `test/interop/balancer-refusals.test.ts > haproxy, ${version} > with only master_socket, a busy address`,
       "expected +0 to be 1",
     ]),
+  },
+  {
+    versions: ["0.4.0", "0.5.0"],
+    reason: "wording",
+    what: oneLineOfJoin,
+    failures: [
+      [
+        "test/contracts/agent.test.ts > agents > an agent logs join",
+        "error joining: 2 errors occurred: * Failed to join",
+      ],
+      ["test/interop/agent-command.test.ts > banner and log > an agent exits with code 1 when -retry-join", joinFailed],
+    ],
+  },
+  {
+    versions: ["0.5.0"],
+    reason: "a corrected wrong result",
+    what: "`fetch` with a streamed body failed at a refused connection. Nothing was sent, so it goes to another instance.",
+    failures: [["test/contracts/library-services.test.ts > a body that can be read only once", '-   "fetch failed",']],
   },
 ];

@@ -30,7 +30,8 @@ export async function renderCommandsPage(): Promise<string> {
   const local = commands.filter(isLocal).map(({ name }) => `\`${name}\``);
   const formatted = commands.filter(({ options }) => Object.values(options).some(isPlainFormat));
   const formatRow = [formatted.map(({ name }) => name).join(", "), "`-format=json`", "Print JSON instead of text."];
-  return `# Commands
+  return `<!-- \`npm run docs\` writes this page from src/cli/commands. -->
+# Commands
 
 \`serf help COMMAND\` explains a command. The exit code is 0 for success, 127 for an unknown command and 1 for other errors.
 

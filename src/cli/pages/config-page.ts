@@ -52,7 +52,8 @@ ${exampleConfig}
 
 export function renderConfigPage(): string {
   const tables = agentOptionThemes.map(({ title, options }) => renderTheme(title, Object.values(options)));
-  return `# Configuration
+  return `<!-- \`npm run docs\` writes this page from src/agent/options. -->
+# Configuration
 
 ${configIntroduction}
 ${tables.join("\n")}`;

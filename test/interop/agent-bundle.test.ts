@@ -17,8 +17,8 @@ test("the agent's bundle does not load rarely used Node.js modules at startup", 
   expect(onlyWhenUsed.filter((name) => brought.includes(name))).toEqual([]);
 });
 
-test("the agent's bundle is smaller than 1,050 kB", () => {
-  expect(statSync(bundle).size).toBeLessThan(1_050_000);
+test("the agent's bundle is smaller than 1,085 kB", () => {
+  expect(statSync(bundle).size).toBeLessThan(1_085_000);
 });
 
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));

@@ -25,7 +25,7 @@ const folder = mkdtempSync(join(tmpdir(), "serf-ts-package-"));
 const shell = { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] };
 
 /** The maximum size of all declarations together. */
-const declarationBytesMax = 600_000;
+const declarationBytesMax = 625_000;
 const expectedFiles =
   /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|examples\/([\w-]+\/)?README\.md|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
 

@@ -39,6 +39,11 @@ export function joinErrorText(outcome: JoinResult): string {
   return `${plural(failures.length, "error")} occurred:${points}\n\n`;
 }
 
+/** The same words on one line, for the log. */
+export function joinErrorLine(outcome: JoinResult): string {
+  return joinErrorText(outcome).replaceAll("\n\t", " ").trimEnd();
+}
+
 /** Answers a query. Its errors have the text of HashiCorp Serf, which mentions a key query for every query. */
 export function respondTo(query: QueryEvent, payload: Uint8Array): void {
   try {

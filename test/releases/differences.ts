@@ -281,6 +281,15 @@ export const differences: readonly Difference[] = [
     ],
   },
   {
+    versions: ["0.1.0", "0.2.0", "0.3.0"],
+    reason: "wording",
+    what: oneLineOfJoin,
+    failures: [
+      ["test/contracts/agent.test.ts", "error joining: 2 errors occurred: * Failed to join"],
+      [agentCommand, joinFailed],
+    ],
+  },
+  {
     versions: ["0.5.0"],
     reason: "a corrected wrong result",
     what: "`fetch` with a streamed body failed at a refused connection. Nothing was sent, so it goes to another instance.",

@@ -125,7 +125,7 @@ describe("mDNS discovery", () => {
     await pass(100);
     expect(joins).toHaveLength(2);
     expect(lines()).toEqual([
-      "[ERR] agent.mdns: Failed to join: 1 error occurred:\n\t* refused\n\n",
+      "[ERR] agent.mdns: Failed to join: 1 error occurred: * refused",
       "[INFO] agent.mdns: Joined 1 hosts",
     ]);
   });

@@ -12,7 +12,7 @@ import { Backoff } from "../../base/limits/backoff.ts";
 import { isRejected } from "../../base/rejected.ts";
 import type { LinkSender } from "../../host/network/multicast-link.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
-import { joinErrorText } from "../messages.ts";
+import { joinErrorLine } from "../messages.ts";
 import {
   type Announcement,
   decodeMessage,
@@ -167,7 +167,7 @@ export class Discovery {
     this.isJoining = false;
     if (this.stopped !== undefined) return;
     const { logger } = this.deps;
-    const problem = joinErrorText(outcome);
+    const problem = joinErrorLine(outcome);
     if (outcome.joined > 0) logger.log("INFO", `agent.mdns: Joined ${outcome.joined} hosts`);
     else if (problem !== "") logger.log("ERR", `agent.mdns: Failed to join: ${problem}`);
     if (this.candidates.size > 0) this.joinSoon();

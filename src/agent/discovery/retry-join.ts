@@ -4,11 +4,11 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { RetryListener, SeedPlan } from "../../serf/join/retry-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { joinErrorText } from "../messages.ts";
+import { joinErrorLine } from "../messages.ts";
 
 type RetryOptions = Pick<AgentConfig, "retryJoin" | "retryIntervalMs" | "retryMax" | "replay">;
 
-/** The plan of -retry-join, with the words of HashiCorp Serf's log. A failed attempt takes one line. `gaveUp` is called when -retry-max is reached. */
+/** The plan of -retry-join, with the words of HashiCorp Serf's log. `gaveUp` is called when -retry-max is reached. */
 export function retryJoinPlan(options: RetryOptions, logger: Logger, gaveUp: () => void): SeedPlan {
   const { retryJoin: addresses, retryIntervalMs: intervalMs, retryMax: retriesMax, replay } = options;
   let hasFailed = false;
@@ -43,8 +43,4 @@ export function logJoined(logger: Logger, result: JoinResult): void {
   if (result.joined > 0) logger.log("INFO", `agent: joined: ${result.joined} nodes`);
   const problem = joinErrorLine(result);
   if (problem !== "") logger.log("WARN", `agent: error joining: ${problem}`);
-}
-
-function joinErrorLine(result: JoinResult): string {
-  return joinErrorText(result).replaceAll("\n\t", " ").trimEnd();
 }

@@ -89,7 +89,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
 
   async function expectDrain(site: ReturnType<typeof startSite>) {
     const { port, web, routes, until, setInPool } = await site;
-    expect(await routes()).toBe("web routed -");
+    expect(await routes()).toBe("web routed 0");
     const silent = connect(port, "127.0.0.1");
     cleanups.push(() => silent.destroy());
     await once(silent, "connect");
@@ -132,7 +132,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     await expect(ask(port)).rejects.toThrow("status 502");
     for (const isIn of [true, false]) {
       setInPool(isIn);
-      await until(isIn ? "web routed -" : "");
+      await until(isIn ? "web routed 0" : "");
     }
     expect(other.readableEnded).toBe(false);
     await rm(`${folder}/workers.json`);
@@ -157,9 +157,9 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     await writeFile(`${folder}/other.site`, "server { lisen 81; }");
     setInPool(false);
     await waitFor(() => problem().includes("lisen"), { what: "the problem" });
-    expect([await routes(), await ask(port)]).toEqual(["web routed -", "web1"]);
+    expect([await routes(), await ask(port)]).toEqual(["web routed 0", "web1"]);
     await restart();
-    expect(await routes()).toBe("web routed -");
+    expect(await routes()).toBe("web routed 0");
     await rm(`${folder}/other.site`);
     await until("");
   });
@@ -169,7 +169,9 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     await writeFile(`${folder}/other.site`, `server { listen 127.0.0.1:${web.port}; }`);
     setInPool(false);
     await waitFor(() => problem().includes("old configuration"), { what: "the problem" });
-    expect([await routes(), await ask(port)]).toEqual(["web routed -", "web1"]);
+    // During the next attempt, which takes seconds to fail, the plugin can only repeat the failure.
+    const answer = await waitFor(routes, { what: "an answer" });
+    expect([answer, await ask(port)]).toEqual(["web routed 0", "web1"]);
   });
 
   test("a worker that replaces a crashed one does not pass for a reload", async () => {
@@ -178,7 +180,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     setInPool(false);
     await waitFor(() => problem().includes("replaces its workers"), { what: "the problem" });
     await setReload("false");
-    expect([await routes(), await ask(port)]).toEqual(["web routed -", "web1"]);
+    expect([await routes(), await ask(port)]).toEqual(["web routed 0", "web1"]);
   });
 
   test("a reload counts if its command returns only after the old worker has ended", async () => {

@@ -148,9 +148,10 @@ export class Balancer<O extends CommonOptions> {
     const inputs = () => reconciler.state.applied?.options ?? context.options;
     const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, inputs()));
     // An update under way may have been rendered from an earlier member list, and could still add a server.
+    const isLate = Promise.race([this.turn.then(() => false), sleep(turnMsMax, true, { ref: false })]);
     const finding = this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running));
-    const found = await Promise.race([finding, sleep(turnMsMax, "late" as const, { ref: false })]);
-    if (found === "late") throw new Error(this.report.failure ?? `an update of ${kind.program.title} has not ended`);
+    if (await isLate) throw new Error(this.report.failure ?? `an update of ${kind.program.title} has not ended`);
+    const found = await finding;
     if (found === undefined) throw new Error("the plugin is stopping");
     if (found.kind === "blind") return { state: "blind", problem: found.why, routes: [] };
     if (found.kind === "stopped") return { state: "known", problem: `${kind.program.title} does not run`, routes: [] };

@@ -88,16 +88,17 @@ export class WorkerRecords {
     const isAsked = (server: UpstreamServer): server is { pool: string; endpoint: string } =>
       endpoints.has(server.endpoint ?? "");
     const hasIpv6 = [...endpoints].some((endpoint) => endpoint.startsWith("["));
-    const count = old.some(isAsked) ? await readConnections(workers[0]!.pid, hasIpv6) : undefined;
+    const isKnown = workers.length > 0 && (old.some(isAsked) || current.some(isAsked));
+    const count = isKnown ? await readConnections(workers[0]!.pid, hasIpv6) : undefined;
+    const describe = (servers: readonly UpstreamServer[], state: RunningServer["state"]) =>
+      servers.filter(isAsked).map((one) => ({ ...one, state, ...(count && { requests: count(one.endpoint) }) }));
     const unknown = [...old, ...current].filter(({ endpoint }) => endpoint === undefined);
     const servers = distinct<RunningServer>([
       ...distinct(unknown).flatMap(({ pool }) =>
         [...endpoints].map((endpoint) => ({ pool, endpoint, state: "doubtful" as const })),
       ),
-      ...old
-        .filter(isAsked)
-        .map((one) => ({ ...one, state: "doubtful" as const, ...(count && { requests: count(one.endpoint) }) })),
-      ...current.filter(isAsked).map((one) => ({ ...one, state: "routed" as const })),
+      ...describe(old, "doubtful"),
+      ...describe(current, "routed"),
     ]);
     return { kind: "known", servers };
   }

@@ -18,3 +18,15 @@ test.each([
   await listing.get(100);
   expect(listRuns).toHaveBeenCalledTimes(expected);
 });
+
+test("a dashboard lists again when members have come, because they bring their own records", async () => {
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  const listRuns = vi.fn(async () => ({ runs: [{ state: "unknown" }], unanswered: [] }));
+  const listing = new RunListing({ listRuns, telemetry: async () => [] } as never, {});
+  await listing.get(2);
+  now.mockReturnValue(5_000);
+  await listing.get(100);
+  now.mockReturnValue(99_000);
+  await listing.get(100);
+  expect(listRuns).toHaveBeenCalledTimes(2);
+});

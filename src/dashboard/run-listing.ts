@@ -23,10 +23,18 @@ export async function countPings(cluster: Pick<Cluster, "telemetry">): Promise<n
   return (await cluster.telemetry()).find(({ name }) => name === `serf.queries.${pingQueryName}`)?.count;
 }
 
+interface Cached {
+  readonly list: RunList;
+  readonly atMs: number;
+  readonly pings: number | undefined;
+  /** A member that joins or returns brings its own records. */
+  readonly members: number;
+}
+
 export class RunListing {
   private readonly cluster: Pick<Cluster, "listRuns" | "telemetry">;
   private readonly targets: RunTargets;
-  private last: { readonly list: RunList; readonly pings: number | undefined; readonly atMs: number } | undefined;
+  private last: Cached | undefined;
   private pending: Promise<RunList> | undefined;
 
   constructor(cluster: Pick<Cluster, "listRuns" | "telemetry">, targets: RunTargets) {
@@ -35,8 +43,8 @@ export class RunListing {
   }
 
   /**
-   * Returns the list for a cluster with this number of members. Do not call it with an agent of HashiCorp Serf, which
-   * closes the connection if it is asked for telemetry.
+   * Returns the list for a cluster with this number of live members. Do not call it with an agent of HashiCorp Serf,
+   * which closes the connection if it is asked for telemetry.
    */
   get(members: number): Promise<RunList> {
     this.pending ??= this.renew(members).finally(() => (this.pending = undefined));
@@ -47,11 +55,12 @@ export class RunListing {
     const { cluster, last } = this;
     const pings = await countPings(cluster);
     if (last !== undefined) {
-      const hasChanged = pings !== last.pings || last.list.runs.some(({ state }) => state === "running");
+      const isRunning = last.list.runs.some(({ state }) => state === "running");
+      const hasChanged = isRunning || pings !== last.pings || members !== last.members;
       const limitMs = Math.max(keptMsMin, members * keptMsPerMember[hasChanged ? "changed" : "unchanged"]);
       if (performance.now() - last.atMs < limitMs) return last.list;
     }
-    this.last = { list: await cluster.listRuns(this.targets), pings, atMs: performance.now() };
+    this.last = { list: await cluster.listRuns(this.targets), pings, members, atMs: performance.now() };
     return this.last.list;
   }
 }

@@ -115,7 +115,8 @@ export class ServedRuns {
 
   /** The runs that members remember, wherever they began. */
   list(what: "runs" | "deploys" = "runs"): Promise<RunList> {
-    return this.watch.isSerfTs ? this.listings[what].get(this.watch.members.size) : this.cluster.listRuns();
+    if (!this.watch.isSerfTs) return this.cluster.listRuns();
+    return this.listings[what].get([...this.watch.members].filter(({ status }) => status === "alive").length);
   }
 
   /** Starts no more scripts. Rejects with a Problem. */

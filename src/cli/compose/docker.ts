@@ -2,6 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { addAbortSignal } from "node:stream";
 import { text } from "node:stream/consumers";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -41,6 +42,8 @@ export class Docker {
   async read(args: readonly string[], signal?: AbortSignal): Promise<{ stdout: string; stderr: string }> {
     const child = spawn("docker", args, { ...this.options, signal, stdio: ["ignore", "pipe", "pipe"] });
     const ended = once(child, "close").catch(explainStart);
+    // If docker is a wrapper, the signal does not reach the real command, whose pipes would keep this process alive.
+    if (signal) for (const pipe of [child.stdout, child.stderr]) addAbortSignal(signal, pipe);
     const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
     // Compose prints its progress first, and can spread its error over several lines.
     const error = stderr

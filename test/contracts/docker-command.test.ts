@@ -1,0 +1,20 @@
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { expect, onTestFinished, test } from "vitest";
+import { Docker } from "../../src/cli/compose/docker.ts";
+import { waitFor } from "../support/wait-for.ts";
+
+// An open pipe would keep `serf compose-deploy` from ending.
+test.skipIf(process.platform === "win32")("an aborted command's pipes close, also if docker is a wrapper", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/docker-`);
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const outlivesWrapper =
+    "trap '' PIPE; touch started; while [ -e started ] && echo; do sleep 0.05; done; touch closed";
+  writeFileSync(`${folder}/docker`, `#!/bin/sh\n(${outlivesWrapper})\nexit\n`, { mode: 0o755 });
+  const over = new AbortController();
+  const reading = new Docker(folder, { PATH: `${folder}:${process.env["PATH"]}` }).read(["wait"], over.signal);
+  await waitFor(() => existsSync(`${folder}/started`), { what: "the command's start" });
+  over.abort();
+  await expect(reading).rejects.toThrow("aborted");
+  await waitFor(() => existsSync(`${folder}/closed`), { what: "the closed pipe" });
+});

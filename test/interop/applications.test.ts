@@ -57,6 +57,7 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
   const ports = { plain: 0, site: 0, proxied: 0, limited: 0, half: 0, most: 0, tcp: 0 };
   let machine: Awaited<ReturnType<typeof startMachine>>;
   let quiet: { socket: ReturnType<typeof connect>; sinceMs: number };
+  const live = application(seen);
   let pools: object[];
   const isNginx = plugin === "nginx";
 
@@ -71,7 +72,7 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     for (const id of ["a", "b"]) await register("app", id, application(seen));
     await register("one", "a", application(seen));
     for (const id of ["dead1", "dead2"]) await register("half", id);
-    await register("half", "live", application(seen));
+    await register("half", "live", live);
     await register("most", "dead");
     for (const id of ["a", "b", "c"]) await register("most", id, application(seen));
     await register(
@@ -216,14 +217,18 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     60_000,
   );
 
-  test("`serf services -detailed` shows which instances the balancer reaches", async () => {
+  test("`serf services -detailed` shows which instances the balancer reaches, and their requests", async () => {
+    const events = await open(ports.half, "/events");
+    // The newest nginx keeps connections of earlier requests, and those count too.
+    live.closeIdleConnections();
     const line = (id: string, facts: string) => `id=${id}\\n {4}${plugin} on lb, pool half: routed, ${facts} under way`;
     expect(await machine.command("services", "-detailed", "half")).toMatch(
       new RegExp(
-        `${line("dead2", "NOT reachable from there, 0 requests")}.*${line("live", "reachable, 0 requests")}`,
+        `${line("dead2", "NOT reachable from there, 0 requests")}.*${line("live", "reachable, 1 request")}`,
         "s",
       ),
     );
+    events.destroy();
   });
 
   test("a mistake in the pools has its line", async () => {

@@ -4,9 +4,6 @@
  * A daemon loses its parent and its session, and can overwrite its environment. `sudo` also resets resource limits. A
  * control group would need a unit that delegates it. But every descendant inherits the filter for core dumps: see
  * core(5). The marks are its two bits for persistent memory (DAX), which change nothing else.
- *
- * Processes inherit their origin in two bits of `coredump_filter`. Daemons and `sudo` lose parent, session and
- * environment. A control group needs delegation, which copied and hardened units lack.
  */
 
 import { writeFileSync } from "node:fs";

@@ -4,9 +4,6 @@
  * A resolver may pass a question back to this server, where it looks like that of another client. Therefore a repeated
  * question waits for the first, which ends every loop. Meanwhile the resolver gets a probe: a question for the same name
  * with a random type. No client asks that, so if the probe arrives here, the resolver is part of a loop.
- *
- * A question that is already being forwarded waits for that result. Meanwhile the resolver gets a test question for the
- * same name, with a type that no record has. If that comes back, the plugin warns and asks the next resolver.
  */
 
 import { randomInt } from "node:crypto";

@@ -19,8 +19,8 @@ const outputAgeMsMax = 5 * 60_000;
  * seeds each second, and a seed that is alone joins them: see `joinsKnocker`. That includes seeds that are listed as
  * alive, because a restart can be faster than the detection of a failure.
  *
- * Members ping their seeds, and the seed begins the join. A restarted seed knows no member. A ping is cheap, but only a
- * push/pull would show a member whether the seed is alone.
+ * A knock is a ping, which is cheap. The seed begins the join, because a member would need a push/pull to see whether
+ * the seed is alone.
  *
  * A node of another cluster could answer a ping without a name. So without a key or label, only seeds send it, and
  * members that have no live seed. The others put the former member's name into the ping.

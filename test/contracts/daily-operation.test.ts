@@ -1,6 +1,8 @@
 /** The questions of docs/guides/OPERATION.md, and a log that is quiet while all is well. */
 
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { serveAgent } from "../../src/dashboard/index.ts";
@@ -15,6 +17,7 @@ import { start } from "./run-cluster.ts";
 
 const sandbox = useSandbox();
 const soon = { timeout: 20_000 };
+const screen = { write: () => {}, onKey: () => () => {} };
 
 async function serve(address: string, dataDirectory = "") {
   const server = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", pollMs: 50, dataDirectory });
@@ -120,7 +123,6 @@ test("the output of a handler reaches the log without raw bytes", async () => {
 
 test("maintenance warns a person when it takes the last instance of a service", async () => {
   const { agents } = await startSites("true", 2);
-  const screen = { write: () => {}, onKey: () => () => {} };
   const warnings = async (at: number, ...flags: string[]) => {
     const { stderr } = await commandHere(["maint", ...flags], { SERF_RPC_ADDR: agents[at]!.rpcAddress }, screen);
     return [...stderr.matchAll(/Warning: (\w+) has no instance left/g)].map(([, service]) => service).sort();
@@ -130,9 +132,29 @@ test("maintenance warns a person when it takes the last instance of a service", 
     .poll(async () => (await commandHere(["services"], { SERF_RPC_ADDR: agents[1]!.rpcAddress })).stdout, soon)
     .toMatch(/shop +web-1 .*maintenance/);
   expect(await warnings(1, "-enable", "-service", "shop")).toEqual(["shop"]);
-  expect(await warnings(1, "-enable")).toEqual(["blog"]);
+  expect(await warnings(1, "-enable")).toEqual(["blog", "shop"]);
   expect(await warnings(1, "-disable")).toEqual([]);
 });
+
+test.each([[[]], [["-service", "shop"]]])(
+  "maintenance %j begins although the members cannot be read",
+  async (flags) => {
+    const { agents, command } = await startSites("true", 1);
+    const [host, port] = agents[0]!.rpcAddress.split(":");
+    const relay = createServer((socket) => {
+      const agent = connect(Number(port), host);
+      agent.on("error", () => {}).pipe(socket);
+      socket.on("error", () => {}).on("close", () => agent.destroy());
+      socket.on("data", (bytes) => (bytes.includes("members") ? socket.destroy() : agent.write(bytes)));
+    });
+    const relayPort = await sandbox.port();
+    await once(relay.listen(relayPort, host), "listening");
+    onTestFinished(() => void relay.close());
+    const result = await commandHere(["maint", "-enable", ...flags], { SERF_RPC_ADDR: `${host}:${relayPort}` }, screen);
+    expect((await command("services")).stdout).toMatch(/shop +web-1 .*maintenance/);
+    expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining("cannot tell whether") });
+  },
+);
 
 test("a restart after a leave logs no warning", async () => {
   const lines: string[] = [];

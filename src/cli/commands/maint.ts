@@ -6,7 +6,7 @@ import type { AgentStats } from "../../rpc/views.ts";
 import { fail } from "../advice.ts";
 import { defineCommand } from "../command.ts";
 import { awaitChange, describeUnsaved } from "../instance-change.ts";
-import { watchLastInstances } from "../last-instances.ts";
+import { warnOfEndedServices } from "../last-instances.ts";
 import { formatOption, printReport, type Report } from "../output.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { withAgent } from "../with-agent.ts";
@@ -59,17 +59,15 @@ export const maintCommand = defineCommand({
     if (id !== "" && service === "") return fail("Use -id only with -service.", terminal);
     if (service !== "")
       return withAgent(options, terminal, "Error setting maintenance", async (client) => {
-        const warn = enable ? await watchLastInstances(client, terminal) : undefined;
         const change = enable !== disable && client.setMaintenance(service, enable, { ...(id && { id }), reason });
         const isKnown = !change || (await awaitChange(change, client, terminal, enable));
         printReport(maintenanceReport(await client.stats(), service, id), options.format, terminal);
-        await warn?.();
+        if (enable) await warnOfEndedServices(client, service, terminal);
         return isKnown ? 0 : 1;
       });
     return withAgent(options, terminal, "Error setting maintenance", async (client) => {
       // All agents that know maintenance report their join state.
       if ((await client.stats())["join"] === undefined) return fail(notSupported, terminal);
-      const warn = enable ? await watchLastInstances(client, terminal) : undefined;
       if (enable) await client.updateTags({ [maintenanceTag]: reason });
       if (disable) await client.updateTags({}, [maintenanceTag]);
       const stats = await client.stats();
@@ -78,7 +76,7 @@ export const maintCommand = defineCommand({
       if (problem !== undefined) terminal.printError(describeUnsaved(problem));
       else if (stats["maintenance"]?.["saved"] === "false")
         terminal.printError("A restart of the agent ends the maintenance. To keep it, start the agent with -data-dir.");
-      await warn?.();
+      if (enable) await warnOfEndedServices(client, service, terminal);
       const why = whyNotJoined(stats);
       if (enable === disable || why === undefined) return 0;
       terminal.printError(`No other member knows this: the agent ${why}.`);

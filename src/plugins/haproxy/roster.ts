@@ -11,8 +11,7 @@
  * Sticky clients still reach a server in `drain`. So in a backend with `cookie`, `stick`, `persist` or `use-server`,
  * the plugin also disables the checks of a leaving server, and marks it as down. If the configuration has
  * `on-marked-down`, `track` or `option persist`, sticky clients reach the server until it has no request. They also
- * reach it while the plugin is stopped. If you change the server's state while the plugin has crashed, also run `enable
- * health` and `set server … health up`.
+ * reach it while the plugin is stopped.
  */
 
 import { formatEndpoint } from "../../base/address.ts";

@@ -56,7 +56,11 @@ describe.skipIf(requirePeer("haproxy") === undefined)("the haproxy plugin in an 
     expect(await ask(ports.api)).toBe("api1");
     const load = new Load(ports.web, 1);
 
-    expect(await askAgent(api, "tags", "-set", "role=web")).toMatchObject({ code: 0 });
+    expect(await api.command(["tags", "-set", "role=web"], "ours")).toEqual({
+      code: 0,
+      stdout: "Successfully updated agent tags\n",
+      stderr: "",
+    });
     await shows("web", "api1", "web1", "web2");
     await shows("api");
     expect(await one.leave()).toBe(0);

@@ -4,6 +4,7 @@ import { readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Agent, waitForView } from "../../support/agents/agent.ts";
 import { commandHere } from "../../support/agents/command-here.ts";
+import { withoutFalseTimeout } from "../../support/agents/false-timeout.ts";
 import { Handler, type HandlerCall } from "../../support/agents/handler.ts";
 import { type Kind, serfCommand } from "../../support/agents/serf-command.ts";
 import { loopback } from "../../support/network/loopback.ts";
@@ -151,9 +152,10 @@ class Player {
     const words = this.words(step.words);
     const kind = this.kindFor(words);
     const isHere = kind === "ours" && words[0] !== "agent";
-    const { code, stdout, stderr } = isHere
+    const result = isHere
       ? await commandHere(words, this.environment(step))
       : await serfCommand(kind, words, this.environment(step));
+    const { code, stdout, stderr } = withoutFalseTimeout(this.combination.agent, result);
     const same = (text: string) => this.sameness.output(text, { command: words[0] ?? "", anyOrder: step.anyOrder });
     return { code, stdout: same(stdout), stderr: same(stderr) };
   }

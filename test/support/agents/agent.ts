@@ -7,6 +7,7 @@ import { untilIdle } from "../system/idle.ts";
 import type { Exit, RunningProcess } from "../system/processes.ts";
 import { type Witness, waitFor } from "../wait-for.ts";
 import { commandHere } from "./command-here.ts";
+import { withoutFalseTimeout } from "./false-timeout.ts";
 import { type CommandResult, type Kind, serfCommand, startCommand } from "./serf-command.ts";
 
 export interface AgentPlace {
@@ -111,12 +112,13 @@ export class Agent implements Witness {
   }
 
   /** Runs a command against this agent, by Debian's command line unless said otherwise: it starts some thirty times faster than Node. */
-  command(
+  async command(
     args: readonly string[],
     kind: Kind = requirePeer("serf") === undefined ? "ours" : "debian",
   ): Promise<CommandResult> {
     const [name = "", ...rest] = args;
-    return serfCommand(kind, [name, `-rpc-addr=${this.rpcAddress}`, ...rest], {}, this.host?.exec);
+    const result = await serfCommand(kind, [name, `-rpc-addr=${this.rpcAddress}`, ...rest], {}, this.host?.exec);
+    return withoutFalseTimeout(this.kind, result);
   }
 
   async members(): Promise<readonly MemberView[]> {

@@ -8,6 +8,7 @@ import { ask, Load, WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
 import { sleep } from "../support/wait-for.ts";
+import { askAgent } from "./ask-agent.ts";
 
 interface Context {
   readonly expect: ExpectStatic;
@@ -59,7 +60,19 @@ async function startSite({ expect, onTestFinished }: Context) {
     await agent.process.kill();
     agent = await start();
   };
-  return { client, crash, deploy, folder, front, sandbox, serf, shown, webs: webs as [WebServer, WebServer], write };
+  return {
+    agent,
+    client,
+    crash,
+    deploy,
+    folder,
+    front,
+    sandbox,
+    serf,
+    shown,
+    webs: webs as [WebServer, WebServer],
+    write,
+  };
 }
 
 describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", () => {
@@ -98,14 +111,17 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     context.expect([result.split(":")[0], Object.keys(load.answers), load.failures]).toEqual(["failed", ["1"], []]);
   });
 
-  test("if the new instance fails during the drain, its requests end before the cutover fails", async (context) => {
+  test("if a new instance fails during the drain, the old one returns, and all requests end well", async (context) => {
     const { expect } = context;
     const { client, deploy, front, shown, webs, write } = await startSite(context);
     const second = await WebServer.start("second");
     const check = { http: "/", interval: "200ms" };
     write("before", `serf register '${JSON.stringify({ name: "shop", id: "second", port: second.port, check })}'`);
+    // It keeps the drain from ending by itself.
+    const slowOfOld = ask(front, "/slow");
+    await expect.poll(() => webs[0].heldCount).toBe(1);
     let hasEnded = false;
-    const deployed = deploy("2", { drainMs: 4_000, drainTimeoutMs: 20_000 }).finally(() => (hasEnded = true));
+    const deployed = deploy("2", { drainMs: 4_000, drainTimeoutMs: 600_000 }).finally(() => (hasEnded = true));
     await expect.poll(shown).toMatch(/v1 maintenance/);
     await client.setMaintenance("shop", true, { id: "second" });
     await expect.poll(async () => [await ask(front), await ask(front), await ask(front)].join()).toBe("2,2,2");
@@ -115,12 +131,36 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     await expect.poll(() => ask(front)).toBe("1");
     await sleep(5_000);
     expect(hasEnded).toBe(false);
-    webs[1].release();
-    expect([await slow, await deployed]).toEqual([
+    for (const web of webs) web.release();
+    expect([await slowOfOld, await slow, await deployed]).toEqual([
+      "1",
       "2",
       expect.stringMatching(/^failed.*cutover has failed: shop\/second/s),
     ]);
   }, 60_000);
+
+  test("if a balancer stops answering during the drain, the cutover fails, and the old instance stays", async (context) => {
+    const { expect } = context;
+    const { agent, deploy, front, sandbox, shown, webs } = await startSite(context);
+    const [lb, otherFront] = [
+      await sandbox.startAgent({ kind: "ours", name: "lb", join: [agent] }),
+      await sandbox.port(),
+    ];
+    await askAgent(lb, "plugin", "install", "haproxy", `bind=127.0.0.1:${otherFront}`, "service=shop");
+    await expect.poll(() => ask(otherFront)).toBe("1");
+    const slow = ask(otherFront, "/slow");
+    await expect.poll(() => webs[0].heldCount).toBe(1);
+    const deployed = deploy("2", {
+      onProgress: (progress) => {
+        if (progress.kind !== "output" || !progress.text.includes("on lb has requests under way")) return;
+        lb.process.signal("SIGSTOP");
+        webs[0].release();
+      },
+    });
+    const result = await deployed.finally(() => lb.process.signal("SIGCONT"));
+    expect(result).toMatch(/^failed.*the drain was undone after 30s, because lb has stopped answering/s);
+    expect([await slow, await shown(), await ask(front)]).toEqual(["1", "v1 up 1", "1"]);
+  }, 120_000);
 
   test.for([
     ["before", /without "serf cutover"/, "v1 up ?, v2 up ?"],

@@ -155,6 +155,14 @@ test.each([6_000, 60_000])("a program that freezes for %i ms leaves its pools, a
   expect([pools.at(-1), members()]).toEqual(["api-a api-b", ["a alive", "b alive", "lb alive", "web alive"]]);
 });
 
+test("a frozen program leaves its pools before the cluster marks it as failed", async () => {
+  const { a, listed, members, pool, run } = await startTwo();
+  a.host.pause();
+  for (let ms = 0; ms < 10_000 && pool() !== "api-b"; ms += 50) await run(50);
+  expect(listed().map(({ health, id }) => `${id} ${health}`)).toEqual(["api-a down", "api-b up"]);
+  expect(members()).toContain("a alive");
+});
+
 test("an agent that freezes does not blame its programs", async () => {
   const { agent, pools, run } = await startTwo();
   agent.host.pause();

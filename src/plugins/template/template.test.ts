@@ -151,3 +151,20 @@ test("a group of only silent members lists them, and a failed member is not in t
   expect(await render('members "tags.role"')).toBe("web=ab/ab;");
   expect(await render('(where members tag="role=web") "status"')).toBe("failed=ab/;");
 });
+
+test("silent members keep the order of their names, whichever fails first", async () => {
+  const tags = { role: "web", "svc.web": "80" };
+  const bench = createPluginBench(plugin, {
+    members: ["a", "b"].map((name) => ({ name, tags })),
+    connect: (_, port) => (port === 80 ? "accepted" : "silent"),
+  });
+  onTestFinished(() => bench.stop());
+  await bench.start();
+  const text = '{{#each (groupBy alive "tags.role")}}{{join (where members service="web") "" "name"}}{{/each}}';
+  const render = () => bench.call("render", { text });
+  expect(await render()).toBe("ab");
+  bench.setMember({ name: "b", tags, status: "failed" });
+  expect(await render()).toBe("a");
+  bench.setMember({ name: "a", tags, status: "failed" });
+  await expect.poll(render).toBe("ab");
+});

@@ -98,10 +98,12 @@ export class SilentMembers {
     return [...(this.kept.get(pool) ?? [])].map((failure) => withAnswering(failure, () => true));
   }
 
-  /** The same for all pools, if they are named after services. */
+  /** The same for all pools, if they are named after services. Sorted by name, as the member list is. */
   keptForServices(): readonly Member[] {
     const failures = new Set([...this.kept.values()].flatMap((kept) => [...kept]));
-    return [...failures].map((one) => withAnswering(one, ({ service }) => this.kept.get(service)?.has(one) === true));
+    return [...failures]
+      .sort((a, b) => (a.member.name < b.member.name ? -1 : 1))
+      .map((one) => withAnswering(one, ({ service }) => this.kept.get(service)?.has(one) === true));
   }
 
   /** For the status of the plugin. Empty if no member is kept. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { connectSerf } from "../../src/client/index.ts";
 import { serfCommand } from "../../test/support/agents/serf-command.ts";
-import { ask, WebServer } from "../../test/support/network/web.ts";
+import { askHeld, WebServer } from "../../test/support/network/web.ts";
 import type { Sandbox } from "../../test/support/sandbox.ts";
 import { sleep, waitFor } from "../../test/support/wait-for.ts";
 import { find } from "../run/peers.ts";
@@ -22,7 +22,7 @@ export const drain: Part = async (sandbox, system, report) => {
     const { client, ports, webs } = await startSite(sandbox, [plugin]);
     const timesMs: number[] = [];
     while (timesMs.length < rounds) {
-      const slow = ask(ports[0]!, "/slow");
+      const slow = askHeld(ports[0]!);
       const web = await waitFor(() => webs.find(({ heldCount }) => heldCount > 0) ?? false, {
         what: "the long request",
       });

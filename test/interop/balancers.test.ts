@@ -14,7 +14,7 @@ import { type BenchMember, createPluginBench, type PluginBench } from "../../src
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
-import { ask, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { sleep, waitFor } from "../support/wait-for.ts";
@@ -211,7 +211,7 @@ describeBalancer("haproxy", ({ program }) => {
     let answer: "accepted" | "refused" = "accepted";
     const options = { program, bind: [`127.0.0.1:${port}`], drain: "100ms" };
     const bench = await startBench(haproxy, options, [member], () => answer);
-    const slow = ask(port, "/slow").catch(String);
+    const slow = askHeld(port).catch(String);
     await waitFor(() => web.heldCount === 1, { what: "the request" });
     bench.setMember({ ...member, status: "left" });
     expect(await Promise.race([slow, sleep(1_500).then(() => "open")])).toBe("open");

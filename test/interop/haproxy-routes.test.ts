@@ -9,7 +9,7 @@ import { askSocket, readProcesses, readServersState } from "../../src/plugins/ha
 import { createPluginBench } from "../../src/plugins/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import type { Reader } from "../../src/services/readers/routes.ts";
-import { ask, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { RunningProcess } from "../support/system/processes.ts";
@@ -90,7 +90,7 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
     statusOfBlue: async () => /^web,blue,(?:[^,]*,){15}([^,]*)/m.exec(await askSocket(socket, "show stat"))?.[1],
     /** Starts a request that blue answers after `release`. */
     async hold() {
-      const answer = ask(port, "/slow").catch(String);
+      const answer = askHeld(port).catch(String);
       await waitFor(() => blue.heldCount > 0, { what: "the slow request" });
       return { answer };
     },

@@ -9,7 +9,7 @@ import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { askSocket, readProcesses, readServersState } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { type BenchMember, createPluginBench, type PluginBench } from "../../src/plugins/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import { ask, Load, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, Load, WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -336,7 +336,7 @@ describe.skipIf(program === undefined)("the haproxy plugin", () => {
 async function askSlowly(port: number, web: WebServer): Promise<{ answers(): Promise<string[]> }> {
   const asked: Promise<string>[] = [];
   const arrives = (): boolean => {
-    if (web.heldCount === 0) asked.push(ask(port, "/slow").catch(String));
+    if (web.heldCount === 0) asked.push(askHeld(port).catch(String));
     return web.heldCount > 0;
   };
   await waitFor(arrives, { what: "a slow request to arrive", intervalMs: 100 });

@@ -12,7 +12,7 @@ import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import { workersOf } from "../../src/plugins/nginx/workers.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import type { Reader } from "../../src/services/readers/routes.ts";
-import { ask, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -93,7 +93,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     const silent = connect(port, "127.0.0.1");
     cleanups.push(() => silent.destroy());
     await once(silent, "connect");
-    const slow = ask(port, "/slow");
+    const slow = askHeld(port);
     await waitFor(() => web.heldCount === 1, { what: "the slow request" });
     setInPool(false);
     await until("web doubtful 1");
@@ -118,7 +118,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
 
   test("an old worker counts after a restart of the plugin, but only for the servers that it had", async () => {
     const { port, web, routes, until, setInPool, restart, folder } = await startSite("service");
-    const slow = ask(port, "/slow");
+    const slow = askHeld(port);
     await waitFor(() => web.heldCount === 1, { what: "the slow request" });
     setInPool(false);
     await until("web doubtful 1");

@@ -10,7 +10,7 @@ import { type BenchMember, createPluginBench, type Plugin, type PluginBench } fr
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import type { StartCause } from "../../src/plugins/plugin.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import { ask, Load, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, Load, WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -77,7 +77,7 @@ describe.skipIf(program === undefined)("the nginx plugin", () => {
     const load = new Load(port, 2);
     bench.setMember(two);
     await waitFor(() => web2.requests > 20, { what: "requests at web2" });
-    const slow = ask(port, "/slow");
+    const slow = askHeld(port);
     await waitFor(() => web1.heldCount + web2.heldCount === 1, { what: "the slow request to arrive" });
     const [name, held, member] = web1.heldCount === 1 ? ["web1", web1, one] : ["web2", web2, two];
     bench.setMember({ ...member, status: "leaving" });

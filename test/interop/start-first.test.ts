@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, type ExpectStatic, test } from "vitest";
 import { connectSerf, type DeployOptions } from "../../src/client/index.ts";
 import { serfCommand } from "../support/agents/serf-command.ts";
-import { ask, Load, WebServer } from "../support/network/web.ts";
+import { ask, askHeld, Load, WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
 import { sleep } from "../support/wait-for.ts";
@@ -80,7 +80,7 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     const { expect } = context;
     const { deploy, folder, front, shown, webs, write } = await startSite(context);
     write("after", "touch printed");
-    const slow = ask(front, "/slow");
+    const slow = askHeld(front);
     await expect.poll(() => webs[0].heldCount).toBe(1);
     const load = new Load(front, 1);
     const onProgress: DeployOptions["onProgress"] = (progress) => {
@@ -118,14 +118,14 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     const check = { http: "/", interval: "200ms" };
     write("before", `serf register '${JSON.stringify({ name: "shop", id: "second", port: second.port, check })}'`);
     // It keeps the drain from ending by itself.
-    const slowOfOld = ask(front, "/slow");
+    const slowOfOld = askHeld(front);
     await expect.poll(() => webs[0].heldCount).toBe(1);
     let hasEnded = false;
     const deployed = deploy("2", { drainMs: 4_000, drainTimeoutMs: 600_000 }).finally(() => (hasEnded = true));
     await expect.poll(shown).toMatch(/v1 maintenance/);
     await client.setMaintenance("shop", true, { id: "second" });
     await expect.poll(async () => [await ask(front), await ask(front), await ask(front)].join()).toBe("2,2,2");
-    const slow = ask(front, "/slow");
+    const slow = askHeld(front);
     await expect.poll(() => webs[1].heldCount).toBe(1);
     await second.close();
     await expect.poll(() => ask(front)).toBe("1");
@@ -148,7 +148,7 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     ];
     await askAgent(lb, "plugin", "install", "haproxy", `bind=127.0.0.1:${otherFront}`, "service=shop");
     await expect.poll(() => ask(otherFront)).toBe("1");
-    const slow = ask(otherFront, "/slow");
+    const slow = askHeld(otherFront);
     await expect.poll(() => webs[0].heldCount).toBe(1);
     const deployed = deploy("2", {
       onProgress: (progress) => {

@@ -1,6 +1,6 @@
 /** Web servers behind a load balancer, and a client that asks it a great deal. */
 
-import { createServer, get, Agent as HttpAgent, type Server } from "node:http";
+import { createServer, get, Agent as HttpAgent, type RequestOptions, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 
 /** Answers every request with its name; `/slow` when it is told to. */
@@ -51,9 +51,17 @@ export class WebServer {
 
 /** The answer to one request, on a connection of its own. Rejects for anything but 200. */
 export function ask(port: number, path = "/", host = "127.0.0.1", auth?: string): Promise<string> {
+  return answerTo({ host, port, path, timeout: 10_000, ...(auth && { auth }) });
+}
+
+/** A request that a `WebServer` holds until `release`. It has no time limit: the test decides when it ends. */
+export function askHeld(port: number): Promise<string> {
+  return answerTo({ host: "127.0.0.1", port, path: "/slow" });
+}
+
+function answerTo(options: RequestOptions): Promise<string> {
   return new Promise((resolve, reject) => {
-    const agent = new HttpAgent({ keepAlive: false });
-    const request = get({ host, port, path, agent, timeout: 10_000, ...(auth && { auth }) }, (response) => {
+    const request = get({ ...options, agent: new HttpAgent({ keepAlive: false }) }, (response) => {
       let text = "";
       response.setEncoding("utf8");
       response.on("data", (part: string) => (text += part));

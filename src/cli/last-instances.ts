@@ -1,11 +1,12 @@
 /** Maintenance is never refused, because it must work in an emergency. So a person must hear if it ends a service. */
 
 import { formatEndpoint } from "../base/address.ts";
+import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
 import type { SerfClient } from "../client/client.ts";
-import { hasPort, listServices } from "../services/instances.ts";
+import { askBalancers } from "../client/instance-details.ts";
+import { listServices } from "../services/instances.ts";
 import { findUnserved } from "../services/readers/readers.ts";
-import { endpointsMax } from "../services/readers/routes.ts";
 import type { Terminal } from "./command.ts";
 
 /**
@@ -16,12 +17,21 @@ import type { Terminal } from "./command.ts";
 export async function warnOfEndedServices(client: SerfClient, service: string, terminal: Terminal): Promise<void> {
   // Scripts are spared the question to all members.
   if (terminal.screen === undefined) return;
+  const warn = (ended: string) =>
+    terminal.printError(
+      `Warning: ${ended} has no instance left that gets requests. "serf services -detailed ${ended}" shows why. If this maintenance is the cause, repeat the command with -disable.`,
+    );
   try {
-    for (const ended of await findEndedServices(client, service)) {
-      terminal.printError(
-        `Warning: ${ended} has no instance left that gets requests. To undo this, repeat the command with -disable. "serf services -detailed ${ended}" shows why.`,
-      );
-    }
+    const node = (await client.stats())["agent"]?.["name"];
+    const instances = listServices(await client.members({ instances: true }), service || undefined);
+    const own = servicesIn(instances.filter((one) => one.node === node));
+    const rest = instances.filter((one) => one.serving && own.has(one.service));
+    const healthy = servicesIn(rest);
+    // These are certain, even if the balancers cannot be asked.
+    for (const name of own) if (!healthy.has(name)) warn(name);
+    const unserved = new Set(findUnserved(await askBalancers(client, rest)).map(({ endpoint }) => endpoint));
+    const served = servicesIn(rest.filter((one) => !unserved.has(formatEndpoint(one))));
+    for (const name of healthy) if (!served.has(name)) warn(name);
   } catch (error) {
     terminal.printError(
       `Warning: cannot tell whether other instances still get requests: ${messageOf(error)}. Check with "serf services -detailed".`,
@@ -29,15 +39,6 @@ export async function warnOfEndedServices(client: SerfClient, service: string, t
   }
 }
 
-async function findEndedServices(client: SerfClient, name: string): Promise<string[]> {
-  const node = (await client.stats())["agent"]?.["name"];
-  const instances = listServices(await client.members({ instances: true }), name || undefined);
-  const own = new Set(instances.flatMap((one) => (one.node === node ? one.service : [])));
-  const rest = instances.filter((one) => one.serving && own.has(one.service));
-  const endpoints = [...new Set(rest.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
-  const answers =
-    endpoints.length === 0 ? [] : await client.routes({ endpoints, services: [], draining: [] }, []).catch(() => []);
-  const unserved = new Set(findUnserved(answers).map(({ endpoint }) => endpoint));
-  const served = new Set(rest.flatMap((one) => (unserved.has(formatEndpoint(one)) ? [] : one.service)));
-  return [...own].filter((service) => !served.has(service));
+function servicesIn(instances: readonly ListedInstance[]): Set<string> {
+  return new Set(instances.map(({ service }) => service));
 }

@@ -4,6 +4,7 @@ import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
 import type { CheckView } from "../rpc/checks.ts";
+import { rpcErrors } from "../rpc/commands.ts";
 import { hasPort } from "../services/instances.ts";
 import type { BalancerView } from "../services/readers/balancer-view.ts";
 import { endpointsMax, type MemberRoutes } from "../services/readers/routes.ts";
@@ -27,24 +28,15 @@ const membersMax = 100;
 /** The agent must be serf-ts. It asks all members for their balancers. */
 export async function readDetails(client: SerfClient, instances: readonly ListedInstance[]): Promise<InstanceDetails> {
   const problems: string[] = [];
+  const noteProblem = (error: unknown) => void problems.push(messageOf(error));
   const checks = new Map<string, readonly CheckView[]>();
   const alive = instances.filter(({ health }) => health !== "failed" && health !== "unchecked");
   const nodes = [
     ...new Set(alive.toSorted((a, b) => Number(a.available) - Number(b.available)).map(({ node }) => node)),
   ];
   if (nodes.length > membersMax) problems.push(`Only the checks of ${membersMax} members are shown. Name a service`);
-  for (const node of nodes.slice(0, membersMax)) {
-    const noteProblem = (error: unknown) => void problems.push(messageOf(error));
-    checks.set(node, (await client.checks(node).catch(noteProblem)) ?? []);
-  }
-  const endpoints = [...new Set(instances.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
-  // An agent before 0.6.0 closes the connection, so this comes last.
-  const answers = await (endpoints.length === 0
-    ? []
-    : client.routes({ endpoints, services: [], draining: [] }, []).catch(() => {
-        problems.push("The agent cannot ask the balancers. It needs serf-ts 0.6.0");
-        return [];
-      }));
+  for (const node of nodes.slice(0, membersMax)) checks.set(node, (await client.checks(node).catch(noteProblem)) ?? []);
+  const answers = (await askBalancers(client, instances).catch(noteProblem)) ?? [];
   const views = viewsByEndpoint(answers);
   const services = instances.map((one) => ({
     ...one,
@@ -54,6 +46,21 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
     ),
   }));
   return { services, problems: [...problems, ...answers.flatMap(problemsIn)] };
+}
+
+/** Asks all members. Call it as the last use of the client: an agent before 0.6.0 closes the connection. */
+export async function askBalancers(
+  client: SerfClient,
+  instances: readonly ListedInstance[],
+): Promise<readonly MemberRoutes[]> {
+  const endpoints = [...new Set(instances.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
+  if (endpoints.length === 0) return [];
+  try {
+    return await client.routes({ endpoints, services: [], draining: [] }, []);
+  } catch (cause) {
+    const why = messageOf(cause) === rpcErrors.unsupportedCommand ? "it needs serf-ts 0.6.0" : messageOf(cause);
+    throw new Error(`the agent cannot ask the balancers: ${why}`, { cause });
+  }
 }
 
 function concerns({ service, id = service, state }: CheckView, one: ListedInstance): boolean {

@@ -25,6 +25,25 @@ async function serve(address: string, dataDirectory = "") {
   return { ...server, lines: () => historyReport(server.history, []).json.map(({ text }) => text) };
 }
 
+/** Passes on what `change` makes of each request, or cuts the connection. Returns the variables of a command. */
+async function relayTo(address: string, change: (sent: string) => string | undefined) {
+  const [host, port] = address.split(":");
+  const relay = createServer((socket) => {
+    const agent = connect(Number(port), host);
+    agent.on("error", () => {}).pipe(socket);
+    socket.on("error", () => {}).on("close", () => agent.destroy());
+    socket.on("data", (bytes) => {
+      const changed = change(bytes.toString("latin1"));
+      if (changed === undefined) socket.destroy();
+      else agent.write(changed, "latin1");
+    });
+  });
+  const relayPort = await sandbox.port();
+  await once(relay.listen(relayPort, host), "listening");
+  onTestFinished(() => void relay.close());
+  return { SERF_RPC_ADDR: `${host}:${relayPort}` };
+}
+
 test("the command and the dashboard show the output of another member's check", async () => {
   const { client, reader } = await startInstancePair(sandbox);
   await client.register((await startBrokenShop(sandbox)).broken);
@@ -140,21 +159,31 @@ test.each([[[]], [["-service", "shop"]]])(
   "maintenance %j begins although the members cannot be read",
   async (flags) => {
     const { agents, command } = await startSites("true", 1);
-    const [host, port] = agents[0]!.rpcAddress.split(":");
-    const relay = createServer((socket) => {
-      const agent = connect(Number(port), host);
-      agent.on("error", () => {}).pipe(socket);
-      socket.on("error", () => {}).on("close", () => agent.destroy());
-      socket.on("data", (bytes) => (bytes.includes("members") ? socket.destroy() : agent.write(bytes)));
-    });
-    const relayPort = await sandbox.port();
-    await once(relay.listen(relayPort, host), "listening");
-    onTestFinished(() => void relay.close());
-    const result = await commandHere(["maint", "-enable", ...flags], { SERF_RPC_ADDR: `${host}:${relayPort}` }, screen);
+    const env = await relayTo(agents[0]!.rpcAddress, (sent) => (sent.includes("members") ? undefined : sent));
+    const result = await commandHere(["maint", "-enable", ...flags], env, screen);
     expect((await command("services")).stdout).toMatch(/shop +web-1 .*maintenance/);
     expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining("cannot tell whether") });
   },
 );
+
+test.each([
+  ["does not know the question", (sent: string) => sent.replace("routes", "future"), /it needs serf-ts 0\.6\.0/],
+  ["closes the connection", (sent: string) => (sent.includes("routes") ? undefined : sent), /[^\n]*closed/],
+])("if the agent %s, commands say why they lack the balancers' view", async (_, change, cause) => {
+  const { agents, client, shown } = await startSites("true", 2);
+  await client.setMaintenance("blog", true);
+  const env = await relayTo(agents[1]!.rpcAddress, change);
+  const why = new RegExp(`agent cannot ask the balancers: ${cause.source}`);
+  await expect.poll(async () => (await commandHere(["services"], env)).stdout, soon).toMatch(/maintenance/);
+  expect((await commandHere(["services", "-detailed"], env)).stderr).toMatch(why);
+  const { code, stderr } = await commandHere(["maint", "-enable"], env, screen);
+  expect([code, ...stderr.split("\n").filter((line) => line.startsWith("Warning"))]).toEqual([
+    0,
+    expect.stringMatching(/^Warning: blog has no instance left.* If this maintenance is the cause, /),
+    expect.stringMatching(why),
+  ]);
+  await expect.poll(shown, soon).toBe("up -, maintenance -");
+});
 
 test("a restart after a leave logs no warning", async () => {
   const lines: string[] = [];

@@ -6,7 +6,9 @@ import { chmod, writeFile } from "node:fs/promises";
 import { createServer, type ServerResponse } from "node:http";
 import { describe, expect, test } from "vitest";
 import { connectSerf } from "../../src/client/index.ts";
+import { commandHere } from "../support/agents/command-here.ts";
 import { serfCommand } from "../support/agents/serf-command.ts";
+import { WebServer } from "../support/network/web.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { Sandbox } from "../support/sandbox.ts";
 
@@ -97,3 +99,27 @@ describe.concurrent("confirmed drains", () => {
     expect(await served()).toEqual(["web-1", "web-2"]);
   });
 });
+
+test.skipIf(requirePeer("haproxy") === undefined)(
+  "maintenance warns if HAProxy cannot reach the only healthy instance that is left",
+  async ({ onTestFinished }) => {
+    const sandbox = new Sandbox();
+    onTestFinished(() => sandbox.close());
+    const web = await WebServer.start("web");
+    sandbox.onClose(() => web.close());
+    const args = [`-service=${JSON.stringify({ name: "shop", port: web.port, check: { command: "true" } })}`];
+    const first = await sandbox.startAgent({ kind: "ours", name: "web-1", args });
+    await sandbox.startAgent({ kind: "ours", name: "web-2", args, join: [first] });
+    const screen = { write: () => {}, onKey: () => () => {} };
+    const serf = (...words: string[]) => commandHere(words, { SERF_RPC_ADDR: first.rpcAddress }, screen);
+    expect(await serf("wait", "-service=shop", "-members=2")).toMatchObject({ code: 0 });
+    const options = [`bind=127.0.0.1:${await sandbox.port()}`, "service=shop"];
+    expect(await serf("plugin", "install", "haproxy", ...options)).toMatchObject({ code: 0 });
+    sandbox.onClose(() => serf("plugin", "remove", "haproxy"));
+    const warnings = async () => (await serf("maint", "-enable")).stderr.match(/^Warning: .*/gm) ?? [];
+    expect(await warnings()).toEqual([]);
+    await web.close();
+    await expect.poll(warnings).toEqual([expect.stringContaining("shop has no instance left")]);
+    expect((await serf("services")).stdout).toMatch(/shop +web-2 .* up/);
+  },
+);

@@ -6,9 +6,11 @@ import { existsSync } from "node:fs";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { text as readText } from "node:stream/consumers";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, test } from "vitest";
 import { type BenchMember, createPluginBench, type Plugin, type PluginBench } from "../../src/plugins/index.ts";
 import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
+import { WorkerRecords } from "../../src/plugins/nginx/running-servers.ts";
 import { workersOf } from "../../src/plugins/nginx/workers.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
 import type { Reader } from "../../src/services/readers/routes.ts";
@@ -37,7 +39,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     const exited = once(service, "exit");
     const stop = () => service.kill() && exited;
     cleanups.push(stop);
-    await waitFor(async () => (await workersOf([service.pid!]))?.size, { what: "nginx" });
+    await waitFor(() => workersOf([service.pid!])?.size, { what: "nginx" });
     return { stop, pid: service.pid!, reload: `nginx -p ${folder} -c ${folder}/main -s reload` };
   }
 
@@ -181,6 +183,15 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     await waitFor(() => problem().includes("replaces its workers"), { what: "the problem" });
     await setReload("false");
     expect([await routes(), await ask(port)]).toEqual(["web routed 0", "web1"]);
+  });
+
+  test("a look at the workers waits for no turn of the event loop, so a busy agent still sees a reload", async () => {
+    const folder = await sandbox.folder();
+    const { pid } = await startService(folder);
+    const records = new WorkerRecords(async () => [pid], { dataDirectory: async () => folder });
+    const look = async () => (await records.findServers(new Set(), "")).kind;
+    await expect.poll(look).toBe("known");
+    expect(await Promise.race([nextTurn("a turn has passed"), look()])).toBe("known");
   });
 
   test("a reload counts if its command returns only after the old worker has ended", async () => {

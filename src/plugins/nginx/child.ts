@@ -43,8 +43,8 @@ export class NginxChild extends ChildProgram implements NginxProcess {
       return this.start(command, hasStarted);
     }
     this.forget();
-    const workers = () => workersOf([pid]);
-    const before = await workers();
+    const workers = async () => workersOf([pid]);
+    const before = workersOf([pid]);
     process.kill(pid, "SIGHUP");
     await confirmReload(workers, before, () => Promise.resolve(this.complaint));
   }
@@ -70,7 +70,7 @@ export class NginxChild extends ChildProgram implements NginxProcess {
 
 /** nginx starts its first worker after it has opened its ports. */
 async function hasStarted(master: number): Promise<boolean> {
-  const workers = await workersOf([master]);
+  const workers = workersOf([master]);
   if (workers !== undefined) return workers.size > 0;
   // Either the system does not list workers, or nginx has ended and the plugin has not heard of that yet.
   try {

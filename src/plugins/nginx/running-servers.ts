@@ -56,7 +56,7 @@ export class WorkerRecords {
     try {
       for (let attempt = 0; attempt < attemptsMax; attempt++) {
         const before = await this.record(running);
-        const isInSight = await this.isInSight();
+        const isInSight = this.isInSight();
         this.offered = isInSight ? distinct([...this.offered, ...wanted]) : wanted;
         if (!isInSight) await load();
         else if (!(await provesReload(load, this.masters!, before, () => this.findWorkers()))) continue;
@@ -76,7 +76,7 @@ export class WorkerRecords {
   async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
     const workers = await this.record(running);
     if (workers.length === 0 && this.masters?.length === 0) return { kind: "stopped" };
-    if (workers.length === 0 && !(await this.isInSight())) return { kind: "blind", why: unseen };
+    if (workers.length === 0 && !this.isInSight()) return { kind: "blind", why: unseen };
     if (running !== "" && this.offered.length === 0 && upstreamsIn(running).length === 0)
       return { kind: "blind", why: "the file has no upstream. Put the servers of your template into upstreams" };
     const accepting = new Set(workers.filter(({ isAccepting }) => isAccepting).map(({ id }) => id));
@@ -104,8 +104,8 @@ export class WorkerRecords {
   }
 
   /** In an emulator, processes keep their command lines as titles, so no worker is recognized. */
-  private async isInSight(): Promise<boolean> {
-    return this.hasSeenWorker && (await workersOf(this.masters ?? [])) !== undefined;
+  private isInSight(): boolean {
+    return this.hasSeenWorker && workersOf(this.masters ?? []) !== undefined;
   }
 
   /** Records the new workers and forgets those that have ended. Returns the living ones. */
@@ -130,11 +130,11 @@ export class WorkerRecords {
 
   /** Also finds recorded workers that have outlived their master. The search for masters is costly, so it is rare. */
   private async findWorkers(): Promise<readonly Worker[]> {
-    const readChildren = async () => readWorkers((await workersOf(this.masters ?? [])) ?? []);
-    let children = await readChildren();
+    const readChildren = () => readWorkers(workersOf(this.masters ?? []) ?? []);
+    let children = readChildren();
     if (!children.some(({ isAccepting }) => isAccepting)) {
       this.masters = await this.findMasters();
-      children = await readChildren();
+      children = readChildren();
     }
     const missing = new Set(this.groups.flatMap(({ ids }) => ids));
     for (const { id } of children) missing.delete(id);

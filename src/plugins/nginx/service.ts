@@ -48,7 +48,7 @@ export class NginxService implements NginxProcess {
   async load(): Promise<void> {
     const findMasters = async () => ownAmong(await this.readMasters()).map(({ pid }) => pid);
     const masters = await findMasters();
-    const before = await workersOf(masters);
+    const before = workersOf(masters);
     const logs = await Promise.all(masters.map(followErrorLog));
     const problem = await runOn(this.options.config, this.options.reload, this.processes);
     if (problem !== undefined) throw new Error(`nginx does not reload: ${problem}`);
@@ -60,7 +60,7 @@ export class NginxService implements NginxProcess {
     if (before === undefined) return;
     const workers = async () => {
       // After a restart, the master process is a new one. There can be none for a moment.
-      return (await workersOf(masters)) ?? (await workersOf(await findMasters())) ?? before;
+      return workersOf(masters) ?? workersOf(await findMasters()) ?? before;
     };
     await confirmReload(workers, before, async () => explain((await Promise.all(logs.map((read) => read()))).flat()));
   }
@@ -94,7 +94,7 @@ export class NginxService implements NginxProcess {
 
   async whyNotServing(running: string): Promise<string | undefined> {
     const { masters: before = [], sign: last, why: known } = this.lastLook ?? {};
-    const sign = [...((await workersOf(before)) ?? [Math.floor(performance.now() / lookAgainMs)])].join();
+    const sign = [...(workersOf(before) ?? [Math.floor(performance.now() / lookAgainMs)])].join();
     if (sign === last) return known;
     const all = await this.readMasters();
     const own = ownAmong(all);

@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import { readdir, readFile } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { commandOf, until } from "../balancer/child-program.ts";
 import { NotApplied } from "../balancer/program.ts";
@@ -40,10 +40,18 @@ export async function findMasters(): Promise<readonly number[]> {
   return pids.filter((_, index) => commands[index]?.startsWith("nginx: master process"));
 }
 
-/** Returns the children of master processes, or undefined if the system does not list them. */
-export async function workersOf(masters: readonly number[]): Promise<ReadonlySet<number> | undefined> {
-  const lists = masters.map((pid) => readFile(`/proc/${pid}/task/${pid}/children`, "utf8").catch(() => undefined));
-  const found = (await Promise.all(lists)).filter((list) => list !== undefined);
+/**
+ * Returns the children of master processes, or undefined if the system does not list them. It is synchronous: on a busy
+ * machine, an asynchronous read can outlast the overlap of workers that proves a reload.
+ */
+export function workersOf(masters: readonly number[]): ReadonlySet<number> | undefined {
+  const found = masters.flatMap((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8");
+    } catch {
+      return [];
+    }
+  });
   return found.length === 0 ? undefined : new Set(found.join(" ").split(" ").map(Number).filter(Boolean));
 }
 

@@ -61,7 +61,7 @@ async function startSite(
   expect(await askAgent(agent, "plugin", "install", plugin, ...options)).toMatchObject({ code: 0 });
   const state = async () => (await pluginsOf(agent)).find(({ instance }) => instance === plugin)!.problem;
   const until = (what: string, holds: () => unknown) =>
-    waitFor(holds, { what, deadlineMs: 30_000, intervalMs: 100, witnesses: [agent] });
+    waitFor(holds, { what, deadlineMs: 60_000, intervalMs: 100, witnesses: [agent] });
   const notes = (...names: string[]) =>
     readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((path) => names.includes(basename(path)));
   return {

@@ -36,5 +36,5 @@ export function keyIn(environment: Environment, address: string): string {
 
 /** An agent that a run has started does not pass them on to its own scripts. */
 export function removeRunVariables(environment: Record<string, string | undefined>): void {
-  for (const name of names) delete environment[name];
+  for (const name of [...names, "SERF_RUN_TOKEN"]) delete environment[name];
 }

@@ -6,8 +6,9 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { parseEventHandler } from "../../src/agent/scripts/event-handler.ts";
 import type { RunNotice } from "../../src/client/index.ts";
 import { order, TargetBench, verdictOf } from "../support/fakes/run-server.ts";
+import { waitFor } from "../support/wait-for.ts";
 import { quick, startSites } from "./deploy-cluster.ts";
-import { start, statuses } from "./run-cluster.ts";
+import { gate, start, statuses } from "./run-cluster.ts";
 
 const serf = `"${process.execPath}" "${process.cwd()}/dist/serf.cjs"`;
 const startFirst = `read -r v
@@ -36,6 +37,20 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
       "late ?",
       "v1 1",
     ]);
+  });
+
+  test("the maintenance of the old instance does not release a new one that the script still tests", async () => {
+    const script = startFirst.replace("\nfor", () => `\n${gate}\nfor`);
+    const { client, openGate } = await start(script, [{}], { start_first: "shop" });
+    await client.register({ name: "shop", id: "v1", port: 81, check: { command: "true" } });
+    await waitFor(async () => (await client.services("shop"))[0]?.serving, { what: "the old instance" });
+    const deploy = client.deploy("shop", "2", { handler: "job" });
+    await waitFor(async () => (await client.services("shop")).length === 2, { what: "the new instance" });
+    await client.agentLink.call("maintenance", { Enable: true, ID: "v1", Reason: "", Service: "shop" });
+    expect((await client.services("shop")).map(({ health }) => health)).toEqual(["maintenance", "maintenance"]);
+    openGate();
+    expect(statuses(await deploy)).toBe("ok");
+    expect(await client.services("shop")).toMatchObject([{ id: "v2", serving: true }]);
   });
 
   test("a service that is not in start_first cannot cut over", async () => {

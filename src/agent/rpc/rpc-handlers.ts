@@ -19,7 +19,7 @@ import type { PendingQueries } from "./pending-queries.ts";
 import { createQueryStream } from "./query-stream.ts";
 import { coordinateBody, keyReportBody, type MemberListEncoder, membersBody, metricsBody } from "./rpc-records.ts";
 import { type RunPayload, streamRun } from "./run-stream.ts";
-import type { PluginCaller, ServedAgent } from "./served-agent.ts";
+import { type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
 import { type ClientStream, type RecordSink, streamEvents, streamLogs } from "./streams.ts";
 
 /** The sequence number that the client chose. It is a bigint only above 2^53. */
@@ -220,9 +220,16 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return { error: "", body: { Output: JSON.stringify(answers) } };
   },
 
-  async cutover({ agent: { runs } }, request) {
+  async cutover(client, request) {
+    const { pluginAccess = "owner", runs } = client.agent;
     if (runs === undefined) return { error: rpcErrors.unsupportedCommand };
-    const standing = await runs.cutOver(request);
+    const why = runs.isFromScript(request) ? undefined : await whyRestricted(pluginAccess, client);
+    if (why !== undefined) {
+      const refusal = `Only the deploy's script and the agent's owner may cut over. This client lacks the script's SERF_RUN_TOKEN, and ${why}. If the script changes to another user, keep the variables SERF_RUN_*`;
+      client.refused(refusal);
+      return { error: refusal, body: { Output: "null" } };
+    }
+    const standing = await runs.cutOver(request, client.name);
     const error = standing === undefined ? `the script of the deploy ${request.ID} does not run on this agent` : "";
     return { error, body: { Output: JSON.stringify(standing ?? null) } };
   },

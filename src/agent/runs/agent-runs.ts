@@ -25,6 +25,7 @@ import { runService } from "./run-messages.ts";
 import { RunRecords } from "./run-records.ts";
 import { RunServer } from "./run-server.ts";
 import { RunTarget, type RunTargetDeps } from "./run-target.ts";
+import { acceptsToken } from "./run-token.ts";
 
 interface Served {
   readonly serf: Serf;
@@ -75,7 +76,11 @@ export function serveRuns(agent: Served, records: RunRecords, host: NodeHost, co
         if (changing.includes(request.Action) && record.Type !== "output") noteChange();
         receive(record);
       }),
-    cutOver: (request) => target.cutOver(request),
+    isFromScript: ({ ID, Token }) => {
+      const record = records.get(ID);
+      return record?.deploy !== undefined && acceptsToken(record, Token);
+    },
+    cutOver: (request, clientName) => target.cutOver(request, clientName),
     release: (client) => holds.release(client),
     noteReady,
     stop: () => target.stop(),

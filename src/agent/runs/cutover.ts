@@ -48,14 +48,15 @@ export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readon
 
 /** The scope follows the state. */
 export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutover" }> {
+  const holdsNew = (): boolean => state.phase === "holding";
   const picks = (service: string, id: string): boolean =>
-    state.services.includes(service) && state.phase !== "sharing" && isNew(state, id) === (state.phase === "holding");
+    state.services.includes(service) && state.phase !== "sharing" && isNew(state, id) === holdsNew();
   // A script can rename an old container, and give its name to a new one.
   const follow = (renames: Renames): void => {
     state.oldIds = state.oldIds.map((id) => renamed(renames, state.services[0]!, id));
     state.newIds &&= state.newIds.map((id) => renamed(renames, state.services[0]!, id));
   };
-  return { kind: "cutover", picks, follow };
+  return { kind: "cutover", picks, holdsNew, follow };
 }
 
 export class Cutover {

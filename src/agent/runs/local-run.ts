@@ -19,7 +19,7 @@ import type { ScriptEnding } from "./adopted-script.ts";
 import type { Report } from "./answers.ts";
 import { Cutover, type CutoverDeps, scopeOfCutover } from "./cutover.ts";
 import type { StoredRun } from "./run-records.ts";
-import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps } from "./run-script.ts";
+import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps, type ScriptOrder } from "./run-script.ts";
 
 export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSources"> {
   readonly drains: Drains;
@@ -36,7 +36,7 @@ export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSour
 }
 
 type Start =
-  | { readonly kind: "new"; readonly command: string; readonly payload: Uint8Array }
+  | ({ readonly kind: "new" } & ScriptOrder)
   /** The former process has started the script. `isReady` resolves when the agent has all its checks. */
   | { readonly kind: "takeover"; readonly isReady: Promise<void> };
 
@@ -145,12 +145,12 @@ export class LocalRun {
     if (cutover) this.deps.drains.restore(id, scopeOfCutover(cutover));
   }
 
-  private async runScript({ command, payload }: Extract<Start, { kind: "new" }>): Promise<Outcome> {
+  private async runScript(order: ScriptOrder): Promise<Outcome> {
     const { record, script } = this;
     this.tell("started");
     let ending: ScriptEnding | undefined;
     try {
-      ending = await script.start(command, payload, this.report, this.isSaved);
+      ending = await script.start(order, this.report, this.isSaved);
     } catch (error) {
       return { status: "refused", reason: messageOf(error) };
     }

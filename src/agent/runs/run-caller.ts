@@ -21,8 +21,10 @@ export interface AgentRuns {
     payload: Uint8Array,
     receive: (record: RunRecord) => void,
   ): RunCall | undefined;
+  /** Whether the request proves that it comes from the script of its deploy. */
+  isFromScript(request: RequestOf<"cutover">): boolean;
   /** Takes a step for the script of a deploy on this node. Resolves to undefined if that script does not run. */
-  cutOver(request: RequestOf<"cutover">): Promise<CutoverStanding | undefined>;
+  cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStanding | undefined>;
   /** The connection of this client has ended. */
   release(client: object): void;
   /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */

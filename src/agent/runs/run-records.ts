@@ -36,6 +36,8 @@ const schema = v.object({
   signer: text,
   /** The secret that proves the caller of the run. Empty if the run held no handler. */
   nonce: text,
+  /** Only for a deploy: see `run-token`. */
+  tokenHash: v.optional(text),
   targets: number,
   payloadBytes: number,
   /** When the run and its script began, in milliseconds since 1970. `scriptMs` is 0 until the script starts. */

@@ -13,12 +13,20 @@ import { adoptScript, type FollowedScript, type ScriptEnding } from "./adopted-s
 import type { Report } from "./answers.ts";
 import { recordOutputBytesMax } from "./run-messages.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
+import { createTokenMask } from "./run-token.ts";
 
 export interface RunScriptDeps {
   readonly host: Pick<Host, "clock" | "timers" | "logger">;
   readonly records: RunRecords;
   readonly serf: Pick<Serf, "localMember" | "member" | "state">;
   readonly startScript: typeof startScript;
+}
+
+export interface ScriptOrder {
+  readonly command: string;
+  readonly payload: Uint8Array;
+  /** Only for a deploy. */
+  readonly token?: string | undefined;
 }
 
 export interface Outcome {
@@ -35,6 +43,7 @@ export class RunScript {
   private readonly record: StoredRun;
   private readonly deps: RunScriptDeps;
   private readonly output = new OutputTail(recordOutputBytesMax);
+  private readonly maskToken = createTokenMask();
   private process: FollowedScript | undefined;
   private outputTimer: Timer | undefined;
   private limitTimer: Timer | undefined;
@@ -49,12 +58,17 @@ export class RunScript {
   }
 
   /** Resolves when the script has ended. With `savesOutput`, its output reaches the disk while it runs. */
-  start(command: string, payload: Uint8Array, report: Report, savesOutput: boolean): Promise<ScriptEnding | undefined> {
+  start(
+    { command, payload, token }: ScriptOrder,
+    report: Report,
+    savesOutput: boolean,
+  ): Promise<ScriptEnding | undefined> {
     const { id, name, from, signer, user, deploy } = this.record;
     const { host, records, serf } = this.deps;
     const input = deploy ? { service: deploy.service, payload: utf8Encode(`${deploy.version}\n`) } : { payload };
-    const trigger = { kind: "run", name, id, from, signer, user, ...input } as const;
-    const onOutput = (chunk: Uint8Array): boolean => {
+    const trigger = { kind: "run", name, id, from, signer, user, token, ...input } as const;
+    const onOutput = (printed: Uint8Array): boolean => {
+      const chunk = this.maskToken(printed);
       this.addOutput(chunk);
       if (savesOutput) this.outputTimer ??= host.timers.after(saveOutputMs, () => this.saveOutput());
       let hasRoom = true;
@@ -86,7 +100,7 @@ export class RunScript {
   addLateOutput(): void {
     const { record } = this;
     if (record.lateBytes > 0) return;
-    const rest = this.deps.records.rest(record.id);
+    const rest = this.maskToken(this.deps.records.rest(record.id));
     // The record on the disk can be older than the output there.
     record.outputBytes = Math.max(record.outputBytes, this.output.totalBytes);
     for (const chunk of record.wasHandedOver ? [rest] : [gapMark, rest]) {

@@ -22,6 +22,7 @@ import { LocalRun, type LocalRunDeps } from "./local-run.ts";
 import { type Admitted, OrderCheck, type OrderCheckDeps, refused } from "./order-check.ts";
 import { RunLog } from "./run-log.ts";
 import { newRecord, type StoredRun } from "./run-records.ts";
+import { issueToken } from "./run-token.ts";
 import { watchSurvivors } from "./survivors.ts";
 import { stepOf } from "./wire-answers.ts";
 
@@ -157,11 +158,12 @@ export class RunTarget {
       phase: "running",
       wasInMaintenance: this.deps.isInMaintenance(),
     };
+    const token = record.deploy && issueToken(record);
     records.add(record);
     const withPayload = payload.length > 0 ? ` with a payload of ${payload.length} bytes` : "";
     this.log.about(record, "INFO", `started '${handler.script}'${withPayload}`);
     const run = new LocalRun(record, this.deps, report);
-    const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload }));
+    const ended = this.track(run, run.perform({ kind: "new", command: handler.script, payload, token }));
     return { kind: "started", run, result: ended.then(() => ({ kind: "run", run: record, isHeld: false })) };
   }
 
@@ -214,10 +216,18 @@ export class RunTarget {
   }
 
   /** Takes a step for the script of a deploy. Resolves to undefined if that script does not run here. */
-  async cutOver(request: RequestOf<"cutover">): Promise<CutoverStanding | undefined> {
+  async cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStanding | undefined> {
     await this.isReady;
     const run = this.running.get(request.ID)?.run;
-    return run?.record.phase === "running" ? run.cutover?.take(request) : undefined;
+    if (run?.record.phase !== "running") return undefined;
+    const { Step: step } = request;
+    const before = run.record.cutover?.phase;
+    const standing = await run.cutover?.take(request);
+    // The script repeats a step until the new instances are ready for it.
+    const hasMoved = step !== "look" && standing?.plan?.phase !== before;
+    if (standing && (hasMoved || step === "begin" || step === "retreat"))
+      this.log.about(run.record, "INFO", `cutover step '${step}' by ${clientName}`);
+    return standing;
   }
 
   result(id: string): Answer {

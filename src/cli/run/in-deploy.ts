@@ -27,7 +27,7 @@ export async function inDeploy(
   terminal: Terminal,
   use: (script: DeployScript) => Promise<number>,
 ): Promise<number> {
-  const { SERF_RUN_ID: id = "", SERF_RUN_SERVICE: service = "" } = terminal.environment;
+  const { SERF_RUN_ID: id = "", SERF_RUN_SERVICE: service = "", SERF_RUN_TOKEN: token = "" } = terminal.environment;
   const say = (line: string) => terminal.printError(escapeUnprintable(line));
   if (id === "" || service === "") {
     say(`serf ${name} works only in the script of "serf deploy". Behind sudo, keep the variables SERF_RUN_*.`);
@@ -38,7 +38,7 @@ export async function inDeploy(
   const { signal } = stop;
   const quiet = { ...terminal, print: terminal.printError };
   const perform: Parameters<typeof withAgent>[3] = ({ agentLink }) => {
-    const cutover = (order = {}) => new CalledCutover(agentLink, { id, say, signal, ...order });
+    const cutover = (order = {}) => new CalledCutover(agentLink, { id, token, say, signal, ...order });
     return use({ service, signal, say, cutover }).catch((error: unknown) => {
       say(`Error: ${messageOf(error)}`);
       return 1;

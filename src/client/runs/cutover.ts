@@ -19,6 +19,8 @@ const quietMs = 3_000;
 export interface CutoverOrder {
   /** The ID of the deploy. */
   readonly id: string;
+  /** The script's SERF_RUN_TOKEN. The agent's owner needs none. */
+  readonly token: string;
   /** The new instances, if the script has started them all. One that is not an instance then fails at once. */
   readonly newIds?: readonly string[];
   /** Further services that the same instances provide. */
@@ -192,6 +194,7 @@ export class CalledCutover {
       Remark: this.warnings.join("; "),
       Services: [...services],
       Step,
+      Token: this.order.token,
     };
     return JSON.parse((await again(() => this.link.call("cutover", request))).Output);
   }

@@ -98,6 +98,7 @@ export const cutover = {
       Remark: text,
       Services: textList,
       Step: v.picklist(cutoverSteps),
+      Token: text,
     }),
   ),
   response: body(v.object({ Output: text })),

@@ -75,13 +75,16 @@ function withVersion(one: AnnouncedInstance, last: Deployed): AnnouncedInstance 
 /**
  * Marks the instances that a cutover picks, but only while another instance of their service serves. So no crash of a
  * script or of an instance leaves a pool empty that could have a server.
+ *
+ * Every client can begin the maintenance of an old instance. That must not release new ones that the script still tests.
  */
 export function withCutover(
   instances: readonly AnnouncedInstance[],
   picks: (service: string, id: string) => boolean,
+  holdsNew: boolean,
 ): readonly AnnouncedInstance[] {
   const serves = ({ maintenance, verdict, weight }: AnnouncedInstance) =>
-    isAvailable({ health: verdict }) && maintenance === undefined && weight !== 0;
+    isAvailable({ health: verdict }) && (maintenance === undefined || holdsNew) && weight !== 0;
   const served = new Set(instances.flatMap((one) => (serves(one) && !picks(one.service, one.id) ? one.service : [])));
   return instances.map((one) => (served.has(one.service) && picks(one.service, one.id) ? markInstance(one) : one));
 }

@@ -18,6 +18,8 @@ export type DrainScope =
   | {
       readonly kind: "cutover";
       readonly picks: (service: string, id: string) => boolean;
+      /** Whether it picks the new instances. */
+      readonly holdsNew: () => boolean;
       follow(renames: Renames): void;
     }
   /** A program: it has removed its instances for good, and waits for other members to follow. */

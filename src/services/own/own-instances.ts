@@ -183,7 +183,8 @@ export class OwnInstances {
 
   private get instances(): readonly AnnouncedInstance[] {
     let own: readonly AnnouncedInstance[] = this.declared.map((one) => this.checks.announcedOf(one));
-    for (const scope of this.drains.scopes) if (scope.kind === "cutover") own = withCutover(own, scope.picks);
+    for (const scope of this.drains.scopes)
+      if (scope.kind === "cutover") own = withCutover(own, scope.picks, scope.holdsNew());
     return withDeploys(own, this.current.sources.deployed, servicesIn(this.drains.scopes));
   }
 

@@ -2,13 +2,17 @@
  * Runs the commands of pages as a reader would paste them, and compares the output with the page.
  *
  * Each `sh` block is pasted as a whole. Comments at its end are its output, where "…" stands for any part of a word. A
- * block that only starts agents gets a terminal of its own. `<!-- not run -->` excludes the next block.
+ * block that only starts agents gets a terminal of its own. `<!-- not run -->` excludes the next block. A `js` block
+ * after "Save this as `NAME`:" becomes that file.
  */
 
+import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { chmod, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { test } from "vitest";
+import { promisify } from "node:util";
+import { beforeAll, test } from "vitest";
+import { documentedPrograms } from "../support/pages/documentation.ts";
 import { requirePeer } from "../support/peers/peers.ts";
 import { useSandbox } from "../support/sandbox.ts";
 import { canOpenShellSession, ShellSession } from "../support/system/shell-session.ts";
@@ -22,14 +26,19 @@ interface Step {
 const sandbox = useSandbox();
 
 const pages = [
-  { page: "README.md", stepsMin: 2 },
-  { page: "docs/guides/GETTING-STARTED.md", stepsMin: 6 },
+  { page: "README.md", stepsMin: 5 },
+  { page: "docs/guides/GETTING-STARTED.md", stepsMin: 16 },
+  { page: "docs/guides/FIRST-DEPLOY.md", stepsMin: 6 },
+  { page: "docs/guides/NODE-SERVICES.md", stepsMin: 5 },
   { page: "docs/guides/HANDLERS.md", stepsMin: 4 },
   { page: "docs/guides/ENCRYPTION.md", stepsMin: 4 },
   { page: "docs/guides/PLUGINS.md", stepsMin: 2 },
   { page: "docs/guides/RECIPES.md", stepsMin: 7 },
   { page: "docs/guides/MIGRATING.md", stepsMin: 6 },
 ];
+
+// The programs of the pages import the built library, and the global setup builds only the command.
+beforeAll(() => promisify(execFile)(process.execPath, ["scripts/prepare.mjs"]));
 
 // One page after another, because each starts several agents.
 test.skipIf(!canOpenShellSession()).for(pages)(
@@ -42,19 +51,51 @@ test.skipIf(!canOpenShellSession()).for(pages)(
       text.includes("plugin install haproxy bind=127") && requirePeer("haproxy") === undefined,
       "HAProxy is missing",
     );
-    const steps = readSteps(text.replaceAll("/usr/bin/serf", `'${hashicorp}'`));
+    const steps = readSteps(text.replaceAll("/usr/bin/serf", `'${hashicorp}'`).replaceAll("npx serf", "./serf"));
     expect(steps.length).toBeGreaterThanOrEqual(stepsMin);
-    const clone = await sandbox.folder();
-    await writeFile(join(clone, "serf"), `#!/bin/sh\nexec '${process.execPath}' '${resolve("dist/serf.cjs")}' "$@"\n`);
-    await chmod(join(clone, "serf"), 0o755);
-    const shell = new ShellSession(clone);
+    const folder = await createReadersFolder();
+    await savePrograms(text, folder);
+    const shell = new ShellSession(folder);
     onTestFinished(() => shell.close());
     for (const [index, step] of steps.entries()) {
-      if (startsAgent(step)) await openTerminal(step, shell, join(clone, `terminal-${index}`));
+      if (startsAgent(step)) await openTerminal(step, shell, join(folder, `terminal-${index}`));
       else await follow(step, shell);
     }
   },
 );
+
+test.skipIf(!canOpenShellSession())(
+  "the program in README.md provides and uses its service beside an agent with a key",
+  async ({ onTestFinished }) => {
+    const folder = await createReadersFolder();
+    await writeFile(join(folder, "api.mjs"), documentedPrograms("README.md")[0]!.code);
+    const shell = new ShellSession(folder);
+    onTestFinished(() => shell.close());
+    await shell.run("export CLUSTER_KEY=$(./serf keygen)");
+    const agent = './serf agent -node=web -bind=127.0.0.1 -encrypt="$CLUSTER_KEY"';
+    await openTerminal({ command: agent, shown: [] }, shell, join(folder, "terminal"));
+    await shell.run("node api.mjs > api.log 2>&1 &");
+    await follow({ command: "grep Hello api.log || cat api.log", shown: ["Hello from api"] }, shell);
+    await follow({ command: "./serf wait -service api -name web", shown: [] }, shell);
+  },
+);
+
+/** Returns a folder with `./serf`, and with the packages that the pages install. */
+async function createReadersFolder(): Promise<string> {
+  const folder = await sandbox.folder();
+  const launcher = `#!/bin/sh\nexec '${process.execPath}' '${resolve("dist/serf.cjs")}' "$@"\n`;
+  await writeFile(join(folder, "serf"), launcher, { mode: 0o755 });
+  const packages = join(folder, "node_modules");
+  await mkdir(packages);
+  await symlink(resolve("."), join(packages, "serf-ts"));
+  for (const name of ["express", "fastify"]) await symlink(resolve("node_modules", name), join(packages, name));
+  return folder;
+}
+
+async function savePrograms(page: string, folder: string): Promise<void> {
+  const programs = page.matchAll(/^Save this as `([\w.]+)`:\n\n```js\n(.*?)^```$/gms);
+  for (const [, name = "", code = ""] of programs) await writeFile(join(folder, name), code);
+}
 
 function startsAgent({ command }: Step): boolean {
   return /^\.\/serf (agent|dev(?!.* -once)) /.test(command) && !command.includes("&");
@@ -70,7 +111,7 @@ async function openTerminal({ command }: Step, shell: ShellSession, path: string
 
 /** Repeats commands that only read until the output matches, because a reader is slower than this test. */
 async function follow({ command, shown }: Step, shell: ShellSession): Promise<void> {
-  const reads = /^((?:\S+serf|'[^']+') (members|query|keys .*-list)\b|cat [^>]|grep )/.test(command);
+  const reads = /^((?:\S+serf|'[^']+') (members|query|keys .*-list)\b|cat [^>]|grep |curl -s \S+$)/.test(command);
   const wanted = comparable(shown).map(toPattern);
   const look = async () => {
     const output = await shell.run(command);

@@ -68,7 +68,7 @@ export async function createSimulatedWorld(options: Partial<SimulatedNetworkOpti
 }
 
 /** A listener that is asleep and whose queue is full: the kernel then drops every further attempt to connect. */
-class BlackHole {
+export class BlackHole {
   readonly endpoint: Endpoint;
   private readonly worker: Worker;
   private readonly fillers: readonly Socket[];

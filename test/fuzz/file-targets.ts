@@ -21,7 +21,14 @@ import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { sitesProblem } from "../../src/plugins/balancer/sites.ts";
 import { mayHaveOtherChoice, readWrittenServers } from "../../src/plugins/balancer/written-servers.ts";
 import { findSharedAddress } from "../../src/plugins/haproxy/config-text.ts";
-import { includesIn, listensOf, serversIn, upstreamsIn } from "../../src/plugins/nginx/config-text.ts";
+import {
+  includesIn,
+  listensOf,
+  outerDirectivesIn,
+  serversIn,
+  timeMsOf,
+  upstreamsIn,
+} from "../../src/plugins/nginx/config-text.ts";
 import { readHttpSection } from "../../src/plugins/nginx/http-section.ts";
 import { readRetryAfter } from "../../src/plugins/webhook/post.ts";
 import { readSnapshot } from "../../src/serf/snapshots/snapshot-format.ts";
@@ -110,6 +117,13 @@ export const fileTargets: Readonly<Record<string, FuzzTarget>> = {
     decode: (input) =>
       [includesIn, hostsIn, listensOf, serversIn, upstreamsIn].flatMap<unknown>((read) => read(utf8Decode(input))),
     isRefusal: (result) => (result as readonly string[]).length === 0,
+    resultBytesMax: (bytes) => 4000 + 40 * bytes,
+  },
+  "nginx-directives": {
+    ...shortText,
+    seeds: ['proxy_read_timeout "1m 30s"; location /a { if ($b) { return 200 "\\"}"; } }'].map(utf8Encode),
+    decode: (input) => outerDirectivesIn(utf8Decode(input)).map(({ words }) => timeMsOf(words[1] ?? "")),
+    isRefusal: (result) => (result as readonly number[]).length === 0,
     resultBytesMax: (bytes) => 4000 + 40 * bytes,
   },
   sites: {

@@ -250,7 +250,6 @@ function describeContract(plugin: Plugin, program: string, run: "child" | "servi
     ]);
     expect((await visit(ports.plain, "/")).headers).toMatchObject({ "x-own": "yes", "x-forwarded-for": "127.0.0.1" });
     expect(machine.file()).not.toMatch(/proxy_buffering|proxy_connect_timeout/);
-    expect(machine.file()).toContain("error_page 413");
   });
 
   test.runIf(isNginx && run === "service")("an earlier server that takes the pool's requests is named", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { includesIn, serversIn } from "./config-text.ts";
+import { includesIn, outerDirectivesIn, serversIn, timeMsOf } from "./config-text.ts";
 
 test.each([
   ["include a.conf;", ["a.conf"]],
@@ -7,6 +7,15 @@ test.each([
   ["# include a;\nreturn 200 'include b;'; set $x include c;", []],
 ])("the nginx configuration %j includes the files %j", (text, expected) => {
   expect(includesIn(text).map(({ pattern }) => pattern)).toEqual(expected);
+});
+
+test("outer directives keep their blocks, escaped quotes and variables in braces", () => {
+  const texts = ["location /a { if ($b) { return 204; } }", 'add_header A "\\";}";', `set $a \${b}c;`];
+  expect(outerDirectivesIn(texts.join(" # }\n")).map(({ text }) => text)).toEqual(texts);
+});
+
+test("times have nginx's units, and seconds without one", () => {
+  expect(["90", "250ms", "1m 30s", "1h5m", "1d"].map(timeMsOf)).toEqual([90_000, 250, 90_000, 3_900_000, 86_400_000]);
 });
 
 test("the servers of nginx's upstreams have canonical endpoints, or none if a name or another file hides them", () => {

@@ -17,6 +17,9 @@ export interface UpstreamServer {
   readonly endpoint?: string | undefined;
 }
 
+/** A comment, a quoted word, the end of a directive, or a word, which can have a variable's name in braces. */
+const tokens = /#.*|"(?:\\.|[^"])*"?|'(?:\\.|[^'])*'?|[;{}]|(?:\\.|\$\{\w*\}|[^\s;{}])+/g;
+
 export function upstreamsIn(text: string): string[] {
   return directivesIn(text).flatMap(({ words: [name, pool] }) => (name === "upstream" && pool) || []);
 }
@@ -51,11 +54,29 @@ export function includesIn(text: string) {
   );
 }
 
+/** Returns the directives that are in no block. The text of one that opens a block is that whole block. */
+export function outerDirectivesIn(text: string): Directive[] {
+  const [outer, open] = [[] as Directive[], [] as Directive[]];
+  for (const one of directivesIn(text)) {
+    if (one.text.endsWith("{")) open.push(one);
+    const first = one.text.endsWith("}") ? open.pop() : one;
+    if (first && open.length === 0) outer.push({ ...first, text: text.slice(first.start, one.end), end: one.end });
+  }
+  return outer;
+}
+
+/** Returns the milliseconds of a time such as "90" or "1m 30s". nginx itself refuses other forms. */
+export function timeMsOf(time: string): number {
+  const unitsMs: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
+  const parts = [...time.matchAll(/(\d+)(ms|[smhdw])?/g)];
+  return parts.reduce((sum, [, count, unit = "s"]) => sum + Number(count) * unitsMs[unit]!, 0);
+}
+
 export function directivesIn(text: string): Directive[] {
   const directives: Directive[] = [];
   let words: string[] = [];
   let start = 0;
-  for (const { 0: token, index } of text.matchAll(/#.*|"[^"]*"?|'[^']*'?|[;{}]|[^\s;{}]+/g)) {
+  for (const { 0: token, index } of text.matchAll(tokens)) {
     if (words.length === 0) start = index;
     if (/^[;{}]$/.test(token)) {
       directives.push({ words, text: text.slice(start, index + 1), start, end: index + 1 });

@@ -24,6 +24,11 @@ test("servers inherit the operator's directives in http, and not those of other 
   expect(sectionOf(texts).directives.map(({ text }) => text)).toEqual(["gzip on;", "error_page 502 /x;", "z 1;"]);
 });
 
+test("servers inherit a block of an unknown module", () => {
+  const { directives } = sectionOf({ a: "access_by_lua_block { check() } types { text/html html; }" });
+  expect(directives.map(({ words }) => words[0])).toEqual(["gzip", "access_by_lua_block"]);
+});
+
 const own = "server { listen *:80; }";
 test.each([
   [[], { a: "server { listen 80; server_name localhost; }", own }, "a has the first server at *:80"],

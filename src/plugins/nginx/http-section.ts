@@ -18,6 +18,9 @@ export interface HttpSection {
   readonly servers: readonly Server[];
 }
 
+/** These blocks have no effect on other servers. Blocks of modules can have one, as `access_by_lua_block` has. */
+const definitions = ["server", "upstream", "map", "geo", "split_clients", "types", "charset_map"];
+
 /** Small files that include each other many times must not keep the plugin busy. */
 const directivesMax = 1_000_000;
 
@@ -27,9 +30,9 @@ export function readHttpSection({ files, main }: Pick<ConfigTree, "files" | "mai
   const take = (directive: Directive, path: string, isOwn: boolean): void => {
     const { text, words } = directive;
     const place = blocks.join(" ");
+    if (place === "http" && !isOwn && words[0] && !definitions.includes(words[0])) directives.push(directive);
     if (text.endsWith("}")) blocks.pop();
     else if (text.endsWith("{")) blocks.push(words[0] ?? "");
-    else if (place === "http" && !isOwn) directives.push(directive);
     else if (place === "http server") addTo(servers.at(-1)!, words);
     if (place === "http" && blocks.join(" ") === "http server") servers.push({ path, isOwn, listens: [], hosts: [] });
   };

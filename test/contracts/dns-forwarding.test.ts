@@ -150,24 +150,27 @@ describe("DNS forwarding", () => {
     await askAfterSilence("c.example");
   });
 
-  test("the DNS plugin forwards at most 256 queries at a time", async () => {
-    let asked = 0;
-    const silent = await startUpstream(() => {
-      asked += 1;
-    });
-    const { port, bench } = await startDns({ forward: true, resolvers: [silent] });
-    const socket = await udpSocket();
-    let failed = 0;
-    socket.on("message", (bytes) => {
-      if (read(bytes).rcode === "SERVFAIL") failed += 1;
-    });
-    for (let id = 0; id < 300; id++) {
-      socket.send(questionOf(`${id}.example`, id), port, loopback);
-      // A few at a time, so that no buffer overflows.
-      if (id % 20 === 19) await bench.settle();
-    }
-    await waitFor(() => failed === 44 && asked === 256, { what: "44 to be turned away and 256 to be asked" });
-  });
+  test.each(["one name", "many names"])(
+    "the DNS plugin forwards at most 256 queries for %s at a time",
+    async (kind) => {
+      let asked = 0;
+      const silent = await startUpstream(() => {
+        asked += 1;
+      });
+      const { port, bench } = await startDns({ forward: true, resolvers: [silent] });
+      const socket = await udpSocket();
+      let failed = 0;
+      socket.on("message", (bytes) => {
+        if (read(bytes).rcode === "SERVFAIL") failed += 1;
+      });
+      for (let id = 0; id < 300; id++) {
+        socket.send(questionOf(kind === "one name" ? "a.example" : `${id}.example`, id), port, loopback);
+        // A few at a time, so that no buffer overflows.
+        if (id % 20 === 19) await bench.settle();
+      }
+      await waitFor(() => failed === 44 && asked === 256, { what: "44 to be turned away and 256 to be asked" });
+    },
+  );
 
   test("the DNS plugin answers SERVFAIL if its only resolver is its own address", async () => {
     const port = await sandbox.port();
@@ -208,7 +211,7 @@ describe.each([
 
   /** A resolver that passes each question to `target` with another ID, port and letter case, and relays the answer. */
   async function startRelay(target: () => number, over: string, retriesMax = 0) {
-    const relay = { address: "", asked: 0 };
+    const relay = { address: "", asked: 0, refusesProbes: false };
     const pass = (question: Buffer, reply: (bytes: Buffer) => void, retries: number): void => {
       const { id = 0, questions = [] } = decode(question);
       const passed = questionOf(questions[0]!.name.toUpperCase(), id ^ 1, questions[0]!.type);
@@ -225,7 +228,8 @@ describe.each([
     };
     relay.address = await startUpstream((question, reply) => {
       relay.asked += 1;
-      pass(question, reply, retriesMax);
+      if (relay.refusesProbes && decode(question).questions![0]!.type !== "A") reply(failWith(question, "NOTIMP"));
+      else pass(question, reply, retriesMax);
     });
     return relay;
   }
@@ -275,6 +279,36 @@ describe.each([
     expect(await ask(first.port, questionOf("a.example"))).toMatchObject(spoken);
     await expectZone(first.port);
     expect(relay.asked).toBe(2);
+  });
+
+  test.each([
+    ["SERVFAIL", 0],
+    ["NOERROR", 1],
+  ])("ends a loop that refuses unknown types with %s, beside %i sound resolvers", async (rcode, sound) => {
+    const relay = Object.assign(await startRelay(() => port, protocol, 2), { refusesProbes: true });
+    const resolvers = [relay.address, ...(sound > 0 ? [await startSpeaking()] : [])];
+    const { port, bench } = await startDns({ forward: true, resolvers });
+    const answered = ask(port, questionOf("a.example"));
+    // Over TCP, the loop waits for the time limit of each round, after the question, its probe and 16 repeats.
+    for (const asked of protocol === "TCP" ? [18, 36].slice(0, 2 - sound) : []) {
+      await waitFor(() => relay.asked === asked, { what: "the loop to stand still" });
+      await expectZone(port);
+      await bench.advance(1_500);
+    }
+    expect(await answered).toMatchObject({ rcode });
+    await expectZone(port);
+    expect(relay.asked).toBeLessThanOrEqual(257);
+  });
+
+  test("answers the other clients at once if the question of one is lost", async () => {
+    let asked = 0;
+    const losing = await startUpstream((question, reply) => ++asked > 1 && reply(answerWith(question, "192.0.2.9")));
+    const { port, bench } = await startDns({ forward: true, resolvers: [losing] });
+    const unlucky = ask(port, questionOf("a.example"));
+    await waitFor(() => asked === 1, { what: "the lost question" });
+    for (const id of [2, 3, 4]) expect(await ask(port, questionOf("a.example", id))).toMatchObject({ ...spoken, id });
+    await bench.advance(1_500);
+    expect(await unlucky).toMatchObject(spoken);
   });
 
   test("does not mistake clients with the same question for a loop", async () => {

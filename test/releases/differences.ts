@@ -19,9 +19,6 @@ const mistake = `${agentCommand} > a mistake is one line that says what and wher
 const plugins = "test/e2e/plugins.test.ts";
 const simulate = "test/e2e/simulate.test.ts";
 
-const dnsRepeats =
-  "The plugin `dns` forwarded 256 copies of one question at once, also those that a resolver had passed back. Copies wait for the first.";
-
 const oneLineOfJoin = "The log's entry about a failed join has the same words on one line.";
 const joinFailed = /Join failed: 1 error occurred: \* .*, retrying in 1s/;
 
@@ -29,18 +26,6 @@ const joinFailed = /Join failed: 1 error occurred: \* .*, retrying in 1s/;
 const onlyNewStderr = /^(?![\s\S]*\n[-+] (?!Expected|Received|",| +"stderr"))[\s\S]*\n- +"stderr": "",/;
 
 export const differences: readonly Difference[] = [
-  {
-    versions: ["0.1.0"],
-    reason: "a corrected wrong result",
-    what: dnsRepeats,
-    failures: [["test/contracts/dns-plugin.test.ts", "256 to be asked"]],
-  },
-  {
-    versions: ["0.2.0", "0.3.0", "0.4.0", "0.5.0"],
-    reason: "a corrected wrong result",
-    what: dnsRepeats,
-    failures: [["test/contracts/dns-forwarding.test.ts", "256 to be asked"]],
-  },
   {
     versions: ["0.4.0"],
     reason: "an addition",

@@ -1,9 +1,11 @@
 /**
  * Forwards questions about other names to resolvers, byte for byte, and returns their answers.
  *
- * A resolver may pass a question back to this server, where it looks like that of another client. Therefore a repeated
- * question waits for the first, which ends every loop. Meanwhile the resolver gets a probe: a question for the same name
- * with a random type. No client asks that, so if the probe arrives here, the resolver is part of a loop.
+ * A resolver may pass a question back to this server, where it looks like that of another client. Therefore the first
+ * repeat of a question waits while the resolver gets a probe: a question for the same name with a random type. No client
+ * asks that, so if the probe arrives here, the resolver is part of a loop, and all repeats wait for the first question.
+ * Otherwise each repeat is forwarded by itself, so that a lost packet delays only its own client. A loop that the probe
+ * misses ends at `forwardedMax` or `tcpRepeatsMax`.
  */
 
 import { randomInt } from "node:crypto";
@@ -45,6 +47,8 @@ const failures: readonly number[] = [rcodes.SERVFAIL, rcodes.NOTIMP, rcodes.REFU
 const probeTypes = { min: 0xf000, max: 0xffff };
 /** How long a repeated question that has failed is not forwarded again. The retry of a resolver would renew its loop. */
 const failedMs = 1_000;
+/** Further repeats over TCP wait for the first question. The connections of a loop would push out those of clients. */
+const tcpRepeatsMax = 16;
 
 /** A question as it has arrived. */
 interface Asked {
@@ -56,19 +60,28 @@ interface Asked {
 /** The repeats of a question that is being forwarded. */
 class Repeats {
   count = 0;
-  /** Called for the next repeat only. */
-  onNext: (() => void) | undefined;
-  /** Ends the wait of all repeats, with the server that has answered, or without one. */
-  release: (server?: Endpoint) => void = () => undefined;
+  /** Repeats wait for `release`. */
+  areHeld = false;
+  /** Called for the next repeat only. Unless it resolves to true, that repeat waits for `release`. */
+  onNext: (() => Promise<boolean> | undefined) | undefined;
+  private resolve: (server?: Endpoint) => void = () => undefined;
   private readonly released = new Promise<Endpoint | undefined>((resolve) => {
-    this.release = resolve;
+    this.resolve = resolve;
   });
 
-  wait(): Promise<Endpoint | undefined> {
+  /** Ends the wait of all repeats, with the server that has answered, or without one. */
+  release(server?: Endpoint): void {
+    this.areHeld = true;
+    this.resolve(server);
+  }
+
+  /** Resolves to the server that a repeat may ask, if any. */
+  async admit(): Promise<Endpoint | "all" | undefined> {
+    const { onNext } = this;
     this.count += 1;
-    this.onNext?.();
     this.onNext = undefined;
-    return this.released;
+    const isFree = onNext === undefined || (await Promise.race([onNext(), this.released])) === true;
+    return isFree && !this.areHeld ? "all" : this.released;
   }
 }
 
@@ -102,10 +115,7 @@ export class Forwarder {
     const repeats = this.repeats.get(key);
     this.underway += 1;
     try {
-      if (repeats === undefined) return await this.askFirst(asked, key);
-      // A repeat needs an answer of its own, because that of the first can depend on options such as a cookie.
-      const server = await repeats.wait();
-      return server && (await this.askInTurn([server], asked, new Repeats()));
+      return await (repeats === undefined ? this.askFirst(asked, key) : this.askRepeat(asked, repeats));
     } finally {
       this.underway -= 1;
     }
@@ -126,6 +136,18 @@ export class Forwarder {
     if (repeats.count > 0 && (answer === undefined || isFailure(answer)))
       this.options.scheduler.after(failedMs, forget);
     else forget();
+    return answer;
+  }
+
+  /** A repeat needs an answer of its own, because that of the first can depend on options such as a cookie. */
+  private async askRepeat(asked: Asked, repeats: Repeats): Promise<Uint8Array | undefined> {
+    repeats.areHeld ||= !asked.isUdp && repeats.count >= tcpRepeatsMax;
+    const admitted = await repeats.admit();
+    if (admitted === undefined) return undefined;
+    const servers = admitted === "all" ? this.silentLast(await this.options.servers(), asked.isUdp) : [admitted];
+    const answer = await this.askInTurn(servers, asked, new Repeats());
+    // In a loop that the probe has missed, each retry of a resolver would otherwise begin another.
+    if (answer === undefined || isFailure(answer)) repeats.release();
     return answer;
   }
 
@@ -160,8 +182,12 @@ export class Forwarder {
   /** Asks one server, and probes it if the question is repeated meanwhile. */
   private async askWatching(server: Endpoint, asked: Asked, repeats: Repeats, isLast: boolean) {
     const attempt = new AbortController();
-    // The last server keeps its chance: if its repeat fails, it may ask another resolver.
-    const onLoop = isLast ? () => repeats.release() : () => attempt.abort();
+    const onLoop = (): undefined => {
+      repeats.areHeld = true;
+      // The last server keeps its chance: if its repeat fails, it may ask another resolver.
+      if (isLast) repeats.release();
+      else attempt.abort();
+    };
     repeats.onNext = isProbe(asked) ? onLoop : () => this.probe(server, asked, attempt.signal, onLoop);
     const answer = await this.askOne(server, asked, attempt.signal);
     if (attempt.signal.aborted) return "loop";
@@ -170,7 +196,8 @@ export class Forwarder {
     return answer;
   }
 
-  private probe(server: Endpoint, asked: Asked, signal: AbortSignal, onLoop: () => void): void {
+  /** Resolves to whether the server has answered the probe. */
+  private async probe(server: Endpoint, asked: Asked, signal: AbortSignal, onLoop: () => void): Promise<boolean> {
     const { scheduler, logger, timeoutMs } = this.options;
     const probe = probeFor(asked);
     const subject = subjectOf(probe.request.question);
@@ -182,7 +209,7 @@ export class Forwarder {
       onLoop();
     });
     scheduler.after(timeoutMs, () => void this.probes.delete(subject));
-    void this.askOne(server, probe, signal);
+    return (await this.askOne(server, probe, signal)) !== undefined;
   }
 
   private silentLast(servers: readonly Endpoint[], isUdp: boolean): readonly Endpoint[] {

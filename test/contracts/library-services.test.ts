@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import v8 from "node:v8";
@@ -131,19 +131,40 @@ test("an upload is read no faster than the instance takes it, and no copy of it 
   expect(Math.max(aheadMax, heldBytes)).toBeLessThan(64 * chunkBytes);
 });
 
-test("a request and the body of a response end when their member is marked as failed", async () => {
+test("when a member is marked as failed, its silent requests and responses end, and a download goes on", async () => {
   const caller = await start({ nodeName: "caller", memberlist: { fastFailure: true } });
   const seen = vi.fn<RequestListener>((request, response) => request.url === "/body" && response.write("half"));
-  const services = [{ name: "users", port: await listen(seen) }];
+  const trickle = new PassThrough();
+  const timer = setInterval(() => trickle.write("."), 100);
+  onTestFinished(() => clearInterval(timer));
+  const port = await listen((request, response) =>
+    request.url === "/download" ? trickle.pipe(response) : seen(request, response),
+  );
+  const services = [{ name: "users", port }];
   const owner = await start({ services, join: [formatEndpoint(caller.localMember)] });
   const users = caller.service("users");
   await users.ready();
+  const download = (await users.fetch("/download")).text();
   const outcomes = Promise.allSettled([users.fetch("/headers"), (await users.fetch("/body")).text()]);
   await expect.poll(() => seen.mock.calls.length).toBe(2);
   await owner.shutdown();
   const code = "CALL_RESULT_UNKNOWN";
   expect(await outcomes).toMatchObject([{ reason: { code } }, { reason: { cause: { code } } }]);
   await expect.poll(() => seen.mock.calls.map(([request]) => request.socket.destroyed)).toEqual([true, true]);
+  clearInterval(timer);
+  trickle.end("end");
+  expect(await download).toMatch(/^\.+end$/);
+});
+
+test("a request that waits for an instance keeps the headers and the body of its call", async () => {
+  const users = await usersAt(
+    await listen(async (request, response) => response.end(`${request.headers["x-name"]} ${await text(request)}`)),
+  );
+  const [headers, body] = [{ "x-name": "Ada" }, Buffer.from("one")];
+  const response = users.fetch("/", { method: "PUT", headers, body });
+  headers["x-name"] = "Bob";
+  body.write("two");
+  expect(await (await response).text()).toBe("Ada one");
 });
 
 test("neither a path nor a redirect leads a request to another host", async () => {

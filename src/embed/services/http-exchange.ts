@@ -1,29 +1,50 @@
 /**
- * One request with Node's `fetch`, and what `fetch` does not tell: whether anything was sent, and when the last byte of
- * the response has arrived. Both come from its option `dispatcher`. Where that has no effect, as in Bun or under a mock,
- * a request counts as sent, and ends with its headers.
+ * One request with Node's `fetch`, and what `fetch` does not tell: whether anything was sent, whether bytes still move,
+ * and when the last one has arrived. These come from its option `dispatcher`. Where that has no effect, as in Bun or
+ * under a mock, a request counts as sent, and ends with its headers.
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Host } from "../../base/host.ts";
+import { type BodyStream, chunksOf, usableStreamOf } from "./request-body.ts";
+
+/** An exchange is under way until its response has arrived whole, or has failed. Both calls can come twice. */
+interface ExchangeDeps extends Pick<Host, "clock"> {
+  began(exchange: HttpExchange): void;
+  ended(exchange: HttpExchange): void;
+}
 
 /** The part of the interfaces of Node's HTTP client, undici, that is used here. */
 interface Dispatcher {
   readonly isMockActive?: boolean | undefined;
-  dispatch(options: object, handler: Handler): boolean;
+  dispatch(options: { readonly body?: unknown }, handler: Handler): boolean;
 }
 type Handler = Record<string, ((...details: never[]) => unknown) | undefined>;
 type Abort = (reason: Error) => void;
-type Body = AsyncIterable<Uint8Array | string>;
+interface Control {
+  abort: Abort;
+  /** The caller does not read the response, so the server cannot send. */
+  paused: boolean;
+}
 
 /** The names of a handler's methods, and the process's dispatcher, for both versions of those interfaces. */
 const dialects = [
   {
     start: "onRequestStart",
+    receives: ["onResponseStart", "onResponseData"],
     ends: ["onResponseEnd", "onResponseError"],
     global: Symbol.for("undici.globalDispatcher.2"),
   },
-  { start: "onConnect", ends: ["onComplete", "onError"], global: Symbol.for("undici.globalDispatcher.1") },
+  {
+    start: "onConnect",
+    receives: ["onHeaders", "onData"],
+    ends: ["onComplete", "onError"],
+    global: Symbol.for("undici.globalDispatcher.1"),
+  },
 ] as const;
+
+/** A large body is written in parts, to see its progress. */
+const partBytes = 64 * 1024;
 
 export class HttpExchange {
   readonly response: Promise<Response>;
@@ -31,35 +52,44 @@ export class HttpExchange {
   private state: "unknown" | "waiting" | "sent" = "unknown";
   private hasReadBody = false;
   private isBodyTaken = false;
-  private abort: Abort | undefined;
+  private control: Control | undefined;
   private reject: Abort = () => undefined;
   private cutBy: Error | undefined;
+  private activeMs: number;
+  private readonly deps: ExchangeDeps;
 
-  /** `ended` is called when the response has arrived whole, or has failed. It can be called twice. */
-  constructor(url: string, init: RequestInit, ended: () => void) {
+  constructor(url: string, init: RequestInit, deps: ExchangeDeps) {
+    this.deps = deps;
+    this.activeMs = deps.clock.monotonicMs();
     const { body, dispatcher: own } = init as RequestInit & { readonly dispatcher?: Dispatcher };
-    const stream = Symbol.asyncIterator in Object(body) ? (body as Body) : undefined;
+    const isMockActive = (own ?? findDispatcher())?.isMockActive;
+    const stream = usableStreamOf(init);
     const dispatcher: Dispatcher = {
-      isMockActive: (own ?? findDispatcher())?.isMockActive,
+      isMockActive,
       dispatch: (options, handler) => {
-        this.watch(handler, ended);
+        this.watch(handler);
+        const real = own ?? findDispatcher(handler)!;
+        if (isMockActive || !(Symbol.asyncIterator in Object(options.body))) return real.dispatch(options, handler);
         // `fetch` keeps a copy of all that it has read of a body, so it must not read a long one itself.
         const direct = stream ? this.takeBody(stream) : body instanceof Blob ? body.stream() : undefined;
-        return (own ?? findDispatcher(handler)!).dispatch(direct ? { ...options, body: direct } : options, handler);
+        return real.dispatch({ ...options, body: this.inParts(direct ?? (options.body as BodyStream)) }, handler);
       },
     };
-    const streamed = stream && { body: this.standIn(stream), duplex: "half" };
+    const streamed = stream && { body: ReadableStream.from(this.standIn(stream)), duplex: "half" };
     const options = { ...init, ...streamed, ...((own ?? findDispatcher()) && { dispatcher }) };
+    deps.began(this);
     this.response = new Promise<Response>((resolve, reject) => {
-      this.reject = (reason) => {
+      this.reject = reject;
+      fetch(url, options as RequestInit).then(resolve, reject);
+    });
+    this.response.then(
+      () => this.state === "unknown" && deps.ended(this),
+      () => {
         // The next attempt may need the body.
         this.isBodyTaken = true;
-        reject(reason);
-      };
-      fetch(url, options as RequestInit)
-        .finally(() => this.state === "unknown" && ended())
-        .then(resolve, this.reject);
-    });
+        deps.ended(this);
+      },
+    );
   }
 
   /** Returns the cause if `error` proves that the request can go to another instance. */
@@ -68,46 +98,87 @@ export class HttpExchange {
     const { code, message, syscall } = Object(cause);
     // `fetch` refuses some ports, such as 6000.
     const isRefused = syscall === "connect" || code === "UND_ERR_CONNECT_TIMEOUT" || message === "bad port";
-    const isUnsent = this.state === "waiting" ? code !== "UND_ERR_INVALID_ARG" : this.state === "unknown" && isRefused;
+    // Other errors are about the request itself, such as a refused header.
+    const isLost = error === this.cutBy || syscall !== undefined || code === "UND_ERR_SOCKET";
+    const isUnsent = this.state === "waiting" ? isRefused || isLost : this.state === "unknown" && isRefused;
     return isUnsent && !this.hasReadBody && cause instanceof Error ? cause : undefined;
   }
 
-  /** Makes the request or the body of its response fail. */
-  cut(reason: Error): void {
+  /** Makes the request or the body of its response fail, if it has no connection, or no byte has moved for `limitMs`. */
+  cutIfSilent(limitMs: number, reason: Error): void {
+    if (this.control?.paused) this.noteActivity();
+    if (this.state !== "waiting" && this.deps.clock.monotonicMs() - this.activeMs < limitMs) return;
     this.cutBy = reason;
     this.reject(reason);
-    this.abort?.(reason);
+    this.control?.abort(reason);
   }
 
-  private watch(handler: Handler, ended: () => void): void {
+  private noteActivity(): void {
+    this.activeMs = this.deps.clock.monotonicMs();
+  }
+
+  private watch(handler: Handler): void {
     const dialect = dialects.find(({ start }) => typeof handler[start] === "function");
     if (dialect === undefined) return;
     this.state = "waiting";
-    follow(handler, dialect.start, (control: Abort | { abort: Abort }) => {
-      this.abort = (reason) => (typeof control === "function" ? control(reason) : control.abort(reason));
+    // After the status 421, `fetch` sends the request again.
+    this.deps.began(this);
+    follow(handler, dialect.start, (control: Abort | Control) => {
+      this.control = typeof control === "function" ? { abort: control, paused: false } : control;
       if (this.cutBy === undefined) this.state = "sent";
-      else this.abort(this.cutBy);
+      else this.control.abort(this.cutBy);
     });
-    for (const name of dialect.ends) follow(handler, name, ended);
+    if (dialect.start === "onConnect") this.watchPauses(handler);
+    for (const name of [dialect.start, ...dialect.receives]) follow(handler, name, () => this.noteActivity());
+    for (const name of dialect.ends) follow(handler, name, () => this.deps.ended(this));
+  }
+
+  /** The older handler pauses a response by returning false, and goes on by a function that comes with the headers. */
+  private watchPauses(handler: Handler): void {
+    const setPaused = (paused: boolean): void => {
+      if (this.control !== undefined) this.control.paused = paused;
+    };
+    const { onHeaders } = handler;
+    handler["onHeaders"] = function (this: Handler, status, headers, resume: () => void, ...others) {
+      const goOn = (): void => {
+        setPaused(false);
+        resume();
+      };
+      return onHeaders?.call(this, status, headers, goOn as never, ...others);
+    };
+    follow(handler, "onData", (_, result) => setPaused(result === false));
+  }
+
+  private async *inParts(body: BodyStream): BodyStream {
+    for await (const chunk of body) {
+      let rest = chunk;
+      for (; rest instanceof Uint8Array && rest.length > partBytes; rest = rest.subarray(partBytes)) {
+        yield rest.subarray(0, partBytes);
+        this.noteActivity();
+      }
+      yield rest;
+      this.noteActivity();
+    }
   }
 
   /** Only one reader gets the body. It reads nothing before it has a connection. */
-  private takeBody(body: Body): Body | undefined {
+  private takeBody(body: BodyStream): BodyStream | undefined {
     if (this.isBodyTaken) return undefined;
     this.isBodyTaken = true;
     return this.read(body);
   }
 
-  private async *read(body: Body): Body {
+  private async *read(body: BodyStream): BodyStream {
     if (this.cutBy !== undefined) throw this.cutBy;
     this.hasReadBody = true;
-    yield* body;
+    yield* chunksOf(body);
   }
 
   /** The body for `fetch`. It is empty if the dispatcher has taken the real one by then. */
-  private async *standIn(body: Body): Body {
+  private async *standIn(body: BodyStream): BodyStream {
     await nextTurn();
-    yield* this.takeBody(body) ?? [];
+    const taken = this.takeBody(body);
+    if (taken !== undefined) yield* this.inParts(taken);
   }
 }
 
@@ -121,11 +192,11 @@ function findDispatcher(handler: Handler = {}): Dispatcher | undefined {
 }
 
 /** Calls `listener` after a method of the handler. */
-function follow<Detail>(handler: Handler, name: string, listener: (detail: Detail) => void): void {
+function follow<Detail>(handler: Handler, name: string, listener: (detail: Detail, result: unknown) => void): void {
   const method = handler[name];
   handler[name] = function (this: Handler, ...details: never[]) {
     const result = method?.apply(this, details);
-    listener(details[0] as Detail);
+    listener(details[0] as Detail, result);
     return result;
   };
 }

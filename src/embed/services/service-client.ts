@@ -12,6 +12,7 @@ import type { CallOptions } from "../calls/types.ts";
 import { Chooser, type Target, toTarget } from "./chooser.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { HttpExchange } from "./http-exchange.ts";
+import { snapshotOf } from "./request-body.ts";
 import type { Service, ServiceCallOptions } from "./types.ts";
 
 /** How a call or request reaches an instance. */
@@ -29,6 +30,8 @@ const notSentCodes = ["CALL_NOT_SENT", "NOT_SUPPORTED", "UNKNOWN_MEMBER"];
 const namedInstancesMax = 5;
 /** Gossip can report the drain of the last instance before the start of its successor. */
 const successorMsMax = 3_000;
+const silenceMsMax = 10_000;
+const silencePollMs = 500;
 
 /** One service, as a node uses it. `Service` documents the methods. */
 export class ServiceClient implements Service {
@@ -40,6 +43,8 @@ export class ServiceClient implements Service {
   private known: readonly Target[] | undefined;
   /** The requests under way, up to the last byte of their responses. */
   private readonly exchanges = new Map<HttpExchange, ListedInstance>();
+  /** The members whose exchanges end when they go silent. */
+  private readonly failedMembers = new Set<string>();
   private hasView = false;
   /** Set while calls find no instance. */
   private gap: { isNew: boolean } | undefined;
@@ -51,7 +56,7 @@ export class ServiceClient implements Service {
     deps.catalog.follow();
     deps.catalog.onChange((member) => {
       this.review();
-      if (this.exchanges.size > 0) this.cutIfFailed(member);
+      if (this.exchanges.size > 0) this.watchIfFailed(member);
     });
   }
 
@@ -77,17 +82,19 @@ export class ServiceClient implements Service {
     // After a redirect, the host could be any, and a refused connection would not prove that nothing has run.
     if (redirect === "follow") throw new SerfError("INVALID_OPTION", 'redirect must be "manual" or "error"');
     if (this.deps.network !== "sockets") throw new SerfError("NOT_SUPPORTED", "fetch needs a node with sockets");
+    const request = snapshotOf({ ...others, redirect });
     let exchange: HttpExchange;
     return this.spread({
       key,
       signal: init.signal ?? undefined,
       suits: (next, refused) => hasPort(next) && !refused.some((one) => formatEndpoint(one) === formatEndpoint(next)),
       send: (instance) => {
-        const url = `http://${formatEndpoint(instance)}${path}`;
-        const sent = new HttpExchange(url, { ...others, redirect }, () => this.exchanges.delete(sent));
-        this.exchanges.set(sent, instance);
-        exchange = sent;
-        return sent.response;
+        exchange = new HttpExchange(`http://${formatEndpoint(instance)}${path}`, request, {
+          clock: this.deps.host.clock,
+          began: (one) => this.exchanges.set(one, instance),
+          ended: (one) => this.exchanges.delete(one),
+        });
+        return exchange.response;
       },
       isFailure: ({ status }) => status >= 400,
       whyNotSent: (error) => exchange?.whyNotSent(error),
@@ -148,15 +155,26 @@ export class ServiceClient implements Service {
     return status === "alive" ? "" : `its program is ${status}`;
   }
 
-  /** Without this, a request to a frozen machine would wait for minutes. A service outlasts a restart of its agent. */
-  private cutIfFailed(name: string): void {
-    const { catalog, serf } = this.deps;
-    const member = serf.member(name);
-    if (member === undefined || catalog.inPools(member).status !== "failed") return;
+  /**
+   * Ends the silent exchanges of a failed member, because a request to a frozen machine would wait for minutes. The
+   * others go on: a server can outlive its agent.
+   */
+  private watchIfFailed(name: string): void {
+    const { catalog, host, serf } = this.deps;
+    const status = () => {
+      const member = serf.member(name);
+      return member && catalog.inPools(member).status;
+    };
+    if (status() !== "failed" || this.failedMembers.has(name)) return;
+    this.failedMembers.add(name);
     const message = `the request to ${name} may have run: the member was marked as failed`;
-    for (const [exchange, instance] of this.exchanges)
-      if (memberOf(instance) === name)
-        void Promise.resolve().then(() => exchange.cut(new SerfError("CALL_RESULT_UNKNOWN", message)));
+    const look = (): void => {
+      const open = [...this.exchanges].filter(([, instance]) => memberOf(instance) === name);
+      if (open.length === 0 || status() === "alive") return void this.failedMembers.delete(name);
+      for (const [exchange] of open) exchange.cutIfSilent(silenceMsMax, new SerfError("CALL_RESULT_UNKNOWN", message));
+      host.timers.after(silencePollMs, look);
+    };
+    host.timers.after(0, look);
   }
 
   private get members() {

@@ -34,7 +34,7 @@ export interface Service {
   call(name: string, payload?: Uint8Array | string, options?: ServiceCallOptions): Promise<Payload>;
   /**
    * Requests a path, which begins with "/", by HTTP with Node's `fetch`. It follows no redirect. Rejects as `fetch`
-   * does, with NO_INSTANCE if none accepts a connection, or with CALL_RESULT_UNKNOWN if its member is marked as failed.
+   * does, with NO_INSTANCE if none accepts a connection, or with CALL_RESULT_UNKNOWN if a failed member stays silent.
    */
   fetch(path: string, init?: RequestInit & Pick<ServiceCallOptions, "key">): Promise<Response>;
   /** Returns the instances that get calls and requests, as far as the node knows them now. */

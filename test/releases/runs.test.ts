@@ -8,17 +8,19 @@ import { Machine } from "./machine.ts";
 const { RELEASE_VERSION: version = "", RELEASE_FOLDER: release = "" } = process.env;
 const hasRollouts = isAtLeast(version, "0.4.0");
 const hasDeploys = isAtLeast(version, "0.5.0");
+const confirmsDrains = isAtLeast(version, "0.6.0");
 
 describe.skipIf(!isAtLeast(version, "0.3.0"))(`serf run with release ${version}`, async () => {
   const sandbox = useSandbox();
   const [former, current] = [await Machine.create("former", sandbox), await Machine.create("current", sandbox)];
   const runsOf = (machine: Machine) => machine.linesOf("ran").length;
 
-  /** Only today's command asks the balancers. It warns because a member of the release cannot answer. */
+  /** Today's command asks the balancers. It warns if a member of the release cannot answer. */
   const expectDrained = async (local: Machine, command: string, name: string, ...words: string[]) => {
     const { code, stdout, stderr } = await local.attemptApart(command, name, "-drain=100ms", ...words);
     expect([code, stdout]).toEqual([0, expect.stringMatching(/2 ok: current, former\n$/)]);
-    expect(stderr).toMatch(command === today ? /^Warning: the drain is not confirmed.* 0\.6\.0\..*\n$/ : /^$/);
+    const warns = command === today && !confirmsDrains;
+    expect(stderr).toMatch(warns ? /^Warning: the drain is not confirmed.* 0\.6\.0\..*\n$/ : /^$/);
     return stdout;
   };
 

@@ -45,6 +45,16 @@ const publicContracts = [
   ...(isAtLeast(version, "0.5.0")
     ? ["{dashboard,dns,doctor}-instances", "deploy", "docker-plugin", "instances", "library-services", "wrong-options"]
     : []),
+  ...(isAtLeast(version, "0.6.0")
+    ? [
+        "daily-operation",
+        "deploy-{bystanders,start-first}",
+        "drain-readers",
+        "instance-policy",
+        "programs",
+        "signed-versions",
+      ]
+    : []),
 ];
 
 /** These test the release's own clone, packages and tools. */

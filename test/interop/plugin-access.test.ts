@@ -81,6 +81,42 @@ describe.skipIf(process.platform !== "linux" || process.geteuid?.() !== 0)("plug
     expect(agent.output).toMatch(/\[WARN\] agent.ipc: Refused ipc.client: 127\.0\.0\.1:\d+: .*"plugin install"/);
   });
 
+  test("only a deploy's script, as any user, and the agent's owner can cut over, also after a restart", async () => {
+    const folder = await sandbox.folder();
+    chownSync(folder, owner, owner);
+    const script = `cd ${folder}; env | tee env; touch ready; while [ -e env ] && [ ! -e go ]; do sleep 0.1; done`;
+    const handler = JSON.stringify({ events: "run:deploy", script, start_first: ["shop"] });
+    const address = `127.0.0.1:${await sandbox.port()}`;
+    const flags = () => ["-node=web", `-data-dir=${folder}`, `-rpc-addr=${address}`, `-event-handler=${handler}`];
+    const former = await startAgent(flags);
+    const deployed = former.serf({ user: root }, "deploy", "-node=web", "shop", "1");
+    await waitFor(() => existsSync(join(folder, "ready")), { what: "the script", witnesses: [former.agent] });
+    former.agent.signal("SIGTERM");
+    await former.agent.exited;
+    const { agent, serf } = await startAgent(flags);
+    await serf({ user: root }, "register", '{"name": "shop", "port": 80, "check": {"command": "true"}}');
+
+    const lines = readFileSync(join(folder, "env"), "utf8").matchAll(/^(SERF_RUN_\w+)=(.*)/gm);
+    const env = Object.fromEntries([...lines].map(([, name, value]) => [name, value]));
+    const { SERF_RUN_TOKEN: token, ...known } = env;
+    const refused = await serf({ user: stranger, env: known }, "cutover");
+    expect(refused).toEqual({ code: 1, output: expect.stringMatching(/as user 60002.*keep the variables SERF_RUN_/) });
+    await expect.poll(() => agent.output).toMatch(/Refused ipc.client: .* may cut over/);
+    expect(agent.output).not.toContain("cutover step");
+
+    expect(await serf({ user: stranger, env }, "cutover")).toMatchObject({ code: 0 });
+    const steps = () => agent.output.match(/(?<=cutover step ')\w+(?=' by ipc.client: 127)/g);
+    await expect.poll(steps).toEqual(["begin", "share", "drain", "finish"]);
+    for (const user of [root, owner]) expect(await serf({ user, env: known }, "cutover")).toMatchObject({ code: 0 });
+    writeFileSync(join(folder, "go"), "");
+    const result = async () => (await serf({ user: stranger }, "run", `-result=${env["SERF_RUN_ID"]}`)).output;
+    await expect.poll(result).toMatch(/SERF_RUN_TOKEN=.*1 ok/s);
+
+    const saved = readdirSync(join(folder, "runs")).map((name) => readFileSync(join(folder, "runs", name), "utf8"));
+    const shown = [await result(), (await deployed).output, former.agent.output, agent.output, ...saved];
+    expect(shown.join()).not.toContain(token.slice(-32));
+  });
+
   test("only the agent's owner can register and deregister instances", async () => {
     const { serf } = await startAgent();
     for (const words of [

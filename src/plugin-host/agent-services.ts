@@ -1,10 +1,9 @@
 /** The requests that plugins make to the agent itself. */
 
-import { connect } from "node:net";
 import { unreachable } from "../base/errors.ts";
-import { setTimeLimit } from "../host/time-limit.ts";
+import { probePort } from "../host/network/probe-port.ts";
 import type { PluginQueryResult } from "../plugins/plugin.ts";
-import type { RequestInput, RequestOutput } from "../plugins/runtime/link.ts";
+import type { RequestInput } from "../plugins/runtime/link.ts";
 import type { ThreadRequest } from "../plugins/thread/messages.ts";
 import type { SentQuery } from "../serf/queries/open-queries.ts";
 import type { HostedAgent } from "./hosted-agent.ts";
@@ -36,7 +35,7 @@ export class AgentServices {
       case "leave":
         return agent.leave();
       case "connect":
-        return this.connect(request.input);
+        return probePort(request.input, request.input.timeoutMs);
       default:
         return unreachable(request);
     }
@@ -46,20 +45,6 @@ export class AgentServices {
   followInstances(): Promise<void> {
     this.stopFollowing ??= this.agent.catalog.follow();
     return new Promise((resolve) => this.agent.catalog.whenComplete(resolve));
-  }
-
-  private connect({ address, port, timeoutMs }: RequestInput<"connect">): Promise<RequestOutput<"connect">> {
-    return new Promise((resolve) => {
-      const socket = connect({ host: address, port }).unref();
-      const timer = setTimeLimit(() => end("silent"), timeoutMs).unref();
-      const end = (result: RequestOutput<"connect">): void => {
-        clearTimeout(timer);
-        socket.destroy();
-        resolve(result);
-      };
-      socket.once("connect", () => end("accepted"));
-      socket.on("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));
-    });
   }
 
   private ask({ name, payload, options }: RequestInput<"ask-query">): Promise<PluginQueryResult> {

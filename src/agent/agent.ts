@@ -23,6 +23,7 @@ import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
 import type { AttachedPrograms } from "../services/programs/attached-programs.ts";
+import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
 import { askForRoutes, serveRoutes } from "../services/readers/route-channel.ts";
 import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
@@ -42,6 +43,7 @@ import { restoreRuns, serveRuns } from "./runs/agent-runs.ts";
 import type { AgentRuns } from "./runs/run-caller.ts";
 import { ScriptRunner } from "./scripts/script-runner.ts";
 import { createSerfOptions } from "./serf-options.ts";
+import { probeAbsentBalancers } from "./services/absent-balancers.ts";
 import { AgentHealth } from "./services/health.ts";
 import { measureHealth } from "./services/health-gauges.ts";
 import { OwnTags } from "./services/own-tags.ts";
@@ -109,7 +111,13 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.serf = new Serf(options, host, (event) => this.receiveEvent(event), shared?.directory);
     this.seeds = this.serf.joining;
     this.health = new AgentHealth(this, this.ownTags.instances, host.timers);
-    serveRoutes(this.serf, { catalog: () => this.catalog, find: (asked) => findPluginReaders(this.plugins, asked) });
+    serveRoutes(this.serf, {
+      catalog: () => this.catalog,
+      find: (question) => {
+        const own = { self: this.serf.localMember, balancers: this.ownTags.instances.balancers };
+        return findPluginReaders(this.plugins, own, question);
+      },
+    });
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);
     this.serf.onShutdown(() => this.receiveShutdown());
     this.scripts = new ScriptRunner({
@@ -271,6 +279,14 @@ export class Agent extends ClusterNode implements ServedAgent {
     await this.ownTags.update(set, remove, "plugin");
   }
 
+  /** @internal */
+  announceBalancer(instance: string, balancer: AnnouncedBalancer | undefined): void {
+    const { instances } = this.ownTags;
+    if (balancer === undefined) instances.balancers.delete(instance);
+    else instances.balancers.set(instance, balancer);
+    instances.announceChanges();
+  }
+
   /**
    * Applies the options that can change at run time: handlers, tags, services, dissemination, fast failure detection, and
    * which signals cause a graceful leave. Only tags that changed in the configuration are set or removed, so that tags
@@ -301,8 +317,9 @@ export class Agent extends ClusterNode implements ServedAgent {
   }
 
   /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. */
-  askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]> {
-    return askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
+  async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]> {
+    const answers = await askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
+    return probeAbsentBalancers(answers, this.serf, question.services);
   }
 
   /** Returns the statistics for `serf info`. */

@@ -67,13 +67,14 @@ export class InstanceCalls {
 
 /** @internal Asks members what they do with some endpoints. Without `Nodes`, the agent asks all. */
 export async function askForRoutes(link: AgentLink, question: RouteQuestion, Nodes: readonly string[] = []) {
-  const { draining, endpoints, owner = "", services } = question;
+  const { draining, endpoints, isSurvey = false, owner = "", services } = question;
   const request = {
     Draining: [...draining],
     Endpoints: [...endpoints],
     Nodes: [...Nodes],
     Owner: owner,
     Services: [...services],
+    Survey: isSurvey,
   };
   return JSON.parse((await link.call("routes", request)).Output) as readonly MemberRoutes[];
 }

@@ -6,6 +6,7 @@ import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { hasPort } from "../services/instances.ts";
+import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
 import type { Catalog, CatalogMember } from "../services/view/catalog.ts";
 
 export interface HostedAgent {
@@ -21,6 +22,7 @@ export interface HostedAgent {
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): Promise<void>;
   query(name: string, payload: Uint8Array, params: QueryParams, listener: QueryListener): SentQuery;
   updateTagsForPlugin(set: Tags, remove: readonly string[]): Promise<void>;
+  announceBalancer(instance: string, balancer: AnnouncedBalancer | undefined): void;
   leave(): Promise<void>;
 }
 

@@ -56,6 +56,7 @@ export class PluginHost {
       createSession: (current, listener, cause) => this.createSession(current, listener, cause),
       changed: () => this.review(),
       removeServices: () => void this.options.services.set(config.name, []),
+      announceBalancer: (balancer) => this.options.agent.announceBalancer(config.name, balancer),
       saveServed: (served) => this.options.files?.writeServed(config.name, served),
       log: (level, line) => this.options.logger.log(level, `plugin.${config.name}: ${line}`),
     });

@@ -8,6 +8,7 @@ import type { PluginNotice } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
 import type { PluginState } from "../rpc/plugin-actions.ts";
+import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
 import type { InstanceConfig } from "./instance-config.ts";
 import type { PluginSession, SessionListener } from "./plugin-session.ts";
 
@@ -26,6 +27,7 @@ export interface InstanceDeps {
   /** Called after each change of state. */
   changed(): void;
   removeServices(): void;
+  announceBalancer(balancer: AnnouncedBalancer | undefined): void;
   saveServed(config: InstanceConfig | undefined): void;
   log(level: LogLevel, line: string): void;
 }
@@ -105,7 +107,9 @@ export class PluginInstance {
     this.cancelRetry?.();
     this.enter(this.session === undefined ? "disabled" : "stopping");
     await this.session?.stop(undefined, ending);
-    if (ending === "removed") this.deps.removeServices();
+    if (ending !== "removed") return;
+    this.deps.removeServices();
+    this.deps.announceBalancer(undefined);
   }
 
   /** Restarts the plugin without counting a failure. */
@@ -171,6 +175,7 @@ export class PluginInstance {
     if (notice.kind === "kept") this.keptEndpoints = new Set(notice.endpoints);
     if (notice.kind === "serving") this.isServing = notice.serving !== "none";
     if (notice.kind === "serving" && notice.serving === "current" && this.wanted) this.setServed(this.config);
+    if (notice.kind === "balancer") this.deps.announceBalancer(notice.balancer);
     if (notice.kind === "status") this.status = escapeUnprintable(notice.text);
     if (notice.kind !== "problem") return;
     const problem = escapeUnprintable(notice.text ?? "");

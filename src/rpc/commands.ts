@@ -122,6 +122,7 @@ export const commands = {
         Nodes: textList,
         Owner: v.exactOptional(text),
         Services: textList,
+        Survey: v.exactOptional(v.boolean()),
       }),
     ),
     response: body(v.object({ Output: text })),

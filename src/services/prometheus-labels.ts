@@ -1,7 +1,7 @@
 /** The labels of a member or an instance as a target of Prometheus. They are the same in files and over HTTP. */
 
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
-import { listTag } from "../base/cluster/services.ts";
+import { balancerTag, listTag } from "../base/cluster/services.ts";
 import type { ServiceProvider } from "./instances.ts";
 
 /**
@@ -9,8 +9,8 @@ import type { ServiceProvider } from "./instances.ts";
  * permanent. Tags cannot set other labels, because their names get a prefix.
  */
 export function memberLabels({ name, status, tags }: ServiceProvider): Record<string, string> {
-  // As a label, the hash would start new series at each change of any instance.
-  const { [listTag]: _, ...lasting } = tags;
+  // As labels, these two would start new series at each change of an instance or a pool.
+  const { [listTag]: _, [balancerTag]: __, ...lasting } = tags;
   return { ...tagLabels("__meta_serf_tag_", lasting), __meta_serf_node: name, __meta_serf_status: status, node: name };
 }
 

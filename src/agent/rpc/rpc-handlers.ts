@@ -211,9 +211,15 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return requestKeys(agent, "remove", Key);
   },
 
-  async routes({ agent }, { Draining, Endpoints, Nodes, Owner, Services }) {
+  async routes({ agent }, { Draining, Endpoints, Nodes, Owner, Services, Survey }) {
     if (agent.askForRoutes === undefined) return { error: rpcErrors.unsupportedCommand };
-    const question = readQuestion({ draining: Draining, endpoints: Endpoints, owner: Owner, services: Services });
+    const question = readQuestion({
+      draining: Draining,
+      endpoints: Endpoints,
+      owner: Owner,
+      services: Services,
+      isSurvey: Survey,
+    });
     if (question === undefined)
       return { error: `Give at most ${endpointsMax} endpoints, such as 10.0.0.2:8000`, body: { Output: "null" } };
     const answers = await agent.askForRoutes(question, Nodes.length > 0 ? [...new Set(Nodes)] : undefined);

@@ -1,50 +1,65 @@
 /** The plugins of this agent that send requests to instances, and what they do with some endpoints. */
 
 import { untilAborted } from "../../api/abort.ts";
+import type { Endpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginActionOutput, PluginInstanceView } from "../../rpc/plugin-actions.ts";
+import { type AnnouncedBalancer, mayHaveService } from "../../services/readers/balancer-tag.ts";
 import { readerAnswerMsMax } from "../../services/readers/route-channel.ts";
-import { type Reader, type RouteQuestion, textLengthMax } from "../../services/readers/routes.ts";
+import { type Reader, type RouteQuestion, surveyWord, textLengthMax } from "../../services/readers/routes.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
+import { mayRun } from "./absent-balancers.ts";
 
-const balancers = ["haproxy", "nginx"];
-/** By plugin: why it cannot know where requests go. */
-const blindReaders: ReadonlyMap<string, string> = new Map([
-  ["dns", "clients keep its answers for their TTL"],
-  ["template", "another program reads its files"],
-]);
+const readingPlugins = ["dns", "haproxy", "nginx", "template"];
+
+interface OwnBalancers {
+  readonly self: Endpoint;
+  /** By the instance of their plugin. */
+  readonly balancers: ReadonlyMap<string, AnnouncedBalancer>;
+}
 
 /** See `OwnReaders.find`. */
-export async function findPluginReaders(plugins: AgentPlugins | undefined, question: RouteQuestion) {
+export async function findPluginReaders(plugins: AgentPlugins | undefined, own: OwnBalancers, question: RouteQuestion) {
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
   const readers = listed?.plugins.filter(isReader) ?? [];
-  return readers.length === 0 ? undefined : () => Promise.all(readers.map((one) => askPlugin(plugins!, one, question)));
+  if (readers.length === 0) return undefined;
+  return () => Promise.all(readers.map((one) => askPlugin(plugins!, own, one, question)));
 }
 
 /** A balancer starts the plugin `template` for itself, and that instance writes no file. */
 function isReader({ from, plugin, startedFor, state }: PluginInstanceView): boolean {
-  const isBuiltInReader = from === "" && (balancers.includes(plugin) || blindReaders.has(plugin));
+  const isBuiltInReader = from === "" && readingPlugins.includes(plugin);
   return isBuiltInReader && state !== "disabled" && startedFor.length === 0;
 }
 
-async function askPlugin(plugins: AgentPlugins, view: PluginInstanceView, question: RouteQuestion): Promise<Reader> {
+/** A "silent" reader stops a deploy. So a plugin without an answer is only "blind" if it cannot lose requests. */
+async function askPlugin(
+  plugins: AgentPlugins,
+  own: OwnBalancers,
+  view: PluginInstanceView,
+  question: RouteQuestion,
+): Promise<Reader> {
   const { instance: name } = view;
   const without = (state: Reader["state"], problem: string) => ({ name, state, problem: cut(problem), routes: [] });
-  const whyBlind = blindReaders.get(view.plugin);
-  if (whyBlind !== undefined) return without("blind", whyBlind);
-  if (view.state === "failed") return without("blind", `the plugin has failed: ${view.problem}`);
+  if (view.plugin === "dns") return without("blind", "clients keep its answers for their TTL");
+  const announced = own.balancers.get(name);
+  const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
+  if (view.state === "failed") {
+    const hasLeftServers = announced !== undefined && isRelated && (await mayRun(announced, own.self, own.self));
+    return without(hasLeftServers ? "silent" : "blind", `the plugin has failed: ${view.problem}`);
+  }
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(readerAnswerMsMax);
   try {
     const { result } = (await untilAborted(limit, call)) as { result: { json: Omit<Reader, "name"> } };
     return { ...result.json, name, problem: cut(result.json.problem) };
   } catch (error) {
-    return without("silent", limit.aborted ? "the plugin is busy or blocked" : messageOf(error));
+    return without(isRelated ? "silent" : "blind", limit.aborted ? "the plugin is busy or blocked" : messageOf(error));
   }
 }
 
-function actionOf({ draining, endpoints, services }: RouteQuestion) {
-  if (draining.length === 0) return { action: "reach", words: endpoints };
+function actionOf({ draining, endpoints, isSurvey, services }: RouteQuestion) {
+  if (draining.length === 0) return { action: "reach", words: isSurvey ? [surveyWord, ...endpoints] : endpoints };
   return { action: "routes", words: [...endpoints, ...(services.length === 0 ? draining : [])] };
 }
 

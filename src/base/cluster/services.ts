@@ -9,6 +9,7 @@
  * serf.maint=REASON        the node is in maintenance
  * serf.unreachable=        no member can connect to the node. It also shows check=down
  * serf.restarting=         the agent is about to end, and starts again at once
+ * serf.balancer=:80/shop   a balancer that can outlive its agent: see `services/readers/balancer-tag`
  * serf.program=            a program under an agent. The agent has its instances, and removes it when it has ended
  * ```
  */
@@ -36,6 +37,8 @@ export const restartTag = "serf.restarting";
 export const listTag = "serf.instances";
 /** The tag of a program that has set `agent`. */
 export const programTag = "serf.program";
+/** The tag of an agent whose load balancer or file keeps its servers while the agent is away. */
+export const balancerTag = "serf.balancer";
 const serviceTagPrefix = "svc.";
 
 /** A name is one DNS label, also with the underscore of RFC 2782 before it, and one word in any configuration. */
@@ -83,7 +86,15 @@ export function isRestarting({ tags }: Tagged): boolean {
  */
 export function differInSettings(before: Tags, after: Tags): boolean {
   const hidesWeight = [before, after].some((tags) => maintenanceOf({ tags }) !== undefined);
-  const ignored = [healthTag, maintenanceTag, unreachableTag, restartTag, listTag, ...(hidesWeight ? ["weight"] : [])];
+  const ignored = [
+    healthTag,
+    maintenanceTag,
+    unreachableTag,
+    restartTag,
+    listTag,
+    balancerTag,
+    ...(hidesWeight ? ["weight"] : []),
+  ];
   const setting = (tags: Tags, key: string) =>
     key.startsWith(serviceTagPrefix) ? tags[key]?.split(":")[0] : tags[key];
   const keys = Object.keys(after).filter((key) => !ignored.includes(key));

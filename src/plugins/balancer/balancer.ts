@@ -3,13 +3,24 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
-import type { Reader } from "../../services/readers/routes.ts";
+import { type Reader, surveyWord } from "../../services/readers/routes.ts";
+import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
 import { forgetRefusal } from "./blocked-binds.ts";
-import { ownerOf, serverName } from "./pools.ts";
+import { ownerOf, poolsOf, serverName } from "./pools.ts";
 import type { BalancerKind, CommonOptions, Departures } from "./program.ts";
-import { endpointsIn, routesOf, routesReport, withFronts, withReachability } from "./routes.ts";
+import {
+  announcementOf,
+  asIfServing,
+  endpointsIn,
+  needsProbes,
+  routesOf,
+  routesReport,
+  summarizePools,
+  withReachability,
+  withSettings,
+} from "./routes.ts";
 import { type Report, Updater } from "./updater.ts";
 
 /** How often to look for what others have done to the program and its certificates. */
@@ -58,6 +69,7 @@ export class Balancer<O extends CommonOptions> {
     await this.inTurn(() => this.update(pools!.cause));
     signal.throwIfAborted();
     await this.inTurn(() => this.updater.setRetired(false));
+    this.announce();
     const askUpdate = scheduler.debounce(() => this.inTurn(() => this.update()), options);
     let isQueued = false;
     const changeAtOnce = (): Promise<void> => {
@@ -73,12 +85,8 @@ export class Balancer<O extends CommonOptions> {
     renderer.silent.onChange(follow);
     scheduler.every(watchMs, () => this.inTurn(() => this.watch()));
     const render = async () => renderer.render(await renderer.readInputs(), undefined, true);
-    const routes = (words: readonly string[]) => this.findRoutes(words).then(routesReport);
-    const reach = async (words: readonly string[]) => {
-      const found = await this.findRoutes(words);
-      const routes = await withReachability(found.routes, this.context);
-      return routesReport({ ...found, routes: withFronts(routes, this.report.model) });
-    };
+    const routes = (words: readonly string[]) => this.findRoutes(words, true).then(routesReport);
+    const reach = (words: readonly string[]) => this.testRoutes(words).then(routesReport);
     const actions = { render, routes, reach, template: () => this.kind.template };
     return { actions, stop: (ending) => this.stop(ending) };
   }
@@ -111,6 +119,7 @@ export class Balancer<O extends CommonOptions> {
     try {
       const report = await this.updater.update(cause);
       this.show({ ...report, whyNotServing: await program.whyNotServing(this.updater.reconciler.running) });
+      if (cause === undefined) this.announce();
       if (report.failure !== undefined) this.fail(report.failure);
     } catch (error) {
       if (cause !== undefined) throw error;
@@ -142,20 +151,56 @@ export class Balancer<O extends CommonOptions> {
     this.sweepLater();
   }
 
-  private async findRoutes(words: readonly string[]): Promise<Omit<Reader, "name">> {
-    const { kind, known, context } = this;
+  /** The options that the program runs with. After a refused change, these are the former ones. */
+  private get appliedOptions(): O {
+    return this.updater.reconciler.state.applied?.options ?? this.context.options;
+  }
+
+  private announce(): void {
+    const { appliedOptions: options, context, kind } = this;
+    const setUp = { hasOwnTemplate: options.template !== "", isChild: kind.program.process.isChild };
+    context.pools!.announce(announcementOf(poolsOf(options, context.instance), setUp));
+  }
+
+  private async testRoutes(words: readonly string[]): Promise<Omit<Reader, "name">> {
+    const { appliedOptions: options, context, kind, known } = this;
+    const isSurvey = words.includes(surveyWord);
+    const wanted = this.updater.renderer.model(options);
+    const found = await this.findRoutes(isSurvey ? [...words, ...wanted.servers.values()] : words, false);
+    if (found.state === "blind")
+      return { ...found, files: isSurvey ? [] : await withReachability(found.files ?? [], context) };
+    const probed = new Set(wanted.pools.filter(needsProbes).map(({ name }) => name));
+    const routes = await withReachability(found.routes, context, (pool) => !isSurvey || probed.has(pool));
+    const pools = summarizePools(routes, wanted, kind.model(known.list().map(asIfServing), options));
+    return { ...found, routes: withSettings(routes, wanted), pools };
+  }
+
+  private async findRoutes(words: readonly string[], isDrain: boolean): Promise<Omit<Reader, "name">> {
+    const { kind, known } = this;
     const { reconciler, renderer } = this.updater;
-    const inputs = () => reconciler.state.applied?.options ?? context.options;
-    const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, inputs()));
+    const { applied } = reconciler.state;
+    const endpoints = endpointsIn(words, known.list(), (members) => kind.model(members, this.appliedOptions));
+    const fixed = applied ? await renderer.renderFixed(applied) : "";
     // An update under way may have been rendered from an earlier member list, and could still add a server.
     const isLate = Promise.race([this.turn.then(() => false), sleep(turnMsMax, true, { ref: false })]);
-    const finding = this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running));
+    const finding = this.inTurn(async () => kind.program.findServers?.(endpoints, reconciler.running, fixed));
     if (await isLate) throw new Error(this.report.failure ?? `an update of ${kind.program.title} has not ended`);
     const found = await finding;
     if (found === undefined) throw new Error("the plugin is stopping");
-    if (found.kind === "blind") return { state: "blind", problem: found.why, routes: [] };
-    if (found.kind === "stopped") return { state: "known", problem: `${kind.program.title} does not run`, routes: [] };
-    const routes = routesOf(endpoints, found.servers, renderer.model(inputs()), inputs().template !== "");
+    if (found.kind === "stopped")
+      return { state: "known", problem: `${kind.program.title} does not run`, routes: [], isStopped: true };
+    const wanted = renderer.model(this.appliedOptions);
+    if (found.kind === "blind") {
+      const { failure, whyNotServing } = this.report;
+      const file = {
+        path: kind.config,
+        loaded: reconciler.running,
+        wanted: [fixed, ...wanted.servers.values()].join(),
+      };
+      const files = whyNotServing === undefined ? fileRoutes(file, endpoints, isDrain) : [];
+      return { state: "blind", problem: (files.length > 0 && failure) || found.why, routes: [], files };
+    }
+    const routes = routesOf(endpoints, found.servers, wanted, this.appliedOptions.template !== "");
     const problem = this.report.failure ?? (found.kind === "partial" ? found.why : "");
     return { state: found.kind, problem, routes };
   }

@@ -70,6 +70,9 @@ export interface RunningServer {
   readonly state: "routed" | "doubtful" | "out";
   /** Set if the program's own check of the server fails. */
   readonly isDown?: boolean;
+  /** See `Route`. */
+  readonly isChecking?: boolean;
+  readonly isFixed?: boolean;
   /** The requests, WebSockets and TCP connections under way, without idle ones. Absent if they cannot be counted. */
   readonly requests?: number;
 }
@@ -107,9 +110,10 @@ export interface BalancerProgram {
   whyNotServing(running: string): Promise<string | undefined>;
   /**
    * Asks the running program what it does with these endpoints. `running` is the text that the plugin believes it to
-   * serve, which is no proof. Rejects if the program runs, but does not answer.
+   * serve, which is no proof. `fixed` is that text without any member.
+   * Rejects if the program runs, but does not answer.
    */
-  findServers?(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers>;
+  findServers?(endpoints: ReadonlySet<string>, running: string, fixed: string): Promise<RunningServers>;
   /** Returns a number that changes with each reload, or undefined. Never rejects. */
   findWorker?(): Promise<number | undefined>;
   /** Whether someone else has started it anew with saved states of servers, which need an update. Never rejects. */

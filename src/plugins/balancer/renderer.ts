@@ -6,7 +6,7 @@ import { SilentMembers } from "../../services/view/silent-members.ts";
 import { readText } from "../files/read-text.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
-import type { TemplateApi } from "../template/api.ts";
+import type { TemplateApi, TemplateMembers } from "../template/api.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
 import type { BalancerKind, CommonOptions } from "./program.ts";
@@ -96,6 +96,22 @@ export class Renderer<O extends CommonOptions> {
   /** With `isShown`, the text is for operators, and has no secrets. */
   async render({ options, template }: Inputs<O>, { pools } = this.model(options), isShown = false): Promise<string> {
     const members = options.template === "" ? {} : { members: this.known.list() };
+    return this.renderWith({ options, template }, pools, members, isShown);
+  }
+
+  /** Returns what the operator's template gives without any member. Its servers are fixed. Never rejects. */
+  async renderFixed({ options, template }: Inputs<O>): Promise<string> {
+    if (options.template === "") return "";
+    const { pools } = this.kind.model([], options);
+    return this.renderWith({ options, template }, pools, { members: [] }, false).catch(() => "");
+  }
+
+  private async renderWith(
+    { options, template }: Pick<Inputs<O>, "options" | "template">,
+    pools: PoolsModel["pools"],
+    members: TemplateMembers,
+    isShown: boolean,
+  ): Promise<string> {
     const data = { instance: this.context.instance, pools, options, ...(await this.kind.variables(options, isShown)) };
     try {
       return await this.context.use<TemplateApi>("template").render({ text: template, data, ...members });

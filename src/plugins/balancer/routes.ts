@@ -1,11 +1,13 @@
 /** The actions `routes` and `reach`: what the running load balancer does with some endpoints. */
 
-import { parseEndpoint } from "../../base/address.ts";
+import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
-import { isEndpoint, type Reader, type Route, textLengthMax } from "../../services/readers/routes.ts";
+import { isLocalAddress } from "../../services/instance-list.ts";
+import type { AnnouncedBalancer } from "../../services/readers/balancer-tag.ts";
+import { isEndpoint, type PoolSummary, type Reader, type Route, textLengthMax } from "../../services/readers/routes.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import { table } from "../text/table.ts";
-import type { PoolsModel } from "./pools.ts";
+import type { PoolChoice, PoolsModel } from "./pools.ts";
 import type { RunningServer } from "./program.ts";
 
 const usage = "ADDRESS:PORT|MEMBER...";
@@ -34,7 +36,7 @@ export function endpointsIn(
   return endpoints;
 }
 
-function asIfServing(member: PluginMember): PluginMember {
+export function asIfServing(member: PluginMember): PluginMember {
   const { [healthTag]: _, [maintenanceTag]: __, ...tags } = member.tags;
   const instances = member.instances?.map((one) => ({ ...one, verdict: "up" as const, maintenance: undefined }));
   return { ...member, status: "alive", tags, ...(instances && { instances }) };
@@ -52,9 +54,14 @@ export function routesOf(
 ): Route[] {
   const services = new Map(wanted.pools.map(({ name, service }) => [name, service]));
   const routes = new Map<string, Route>();
-  for (const { isDown, ...server } of running) {
-    const route = { ...server, service: services.get(server.pool) ?? "", ...(isDown && { isReachable: false }) };
-    routes.set(`${server.pool} ${server.endpoint}`, route);
+  for (const { isChecking, isDown, isFixed, ...server } of running) {
+    routes.set(`${server.pool} ${server.endpoint}${isFixed ? " fixed" : ""}`, {
+      ...server,
+      service: services.get(server.pool) ?? "",
+      ...(isDown && { isReachable: false }),
+      ...(isChecking && { isChecking }),
+      ...(isFixed && { isFixed }),
+    });
   }
   for (const { name: pool, service, servers } of hasOwnTemplate ? [] : wanted.pools) {
     for (const { endpoint } of servers.filter((server) => endpoints.has(server.endpoint))) {
@@ -67,8 +74,13 @@ export function routesOf(
 }
 
 /** Connects from the balancer's machine, and only to servers that the balancer routes to anyway. */
-export async function withReachability(routes: readonly Route[], { pools }: PluginContext<object>): Promise<Route[]> {
-  const isUntested = ({ state, isReachable }: Route) => state === "routed" && isReachable === undefined;
+export async function withReachability(
+  routes: readonly Route[],
+  { pools }: PluginContext<object>,
+  isTested = (_pool: string) => true,
+): Promise<Route[]> {
+  const isUntested = ({ pool, state, isReachable }: Route) =>
+    state === "routed" && isReachable === undefined && isTested(pool);
   const untested = [...new Set(routes.filter(isUntested).map(({ endpoint }) => endpoint))].slice(0, testsMax);
   const results = new Map<string, boolean>();
   await Promise.all(
@@ -83,20 +95,68 @@ export async function withReachability(routes: readonly Route[], { pools }: Plug
   });
 }
 
-/** Adds where each pool takes its clients. */
-export function withFronts(routes: readonly Route[], model: PoolsModel | undefined): Route[] {
-  const fronts = new Map(
-    model?.pools.map(({ bind, host: hosts, name }) => {
-      const front = Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1]);
-      const host = hosts.join(", ").slice(0, textLengthMax);
-      return [name, { ...(front > 0 && { front }), ...(host !== "" && { host }) }];
-    }),
-  );
-  return routes.map((route) => ({ ...route, ...fronts.get(route.pool) }));
+/**
+ * Whether a survey must connect to the servers of a pool. HAProxy checks them itself, unless the operator wants no
+ * checks. certbot listens only during a renewal.
+ */
+export function needsProbes(pool: PoolChoice): boolean {
+  return !("check" in pool) && !pool.path.startsWith("/.well-known/acme-challenge");
+}
+
+/** Adds where each pool takes its clients, and the weights of the servers. */
+export function withSettings(routes: readonly Route[], { pools }: PoolsModel): Route[] {
+  const fronts = new Map<string, Pick<Route, "front" | "host">>();
+  const weights = new Map<string, number>();
+  for (const { bind, host: hosts, name, servers } of pools) {
+    const front = Number(/^(?:\S*:)?(\d+)(\s|$)/.exec(bind[0] ?? "")?.[1]);
+    const host = hosts.join(", ").slice(0, textLengthMax);
+    fronts.set(name, { ...(front > 0 && { front }), ...(host !== "" && { host }) });
+    for (const { endpoint, weight } of servers)
+      weights.set(`${name} ${endpoint}`, Math.max(weight, weights.get(`${name} ${endpoint}`) ?? 0));
+  }
+  return routes.map((route) => {
+    const weight = weights.get(`${route.pool} ${route.endpoint}`);
+    return { ...route, ...fronts.get(route.pool), ...(weight !== undefined && { weight }) };
+  });
+}
+
+/**
+ * `ifHealthy` has the same pools as `wanted`, with all members as if they served. A server without a route counts as
+ * unlisted also if the operator's template has it under another name.
+ */
+export function summarizePools(routes: readonly Route[], wanted: PoolsModel, ifHealthy: PoolsModel): PoolSummary[] {
+  const listed = new Set(routes.map(({ endpoint, pool }) => `${pool} ${endpoint}`));
+  return wanted.pools.map(({ name, servers, service }, index) => ({
+    name,
+    service,
+    members: new Set(ifHealthy.pools[index]!.servers.map(({ member }) => member.name)).size,
+    unlisted: servers.filter(({ endpoint, weight }) => weight > 0 && !listed.has(`${name} ${endpoint}`)).length,
+  }));
+}
+
+/** A child that no other member can probe announces nothing, because it normally ends with its agent. */
+export function announcementOf(
+  pools: readonly PoolChoice[],
+  { hasOwnTemplate, isChild }: Readonly<Record<"hasOwnTemplate" | "isChild", boolean>>,
+): AnnouncedBalancer | undefined {
+  const frontends = pools.flatMap(({ bind }) => bind).flatMap(frontendOf);
+  const open = frontends.find((one) => !isLocalAddress(parseEndpoint(one)?.address ?? ""));
+  if (isChild && open === undefined) return undefined;
+  const services = new Set(pools.map(({ service }) => service));
+  return { frontend: open ?? frontends[0] ?? "", services: hasOwnTemplate || services.has("") ? [] : [...services] };
+}
+
+/** Returns nothing for a host name or a Unix socket. A port at all IPv6 addresses may be closed at the member's own. */
+function frontendOf(bind: string): string[] {
+  const [address = ""] = bind.split(/[\s,]/);
+  const [, port] = /^(?:\*:|0\.0\.0\.0:|:)?(\d+)$/.exec(address) ?? [];
+  if (port !== undefined) return [`:${port}`];
+  const endpoint = parseEndpoint(address);
+  return endpoint === undefined || endpoint.address === "::" ? [] : [formatEndpoint(endpoint)];
 }
 
 export function routesReport(json: Omit<Reader, "name">) {
-  const rows = json.routes.map(({ pool, endpoint, state, isReachable, requests }) => {
+  const rows = (json.files ?? json.routes).map(({ pool, endpoint, state, isReachable, requests }) => {
     const reachable = isReachable === undefined ? "-" : isReachable ? "yes" : "no";
     return [pool, endpoint, state, reachable, String(requests ?? "-")];
   });

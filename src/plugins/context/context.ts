@@ -1,5 +1,6 @@
 /** The context that a plugin gets at its start. */
 
+import type { AnnouncedBalancer } from "../../services/readers/balancer-tag.ts";
 import type { PluginEvents, PluginMembers, PluginQueries, PluginServices, PluginTags } from "./cluster.ts";
 import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from "./machine.ts";
 
@@ -57,6 +58,8 @@ export interface PluginContext<O = unknown> {
     reportKept(names: readonly string[], endpoints: readonly string[]): void;
     /** Reports whether a load balancer serves the pools of this instance. */
     reportServing(serving: Serving): void;
+    /** Makes the agent announce that this instance has servers which stay in use while the agent is away. */
+    announce(balancer: AnnouncedBalancer | undefined): void;
     /** Returns the other instances of this plugin that have the older right to their files and addresses. */
     rivals(): Promise<readonly { readonly name: string; readonly options: object }[]>;
   };

@@ -15,6 +15,7 @@ import { type FileOutcome, writeFileChecked } from "./checked-file.ts";
 import { runOn, signalNumber, signalPidFile } from "./file-commands.ts";
 import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
+import type { FileContents } from "./file-routes.ts";
 import { OwedReloads } from "./owed-reloads.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
@@ -74,6 +75,8 @@ export class FileKeeper {
   private readonly files = new Map<string, KeptFile>();
   private readonly problems = new Map<string, string>();
   private readonly owed: OwedReloads;
+  /** For each file whose reload is owed: the content that its program still has. */
+  private readonly loaded = new Map<string, string>();
   /** The last action on each file. Actions on one file run one after another. */
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly askForAll: () => void;
@@ -117,6 +120,7 @@ export class FileKeeper {
     this.files.delete(destination);
     this.waiting.delete(destination);
     this.problems.delete(destination);
+    this.loaded.delete(destination);
     this.showStatus();
   }
 
@@ -137,6 +141,23 @@ export class FileKeeper {
       }),
     );
     return (await Promise.all(shown)).join("\n");
+  }
+
+  /** Why files cannot follow the members. Empty if all do. */
+  get problem(): string {
+    return [...this.problems.values()].join("; ");
+  }
+
+  /** Does not wait for a write or a reload that is under way. */
+  readContents(): Promise<FileContents[]> {
+    const read = async ({ destination: path, render }: KeptFile): Promise<FileContents> => {
+      const wanted = await Promise.resolve()
+        .then(render)
+        .catch(() => "");
+      const written = await readOrEmpty(path);
+      return { path, loaded: this.loaded.get(path) ?? written, wanted: Buffer.from(wanted).toString("utf8") };
+    };
+    return Promise.all([...this.files.values()].map(read));
   }
 
   private async updateAll(): Promise<void> {
@@ -195,6 +216,7 @@ export class FileKeeper {
         const problem = await this.notifyReader(file);
         if (problem !== undefined) return failed(problem, true);
         await this.owed.set(destination, false);
+        this.loaded.delete(destination);
       }
       if (outcome.kind === "written") this.context.logger.info(`wrote ${destination}`);
       return outcome;
@@ -221,7 +243,7 @@ export class FileKeeper {
         },
       }),
       // The debt is saved first, because the plugin can end at any time.
-      confirm: async () => (await file.confirm?.()) ?? this.owed.set(destination, Boolean(file.reload || file.signal)),
+      confirm: async () => (await file.confirm?.()) ?? this.oweReload(file),
     };
     try {
       return await writeFileChecked(wanted);
@@ -229,6 +251,12 @@ export class FileKeeper {
       if (!file.maySitOnMount || !isIrreplaceable(error)) throw error;
       return writeFileChecked({ ...wanted, inPlace: true });
     }
+  }
+
+  private async oweReload({ destination, reload, signal }: KeptFile): Promise<undefined> {
+    const isOwed = Boolean(reload || signal);
+    if (isOwed && !this.loaded.has(destination)) this.loaded.set(destination, await readOrEmpty(destination));
+    return this.owed.set(destination, isOwed);
   }
 
   /** Runs the reload command and sends the signal. Returns the problem, or undefined. */
@@ -266,8 +294,7 @@ export class FileKeeper {
     const count = this.files.size;
     const note = this.waiting.size > 0 ? `as before: ${this.known.reasonToWait}` : this.silent?.note || this.known.note;
     this.context.setStatus(`${plural(count, "file")}${note === "" ? "" : `, ${note}`}`);
-    const problems = [...this.problems.values()];
-    this.context.setProblem(problems.length === 0 ? undefined : problems.join("; "));
+    this.context.setProblem(this.problem || undefined);
   }
 }
 
@@ -296,6 +323,10 @@ function isIrreplaceable(error: unknown): boolean {
 
 function ownPartOf(file: KeptFile, content: string | Uint8Array): Buffer {
   return file.ownPart?.(Buffer.from(content)) ?? Buffer.from(content);
+}
+
+function readOrEmpty(path: string): Promise<string> {
+  return readFile(path, "utf8").catch(() => "");
 }
 
 async function ownerOf(path: string) {

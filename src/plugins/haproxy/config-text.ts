@@ -33,11 +33,16 @@ export interface ConfigText {
   readonly canMarkDown: boolean;
   /** With `option persist`, sticky clients reach a server even if it is down or in the state `maint`. */
   readonly persists: boolean;
+  /** Some check needs more than a connection to the server's port, such as an HTTP answer or TLS. */
+  readonly hasDeepChecks: boolean;
 }
 
 const weightDefault = 1;
 /** Characters with the same meaning in a file and in a command: no quotes, escapes, variables or comments. */
 const plainSettings = /^[A-Za-z0-9_.,:/@%+=~[\]() -]*$/;
+const checkOption = /^[ \t]*option[ \t]+\S+(chk|-check)\b/m;
+/** Also matches a quote, which can hide any setting. */
+const checkSetting = /^[ \t]*(default-)?server[ \t].*(\b(ssl|port|addr|send-proxy|check-\w+)\b|")/m;
 
 /** Returns the key of a server. */
 export function serverKey(backend: string, name: string): string {
@@ -83,6 +88,7 @@ export function readConfig(text: string, base = ""): ConfigText {
     hasDynamicCookies: /^[ \t]*cookie\b.*[ \t]dynamic\b/m.test(whole),
     canMarkDown: !/^[^#\n]*[ \t](on-marked-down|track)[ \t]/m.test(whole),
     persists: /^[ \t]*option[ \t]+persist\b/m.test(whole),
+    hasDeepChecks: checkOption.test(whole) || checkSetting.test(whole),
   };
 }
 

@@ -148,8 +148,8 @@ export class Haproxy implements BalancerProgram {
     }
   }
 
-  async findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
-    return this.finder.find(endpoints, running, this.loadedBase?.text ?? (await this.readBase()));
+  async findServers(endpoints: ReadonlySet<string>, running: string, fixed: string): Promise<RunningServers> {
+    return this.finder.find(endpoints, running, this.loadedBase?.text ?? (await this.readBase()), fixed);
   }
 
   async findWorker(): Promise<number | undefined> {

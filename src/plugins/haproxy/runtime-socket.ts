@@ -95,6 +95,8 @@ export interface ServerStats {
   /** The requests, WebSockets and TCP connections that it serves or has in its queue. Idle connections do not count. */
   readonly requests: number;
   readonly isDown: boolean;
+  /** It has a check, which has not run yet or has failed last. A new server is up before its first check. */
+  readonly isUnproved: boolean;
   readonly hasCookie: boolean;
 }
 
@@ -108,14 +110,15 @@ export function readStats(text: string): ReadonlyMap<string, ServerStats> {
   const [first = "", ...lines] = text.split("\n");
   if (!first.startsWith("# pxname,")) throw new Error(`HAProxy does not show statistics, but: ${text.slice(0, 200)}`);
   const header = first.split(",");
-  const columns = ["svname", "scur", "qcur", "status", "cookie"].map((name) => header.indexOf(name));
+  const columns = ["svname", "scur", "qcur", "status", "cookie", "check_status"].map((name) => header.indexOf(name));
   return new Map(
     lines.map((line) => {
       // Descriptions of checks are quoted, and can have commas.
       const fields = line.replace(/"[^"]*"/g, "").split(",");
-      const [name = "", served, queued, status = "", cookie = ""] = columns.map((index) => fields[index]);
+      const [name = "", served, queued, status = "", cookie = "", check = ""] = columns.map((index) => fields[index]);
       const requests = Number(served) + Number(queued);
-      return [name, { requests, isDown: status.startsWith("DOWN"), hasCookie: cookie !== "" }];
+      const isUnproved = check !== "" && !check.includes("OK");
+      return [name, { requests, isDown: status.startsWith("DOWN"), isUnproved, hasCookie: cookie !== "" }];
     }),
   );
 }

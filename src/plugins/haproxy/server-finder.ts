@@ -49,7 +49,7 @@ export class ServerFinder {
   }
 
   /** `text` and `base` only say which backends belong to the plugin, and how they treat sticky clients. */
-  async find(endpoints: ReadonlySet<string>, text: string, base: string): Promise<RunningServers> {
+  async find(endpoints: ReadonlySet<string>, text: string, base: string, fixed: string): Promise<RunningServers> {
     const paths = [this.sockets.masterSocket, this.sockets.socket].filter((path) => path !== "");
     if (paths.length === 0)
       return { kind: "blind", why: "the plugin cannot ask HAProxy. Set the option master_socket" };
@@ -59,7 +59,7 @@ export class ServerFinder {
     let workers = await this.listWorkers();
     for (let attempt = 1; workers !== undefined; attempt++) {
       const before = workers;
-      const answer = askWorkers(before, endpoints, config);
+      const answer = askWorkers(before, endpoints, config, readConfig(fixed));
       // An error counts only if the workers are still the same.
       await answer.catch(() => undefined);
       workers = await this.listWorkers();
@@ -119,12 +119,13 @@ async function askWorkers(
   { reachable, whyIncomplete }: Workers,
   endpoints: ReadonlySet<string>,
   config: ConfigText,
+  fixed: ConfigText,
 ): Promise<RunningServers> {
   const found = new Map<string, Required<RunningServer>>();
   // One at a time, because the master process accepts only ten connections.
   for (const worker of reachable) {
-    for (const server of await askWorker(worker, endpoints, config)) {
-      const key = `${server.pool} ${server.endpoint}`;
+    for (const server of await askWorker(worker, endpoints, config, fixed)) {
+      const key = `${server.pool} ${server.endpoint} ${server.isFixed}`;
       const other = found.get(key);
       found.set(key, other === undefined ? server : combine(server, other));
     }
@@ -134,7 +135,12 @@ async function askWorkers(
 }
 
 /** Reads the states before the counts. So a server that is out and has no requests will get none. */
-async function askWorker({ isOld, ask }: Worker, endpoints: ReadonlySet<string>, config: ConfigText) {
+async function askWorker(
+  { isOld, ask }: Worker,
+  endpoints: ReadonlySet<string>,
+  config: ConfigText,
+  fixed: ConfigText,
+) {
   const states = await ask("show servers state");
   const down = readDownServers(states);
   const barsStickyClients = ({ backend, name, admin }: ServerState) =>
@@ -149,16 +155,24 @@ async function askWorker({ isOld, ask }: Worker, endpoints: ReadonlySet<string>,
     const stats = readStats(await ask(showStats(pool, own.length === 1 ? own[0]!.server.id : undefined)));
     for (const { server, endpoint } of own) {
       // An operator may have deleted the server meanwhile.
-      const { requests = 0, isDown = false, hasCookie = false } = stats.get(server.name) ?? {};
+      const { requests = 0, isDown = false, isUnproved = false, hasCookie = false } = stats.get(server.name) ?? {};
       const isSticky = hasCookie || config.sticky.has(pool);
       const isBarred = barsStickyClients(server);
       const isOpen = server.admin === "ready" || (isSticky && (config.persists || !isBarred));
       // An old worker cannot be changed, and takes one more request on each of its idle connections.
       const state = !isOpen ? "out" : isOld ? "doubtful" : "routed";
-      servers.push({ pool, endpoint, state, requests, isDown: isDown && !isOld && !isBarred });
+      const isChecking = isUnproved && !isDown && state === "routed" && config.hasDeepChecks;
+      const isFixed = hasServer(fixed, server);
+      servers.push({ pool, endpoint, state, requests, isDown: isDown && !isOld && !isBarred, isChecking, isFixed });
     }
   }
   return servers;
+}
+
+function hasServer({ others, servers }: ConfigText, server: ServerState): boolean {
+  const key = serverKey(server.backend, server.name);
+  const written = servers.get(key);
+  return written === undefined ? others.has(key) : endpointOf(written) === endpointOf(server);
 }
 
 /** HAProxy writes some IPv6 addresses in another form than serf-ts does. */
@@ -168,5 +182,11 @@ function endpointOf({ address, port }: { readonly address: string; readonly port
 
 function combine(one: Required<RunningServer>, other: Required<RunningServer>): Required<RunningServer> {
   const state = (["routed", "doubtful"] as const).find((it) => it === one.state || it === other.state) ?? "out";
-  return { ...one, state, requests: one.requests + other.requests, isDown: one.isDown || other.isDown };
+  return {
+    ...one,
+    state,
+    requests: one.requests + other.requests,
+    isDown: one.isDown || other.isDown,
+    isChecking: one.isChecking || other.isChecking,
+  };
 }

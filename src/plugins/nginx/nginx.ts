@@ -12,7 +12,7 @@ import { describeFailure } from "../files/file-commands.ts";
 import type { NoteFolder } from "../files/notes.ts";
 import type { PluginContext } from "../plugin.ts";
 import type { Test } from "./check.ts";
-import { type Directive, listensOf } from "./config-text.ts";
+import { type Directive, listensOf, serversIn } from "./config-text.ts";
 import type { NginxOptions } from "./options.ts";
 import { WorkerRecords } from "./running-servers.ts";
 import { explain } from "./workers.ts";
@@ -64,8 +64,12 @@ export class Nginx implements BalancerProgram {
     return text === running ? undefined : "";
   }
 
-  findServers(endpoints: ReadonlySet<string>, running: string): Promise<RunningServers> {
-    return this.records.findServers(endpoints, running);
+  async findServers(endpoints: ReadonlySet<string>, running: string, fixed: string): Promise<RunningServers> {
+    const found = await this.records.findServers(endpoints, running);
+    if (!("servers" in found)) return found;
+    const keys = new Set(serversIn(fixed).map(({ endpoint, pool }) => `${pool} ${endpoint}`));
+    const servers = found.servers.map((one) => ({ ...one, isFixed: keys.has(`${one.pool} ${one.endpoint}`) }));
+    return { ...found, servers };
   }
 
   reload(text: string, running: string): Promise<void> {

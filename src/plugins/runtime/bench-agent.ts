@@ -68,6 +68,7 @@ export class BenchAgent implements PluginLink {
       case "failed":
         this.bench.failure = notice.reason;
         return;
+      case "balancer":
       case "kept":
       case "serving":
         return;

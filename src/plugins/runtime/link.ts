@@ -1,5 +1,6 @@
 /** The messages between a running plugin and its agent. They are plain data, because they pass between threads. */
 
+import type { AnnouncedBalancer } from "../../services/readers/balancer-tag.ts";
 import type {
   PluginMember,
   PluginMemberEvent,
@@ -74,6 +75,7 @@ export type PluginNotice =
   /** The failed members that the plugin keeps in its pools. */
   | { readonly kind: "kept"; readonly names: readonly string[]; readonly endpoints: readonly string[] }
   | { readonly kind: "serving"; readonly serving: "current" | "former" | "none" }
+  | { readonly kind: "balancer"; readonly balancer: AnnouncedBalancer | undefined }
   /** The plugin has failed and must be stopped. */
   | { readonly kind: "failed"; readonly reason: string }
   /** The names of all queries that the plugin answers. */

@@ -170,6 +170,7 @@ export class PluginRuntime {
         readInstances: async () =>
           this.deliver({ changed: await link.request("read-instances", undefined), removed: [], events: [] }),
         reportKept: (names, endpoints) => link.notify({ kind: "kept", names, endpoints }),
+        announce: (balancer) => link.notify({ kind: "balancer", balancer }),
         reportServing: (serving) => link.notify({ kind: "serving", serving }),
         rivals: () => link.request("rivals", undefined),
       },

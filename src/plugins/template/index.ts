@@ -5,9 +5,12 @@ import { isServiceName } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { records } from "../../base/options/option-types.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options/options.ts";
+import { isEndpoint, surveyWord } from "../../services/readers/routes.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
+import { routesReport, withReachability } from "../balancer/routes.ts";
 import { FileKeeper, type FileReport, fileProblem, type KeptFile } from "../files/file-keeper.ts";
 import { fileOptions, paceOptions } from "../files/file-options.ts";
+import { fileRoutes } from "../files/file-routes.ts";
 import { readText } from "../files/read-text.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import { definePlugin, type PluginContext } from "../plugin.ts";
@@ -52,6 +55,11 @@ export const plugin = definePlugin({
       usage: "[FILE]",
       doc: "Prints what would be written, without writing it: for all templates, for one destination, or for any template file.",
     },
+    routes: { usage: "ADDRESS:PORT...", doc: "Shows which files still have these servers, although they should not." },
+    reach: {
+      usage: "ADDRESS:PORT...",
+      doc: "Shows which files have these servers, and tests whether they accept a connection.",
+    },
   },
   checkOptions: ({ templates }) => {
     const problem = templates.map(templateProblem).find((found) => found !== undefined);
@@ -69,7 +77,16 @@ export const plugin = definePlugin({
       add: (file, by) => templates.add(file, by),
       remove: (destination) => templates.remove(destination),
     } satisfies Offered;
-    return { api, actions: { render: ([path = ""]) => templates.preview(path) }, stop: (ending) => known.stop(ending) };
+    templates.announce();
+    return {
+      api,
+      actions: {
+        render: ([path = ""]) => templates.preview(path),
+        routes: (words) => templates.findRoutes(words, true),
+        reach: (words) => templates.findRoutes(words.includes(surveyWord) ? [] : words, false),
+      },
+      stop: (ending) => known.stop(ending),
+    };
   },
 });
 
@@ -118,6 +135,7 @@ class Templates {
       for (const [, service] of template.matchAll(/\{\{[^{}]*\bservice=["']([\w-]+)/g)) use(service!.toLowerCase());
       const text = render();
       if (this.services.size === servicesBefore) return text;
+      this.announce();
       await this.silent.settle();
       return render();
     } catch (error) {
@@ -157,6 +175,22 @@ class Templates {
     if (!isAbsolute(path))
       throw new SerfError("INVALID_OPTION", `${path} is no absolute path: the agent may be in another directory`);
     return this.render({ source: path });
+  }
+
+  /** Files keep their servers while the agent is away. A balancer that only renders its text here announces itself. */
+  announce(): void {
+    const { options, pools } = this.context;
+    const hasServers = options.templates.length > 0 && this.services.size > 0;
+    pools!.announce(hasServers ? { frontend: "", services: [...this.services].sort() } : undefined);
+  }
+
+  async findRoutes(words: readonly string[], isDrain: boolean) {
+    const endpoints = words.filter(isEndpoint);
+    const contents = endpoints.length > 0 ? await this.keeper.readContents() : [];
+    const found = contents.flatMap((file) => fileRoutes(file, endpoints, isDrain));
+    const files = isDrain ? found : await withReachability(found, this.context);
+    const problem = this.keeper.problem || "another program reads its files";
+    return routesReport({ state: "blind", problem, routes: [], files });
   }
 
   private toKept(file: TemplateFile): KeptFile {

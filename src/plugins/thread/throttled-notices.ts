@@ -26,6 +26,7 @@ export class ThrottledNotices {
       case "log":
         this.countLine(notice);
         return;
+      case "balancer":
       case "kept":
       case "serving":
       case "status":

@@ -2,6 +2,7 @@
 
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import {
+  balancerTag,
   healthTag,
   instancesInTags,
   listTag,
@@ -9,12 +10,14 @@ import {
   maintenanceTag,
   restartTag,
   serviceTag,
+  unreachableTag,
 } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/tags.ts";
 import { encodeList, hashList } from "../instance-list.ts";
 import { hasPort, instanceKey, isAvailable } from "../instances.ts";
+import { type AnnouncedBalancer, formatBalancerTag } from "../readers/balancer-tag.ts";
 
 /** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };
@@ -42,6 +45,14 @@ export function announce(set: Tags, declared: readonly AnnouncedInstance[], addr
     shown.push(one);
   }
   return { tags: withServices({ ...set, [listTag]: hashList(bytes) }, shown), list: all, bytes };
+}
+
+/** Adds the tag of the node's balancers, if that leaves room for all other tags that the agent may have to set. */
+export function withBalancers(tags: Tags, balancers: readonly AnnouncedBalancer[], protocolVersion: number): Tags {
+  if (balancers.length === 0 || protocolVersion < protocolVersionMin) return tags;
+  const extended = { ...tags, [balancerTag]: formatBalancerTag(balancers) };
+  const longest = { ...extended, [restartTag]: "", [unreachableTag]: "", [healthTag]: "down" };
+  return encodeTags(longest, protocolVersion).length <= encodedTagsBytesMax ? extended : tags;
 }
 
 export function needsList(tags: Tags, instances: readonly AnnouncedInstance[]): boolean {

@@ -11,8 +11,9 @@ import type { Serf } from "../../serf/serf.ts";
 import { markNode } from "../drain-marks.ts";
 import { instanceKey, isAvailable } from "../instances.ts";
 import { serveList } from "../list-channel.ts";
+import type { AnnouncedBalancer } from "../readers/balancer-tag.ts";
 import type { Catalog } from "../view/catalog.ts";
-import { type Announcement, announce, checkRoom, needsList } from "./announced-tags.ts";
+import { type Announcement, announce, checkRoom, needsList, withBalancers } from "./announced-tags.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
 import { judgedOf, withCutover, withDeploys } from "./deployed.ts";
 import { type DrainScope, Drains } from "./drains.ts";
@@ -38,6 +39,8 @@ export interface OwnInstancesDeps extends Pick<Host, "clock" | "timers" | "logge
 export class OwnInstances {
   readonly checks: InstanceChecks;
   readonly drains: Drains;
+  /** The balancers of this agent, by the instance of their plugin. Call `announceChanges` after a change. */
+  readonly balancers = new Map<string, AnnouncedBalancer>();
   private readonly deps: OwnInstancesDeps;
   private current: OwnState;
   private declared: readonly Declaration[];
@@ -220,7 +223,9 @@ export class OwnInstances {
   /** Without `done`, it sends the tags only if they have changed. Throws as `setTags` does. */
   private publish(serf: Serf, done?: (error?: Error) => void): void {
     const before = this.announcement!;
-    this.announcement = announce(this.tags, this.instances, serf.localMember.address);
+    const next = announce(this.tags, this.instances, serf.localMember.address);
+    const tags = withBalancers(next.tags, [...this.balancers.values()], this.deps.protocolVersion);
+    this.announcement = { ...next, tags };
     if (done === undefined && sameTags(before.tags, this.announcement.tags)) return;
     serf.setTags(this.announcement.tags, done ?? (() => undefined));
     if (this.announcement.list === undefined) return;

@@ -2,9 +2,11 @@
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { utf8Encode } from "../../base/bytes.ts";
-import { isProgram, isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
+import { balancerTag, isProgram, isRestarting, maintenanceOf } from "../../base/cluster/services.ts";
 import type { Timers } from "../../base/host.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { isServiceDrain } from "../drain-marks.ts";
 import { servicesOf } from "../instances.ts";
 import { answerQuestion, askQuestion, type Question, type Reply } from "../question.ts";
 import type { Catalog } from "../view/catalog.ts";
@@ -15,6 +17,7 @@ import {
   type MemberRoutes,
   questionBytesMax,
   type Reader,
+  type Route,
   type RouteAnswer,
   type RouteQuestion,
 } from "./routes.ts";
@@ -51,13 +54,14 @@ export function serveRoutes(serf: Serf, own: OwnReaders): void {
   });
 }
 
-/** Without `names`, it asks all members that have not left. Never rejects. */
+/** Without `names`, it asks all members, except those that have left and had no balancer. Never rejects. */
 export async function askForRoutes(
   node: { readonly serf: Serf; readonly timers: Timers },
   question: RouteQuestion,
   names?: readonly string[],
 ): Promise<MemberRoutes[]> {
-  const asked = names ?? node.serf.members().flatMap(({ name, status }) => (status === "left" ? [] : name));
+  const counts = ({ status, tags }: SerfMember) => status !== "left" || Object.hasOwn(tags, balancerTag);
+  const asked = names ?? node.serf.members().flatMap((member) => (counts(member) ? member.name : []));
   const details = utf8Encode(JSON.stringify(question));
   const answers: MemberRoutes[] = [];
   const queue = asked.entries();
@@ -94,18 +98,20 @@ function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQu
   const owners = [...question.draining, question.owner ?? ""].flatMap((name) => serf.member(name)?.address ?? []);
   const isOther = (endpoint: string) =>
     owners.length > 0 && owners.every((owner) => addresses.isMisleading(parseEndpoint(endpoint)!.address, owner));
-  return { ...reader, routes: reader.routes.filter(({ endpoint }) => !isOther(endpoint)) };
+  const ofOwners = (routes: readonly Route[]) => routes.filter(({ endpoint }) => !isOther(endpoint));
+  return { ...reader, routes: ofOwners(reader.routes), ...(reader.files && { files: ofOwners(reader.files) }) };
 }
 
-/** Whether this node knows that one of the owner's endpoints has come up, if it could use any. */
-function hasSeenInstance(serf: Serf, catalog: Catalog, { endpoints, owner }: RouteQuestion): boolean {
+/** Whether this node knows that one of the owner's endpoints has come up, and that no deploy holds one back. */
+function hasSeenInstance(serf: Serf, catalog: Catalog, { endpoints, owner, services }: RouteQuestion): boolean {
   const listed = serf.member(owner!);
   if (listed?.status !== "alive") return true;
   const usable = endpoints.filter(
     (one) => !catalog.addresses.isMisleading(parseEndpoint(one)!.address, listed.address),
   );
-  const risen = servicesOf(catalog.describe(listed)).filter(({ health }) => health !== "starting" && health !== "down");
-  return usable.length === 0 || risen.some((one) => usable.includes(formatEndpoint(one)));
+  const known = servicesOf(catalog.describe(listed)).filter((one) => usable.includes(formatEndpoint(one)));
+  if (known.some(({ reason, service }) => services.includes(service) && isServiceDrain(reason))) return false;
+  return usable.length === 0 || known.some(({ health }) => health !== "starting" && health !== "down");
 }
 
 /** An instance that is merely down in this node's view could still come up there, before the drain arrives. */

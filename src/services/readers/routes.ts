@@ -12,6 +12,8 @@ export const answerBytesMax = 8 * 1024 * 1024;
 const readersMax = 256;
 const routesMax = 65_536;
 export const textLengthMax = 500;
+/** The word of a balancer's action `reach` that asks for a survey. */
+export const surveyWord = "*";
 
 export interface RouteQuestion {
   /** Such as "10.0.0.2:8000". */
@@ -25,6 +27,8 @@ export interface RouteQuestion {
   readonly draining: readonly string[];
   /** The member of the endpoints, if none drains. On another machine, an address such as 127.0.0.1 is another server. */
   readonly owner?: string;
+  /** Balancers also list their other servers, and test only those that they do not check themselves. 0.6.0 ignores it. */
+  readonly isSurvey?: boolean;
 }
 
 /**
@@ -45,12 +49,29 @@ export interface Route {
   readonly state: RouteState;
   /** Absent if it was not tested. */
   readonly isReachable?: boolean;
+  /** The balancer has a check that needs more than a connection, and its last result is not a pass. */
+  readonly isChecking?: boolean;
+  /** The operator's own text has this server, whatever the members are. */
+  readonly isFixed?: boolean;
+  /** The server's weight in this pool, if the reader knows it. */
+  readonly weight?: number;
   /** The requests, WebSockets and TCP connections that are under way. Absent if the reader cannot count them. */
   readonly requests?: number;
   /** A port at which the pool takes its clients, if the plugin opens one. */
   readonly front?: number;
   /** The hosts for which the pool takes requests, if it is a site. */
   readonly host?: string;
+}
+
+/** What the routes of an answer do not show of a pool. */
+export interface PoolSummary {
+  readonly name: string;
+  /** Empty for a pool by tag. */
+  readonly service: string;
+  /** The number of members that it would have if all were healthy. */
+  readonly members: number;
+  /** The number of its servers that should take requests, and that the question has not named. */
+  readonly unlisted: number;
 }
 
 /**
@@ -72,6 +93,12 @@ export interface Reader {
   /** Why it does not know all routes, or why it cannot follow the members. Otherwise empty. */
   readonly problem: string;
   readonly routes: readonly Route[];
+  /** The pools of a balancer, also empty ones. Absent during a drain, and before 0.7.0. */
+  readonly pools?: readonly PoolSummary[];
+  /** For a blind reader: the endpoints in the files that it writes. Each file counts as a pool. */
+  readonly files?: readonly Route[];
+  /** The balancer is switched off. */
+  readonly isStopped?: boolean;
 }
 
 export interface RouteAnswer {
@@ -83,10 +110,14 @@ export interface RouteAnswer {
 /** Why a member has not answered. "older" also stands for HashiCorp Serf, and "silent" for one that is alive. */
 export type Absence = "older" | "silent" | "failed" | "left";
 
-export type MemberRoutes = { readonly member: string } & (
-  | RouteAnswer
-  | { readonly absence: Absence; readonly problem: string }
-);
+export interface AbsentMember {
+  readonly absence: Absence;
+  readonly problem: string;
+  /** Set if its tags announce a balancer. "unrelated": it lacks the services, or another member has taken its address. */
+  readonly balancer?: "runs" | "off" | "unrelated";
+}
+
+export type MemberRoutes = { readonly member: string } & (RouteAnswer | AbsentMember);
 
 /** Returns undefined if the message is invalid. */
 export function decodeQuestion(bytes: Uint8Array): RouteQuestion | undefined {
@@ -94,13 +125,14 @@ export function decodeQuestion(bytes: Uint8Array): RouteQuestion | undefined {
 }
 
 export function readQuestion(json: unknown): RouteQuestion | undefined {
-  const { endpoints, services, draining, owner = "" } = Object(json);
+  const { endpoints, services, draining, owner = "", isSurvey } = Object(json);
   const isValid =
     isListOf(endpoints, endpointsMax, isEndpoint) &&
     isListOf(services, endpointsMax, isText) &&
     isListOf(draining, endpointsMax, isText) &&
     isText(owner);
-  return isValid ? { endpoints, services, draining, ...(owner !== "" && { owner }) } : undefined;
+  if (!isValid) return undefined;
+  return { endpoints, services, draining, ...(owner !== "" && { owner }), ...(isSurvey === true && { isSurvey }) };
 }
 
 /** Returns undefined if the message is invalid. Drops the fields of later versions. */
@@ -109,11 +141,14 @@ export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
   if (typeof isBehind !== "boolean" || !isListOf(readers, readersMax, isReader)) return undefined;
   return {
     isBehind,
-    readers: readers.map(({ name, state, problem, routes }) => ({
+    readers: readers.map(({ name, state, problem, routes, pools, files, isStopped }) => ({
       name,
       state,
       problem,
       routes: routes.map(copyRoute),
+      ...(pools && { pools: pools.map(copySummary) }),
+      ...(files && { files: files.map(copyRoute) }),
+      ...(isStopped === true && { isStopped }),
     })),
   };
 }
@@ -125,29 +160,59 @@ export function isEndpoint(text: unknown): text is string {
 }
 
 function isReader(json: unknown): json is Reader {
-  const { name, state, problem, routes } = Object(json);
-  return isText(name) && readerStates.includes(state) && isText(problem) && isListOf(routes, routesMax, isRoute);
+  const { name, state, problem, routes, pools = [], files = [] } = Object(json);
+  const hasLists =
+    isListOf(routes, routesMax, isRoute) &&
+    isListOf(files, routesMax, isRoute) &&
+    isListOf(pools, routesMax, isSummary);
+  return isText(name) && readerStates.includes(state) && isText(problem) && hasLists;
+}
+
+function isSummary(json: unknown): json is PoolSummary {
+  const { name, service, members, unlisted } = Object(json);
+  return isText(name) && isText(service) && isCount(members) && isCount(unlisted);
 }
 
 function isRoute(json: unknown): json is Route {
-  const { pool, service, endpoint, state, isReachable = false, requests = 0, front = 1, host = "" } = Object(json);
-  const isCount = Number.isSafeInteger(requests) && requests >= 0;
-  const isPort = Number.isInteger(front) && front > 0 && front <= 65_535;
+  const {
+    pool,
+    service,
+    endpoint,
+    state,
+    isReachable = false,
+    requests = 0,
+    weight = 0,
+    front = 1,
+    host = "",
+  } = Object(json);
+  const hasNumbers = isCount(requests) && isCount(weight) && Number.isInteger(front) && front > 0 && front <= 65_535;
   const hasTexts = isText(pool) && isText(host) && isText(service) && isEndpoint(endpoint);
-  return hasTexts && routeStates.includes(state) && typeof isReachable === "boolean" && isCount && isPort;
+  return hasTexts && routeStates.includes(state) && typeof isReachable === "boolean" && hasNumbers;
 }
 
-function copyRoute({ pool, service, endpoint, state, isReachable, requests, front, host }: Route): Route {
+function copySummary({ name, service, members, unlisted }: PoolSummary): PoolSummary {
+  return { name, service, members, unlisted };
+}
+
+function copyRoute(route: Route): Route {
+  const { pool, service, endpoint, state, isReachable, isChecking, isFixed, weight, requests, front, host } = route;
   return {
     pool,
     service,
     endpoint,
     state,
     ...(isReachable !== undefined && { isReachable }),
+    ...(isChecking === true && { isChecking }),
+    ...(isFixed === true && { isFixed }),
+    ...(weight !== undefined && { weight }),
     ...(requests !== undefined && { requests }),
     ...(front !== undefined && { front }),
     ...(host !== undefined && { host }),
   };
+}
+
+function isCount(value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= 0;
 }
 
 function isText(value: unknown): value is string {

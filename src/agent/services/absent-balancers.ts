@@ -1,0 +1,63 @@
+/** Finds out whether a balancer still takes clients while its agent or its plugin is away. */
+
+import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address.ts";
+import { probePort } from "../../host/network/probe-port.ts";
+import type { Serf } from "../../serf/serf.ts";
+import { isLocalAddress } from "../../services/instance-list.ts";
+import { type AnnouncedBalancer, mayHaveService, readBalancerTag } from "../../services/readers/balancer-tag.ts";
+import type { AbsentMember, MemberRoutes } from "../../services/readers/routes.ts";
+
+type Cluster = Pick<Serf, "localMember" | "member" | "members">;
+
+/** Long enough for one lost packet. */
+const connectMsMax = 1_500;
+
+/** Adds `balancer` to the absent members that announce one. Never rejects. */
+export function probeAbsentBalancers(
+  answers: readonly MemberRoutes[],
+  cluster: Cluster,
+  services: readonly string[],
+): Promise<MemberRoutes[]> {
+  const absent = new Set(answers.flatMap((answer) => ("absence" in answer ? answer.member : [])));
+  const present = cluster.members().filter(({ name, status }) => status === "alive" && !absent.has(name));
+  const managed = new Set(present.flatMap((one) => readBalancerTag(one.tags).map((it) => placeOf(it, one))));
+  const judge = async (name: string): Promise<AbsentMember["balancer"]> => {
+    const member = cluster.member(name);
+    const announced = readBalancerTag(member?.tags ?? {});
+    if (member === undefined || announced.length === 0) return undefined;
+    const related = announced.filter((one) => mayHaveService(one, services) && !managed.has(placeOf(one, member)));
+    if (related.length === 0) return "unrelated";
+    const runs = await Promise.all(related.map((one) => mayRun(one, member, cluster.localMember)));
+    return runs.includes(true) ? "runs" : "off";
+  };
+  return Promise.all(
+    answers.map(async (answer) => {
+      const balancer = "absence" in answer ? await judge(answer.member) : undefined;
+      return balancer === undefined ? answer : { ...answer, balancer };
+    }),
+  );
+}
+
+/**
+ * The balancer's own port decides. If that is unknown or hidden from this node, the balancer may run as long as its
+ * machine does, which then accepts or refuses a connection to the gossip port.
+ */
+export async function mayRun(balancer: AnnouncedBalancer, member: Endpoint, self: Endpoint): Promise<boolean> {
+  const frontend = frontendOf(balancer, member);
+  const isInSight = frontend !== undefined && (!isLocalAddress(frontend.address) || member.address === self.address);
+  const state = isInSight ? await probePort(frontend, connectMsMax) : "silent";
+  if (state !== "silent") return state === "accepted";
+  return (await probePort(member, connectMsMax)) !== "silent";
+}
+
+function frontendOf({ frontend }: AnnouncedBalancer, { address }: Endpoint): Endpoint | undefined {
+  const isAnyAddress = frontend.startsWith(":");
+  return parseEndpoint(isAnyAddress ? formatEndpoint({ address, port: Number(frontend.slice(1)) }) : frontend);
+}
+
+/** Two members have the same place if they share a floating address, or if one is the other under a new name. */
+function placeOf(balancer: AnnouncedBalancer, member: Endpoint): string {
+  const frontend = frontendOf(balancer, member);
+  const isShared = frontend !== undefined && !isLocalAddress(frontend.address);
+  return formatEndpoint(isShared ? frontend : member);
+}

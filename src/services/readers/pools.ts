@@ -1,0 +1,201 @@
+/**
+ * The one view of pools: for each balancer and pool, which instances take requests, or why that is unknown. Pure.
+ *
+ * An instance is *available* if its checks pass, and *serving* if it also has a weight. Only a balancer knows whether
+ * it *takes requests*.
+ */
+
+import { formatEndpoint } from "../../base/address.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import {
+  type Absence,
+  type AbsentMember,
+  type MemberRoutes,
+  programReader,
+  type Reader,
+  type Route,
+} from "./routes.ts";
+
+/**
+ * - `takes`: it gets requests, and passes the balancer's own check.
+ * - `checking`: it gets requests, but has not passed that check yet.
+ * - `unreachable`: it fails that check, or refuses a connection from the balancer's machine.
+ * - `missing`: it should get requests, but the running balancer lacks it.
+ * - `idle`: it should get none, because it has the weight 0 or is on its way out.
+ */
+export type ServerUse = "takes" | "checking" | "unreachable" | "missing" | "idle";
+
+export interface PoolServer extends Route {
+  readonly use: ServerUse;
+  /** Empty for a server that is not one of the given instances. Several services and members can share an endpoint. */
+  readonly instances: readonly ListedInstance[];
+}
+
+export interface Pool {
+  readonly member: string;
+  /** The instance of a plugin, or "program". */
+  readonly reader: string;
+  readonly name: string;
+  /** Empty for a pool by tag, and for a file. */
+  readonly service: string;
+  /** A file only shows which servers its program has been given. That program may not be a balancer. */
+  readonly kind: "balancer" | "program" | "file";
+  readonly isStopped: boolean;
+  /** See `Reader`. */
+  readonly problem: string;
+  readonly servers: readonly PoolServer[];
+  /** See `PoolSummary`. Without a summary, only the servers above count. */
+  readonly members: number;
+  readonly unlisted: number;
+}
+
+/** A statement about a reader. */
+export interface ReaderNote {
+  /** Empty for the local agent. */
+  readonly member: string;
+  /** The instance of a plugin, or "program". Empty if the note is about the member as a whole. */
+  readonly reader: string;
+  /** The rest of a sentence about it, such as "still routes to 10.0.0.2:8000". */
+  readonly reason: string;
+}
+
+/**
+ * - `stranded`: its balancer keeps its servers, and cannot follow the members.
+ * - `off`: its agent is away, and its balancer is switched off or its machine is dead.
+ * - `blind`: it follows the members, but cannot know where its requests go.
+ * - `unasked`: the member has not answered, and no balancer with the services is known there.
+ */
+export interface UnknownReader extends ReaderNote {
+  readonly kind: "stranded" | "off" | "blind" | "unasked";
+}
+
+export interface PoolsView {
+  readonly pools: readonly Pool[];
+  /** These may have further pools. */
+  readonly unknown: readonly UnknownReader[];
+  /** The readers whose member has not heard of the change that the question is about. */
+  readonly behind: readonly Omit<ReaderNote, "reason">[];
+}
+
+export const absenceReasons: Readonly<Record<Absence, string>> = {
+  older: "is HashiCorp Serf or serf-ts before 0.6.0",
+  failed: "is marked as failed",
+  left: "has left",
+  silent: "was not reached",
+};
+const endpointsNamedMax = 3;
+
+export function viewPools(answers: readonly MemberRoutes[], instances: readonly ListedInstance[]): PoolsView {
+  const byEndpoint = groupBy(instances, formatEndpoint);
+  const view = { pools: [] as Pool[], unknown: [] as UnknownReader[], behind: [] as PoolsView["behind"][number][] };
+  for (const answer of answers) {
+    const { member } = answer;
+    if ("absence" in answer) {
+      const found = judgeAbsence(answer);
+      if (found !== undefined) view.unknown.push({ member, reader: "", ...found });
+      continue;
+    }
+    for (const one of answer.readers) {
+      const { files = [], name: reader, problem, state } = one;
+      view.pools.push(...poolsOf(member, one, byEndpoint));
+      if (answer.isBehind && (state !== "blind" || files.length > 0)) view.behind.push({ member, reader });
+      if (state === "silent")
+        view.unknown.push({ member, reader, kind: "stranded", reason: withCause("has stopped answering", problem) });
+      else if (state !== "known")
+        view.unknown.push({ member, reader, kind: "blind", reason: withCause("cannot confirm", problem) });
+    }
+  }
+  return view;
+}
+
+export function getsRequests({ use }: PoolServer): boolean {
+  return use === "takes" || use === "checking";
+}
+
+/** Whether a server should get requests, and does not. */
+export function isFailing({ use }: PoolServer): boolean {
+  return use === "unreachable" || use === "missing";
+}
+
+/** Whether all requests to the pool fail. For a pool by tag, only a survey shows that. */
+export function isEmpty({ isStopped, servers, unlisted }: Pool): boolean {
+  return isStopped || (unlisted === 0 && !servers.some(getsRequests));
+}
+
+/** "the pool shop of haproxy on lb-1". No other pool has the same description. */
+export function describePool({ kind, member, name, reader }: Pool): string {
+  return `the ${kind === "file" ? "file" : "pool"} ${name} of ${reader} on ${member}`;
+}
+
+/** Returns why the pool does not take all of these servers, although it should. */
+export function whyNotTaken({ member, problem, reader }: Pool, servers: readonly PoolServer[]): ReaderNote | undefined {
+  const named = (wanted: ServerUse) => nameEndpoints(servers.filter(({ use }) => use === wanted));
+  const note = (reason: string) => ({ member, reader, reason });
+  if (named("missing") !== "") return note(withCause(`lacks ${named("missing")}`, problem));
+  if (named("unreachable") !== "") return note(`cannot reach ${named("unreachable")}`);
+  return named("checking") === "" ? undefined : note(`waits for its own check of ${named("checking")}`);
+}
+
+/** Returns a sentence without its full stop, such as "haproxy on lb-1 still routes to 10.0.0.2:8000". */
+export function describeNote({ member, reader, reason }: ReaderNote): string {
+  const machine = member || "the local agent";
+  return `${reader === "" ? machine : `${reader} on ${machine}`} ${reason}`;
+}
+
+export function nameEndpoints(routes: readonly Route[]): string {
+  const endpoints = [...new Set(routes.map(({ endpoint }) => endpoint))];
+  const others = endpoints.length - endpointsNamedMax;
+  return `${endpoints.slice(0, endpointsNamedMax).join(", ")}${others > 0 ? ` and ${others} more` : ""}`;
+}
+
+export function withCause(reason: string, cause: string): string {
+  return cause === "" ? reason : `${reason}: ${cause}`;
+}
+
+function judgeAbsence({ absence, balancer }: AbsentMember): Pick<UnknownReader, "kind" | "reason"> | undefined {
+  const reason = absenceReasons[absence];
+  if (balancer === "runs") return { kind: "stranded", reason: `${reason}, but its balancer keeps its old servers` };
+  if (balancer === "off") return { kind: "off", reason: `${reason}, and its balancer takes no connections` };
+  return absence === "left" ? undefined : { kind: "unasked", reason };
+}
+
+function poolsOf(member: string, one: Reader, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {
+  const { files, isStopped = false, name: reader, problem } = one;
+  const routes = groupBy(files ?? one.routes, ({ pool }) => pool);
+  const summaries = new Map(one.pools?.map((summary) => [summary.name, summary]));
+  return [...new Set([...summaries.keys(), ...routes.keys()])].map((name) => {
+    const summary = summaries.get(name);
+    const servers = (routes.get(name) ?? []).map((route) => serverOf(route, byEndpoint.get(route.endpoint) ?? []));
+    const owners = new Set(servers.flatMap(({ instances }) => instances.map(({ node }) => node)));
+    const { members = owners.size, service = servers[0]!.service, unlisted = 0 } = summary ?? {};
+    return { member, reader, name, service, kind: kindOf(one), isStopped, problem, servers, members, unlisted };
+  });
+}
+
+function kindOf({ files, name }: Reader): Pool["kind"] {
+  if (files !== undefined) return "file";
+  return name === programReader ? "program" : "balancer";
+}
+
+function serverOf(route: Route, atEndpoint: readonly ListedInstance[]): PoolServer {
+  const instances = atEndpoint.filter(({ service }) => route.service === "" || route.service === service);
+  return { ...route, instances, use: useOf(route, instances) };
+}
+
+function useOf({ isChecking, isReachable, state, weight }: Route, instances: readonly ListedInstance[]): ServerUse {
+  const weights = weight === undefined ? instances.map((one) => one.weight) : [weight];
+  if (state === "out" || state === "doubtful" || Math.max(...weights) === 0) return "idle";
+  if (state === "missing") return "missing";
+  if (isReachable === false) return "unreachable";
+  return isChecking ? "checking" : "takes";
+}
+
+function groupBy<T>(entries: readonly T[], keyOf: (entry: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const entry of entries) {
+    const group = groups.get(keyOf(entry)) ?? [];
+    group.push(entry);
+    groups.set(keyOf(entry), group);
+  }
+  return groups;
+}

@@ -10,7 +10,8 @@ import { type Reader, type RouteQuestion, surveyWord, textLengthMax } from "../.
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { mayRun } from "./absent-balancers.ts";
 
-const readingPlugins = ["dns", "haproxy", "nginx", "template"];
+const balancerPlugins = ["haproxy", "nginx"];
+const readingPlugins = [...balancerPlugins, "dns", "template"];
 
 interface OwnBalancers {
   readonly self: Endpoint;
@@ -23,7 +24,11 @@ export async function findPluginReaders(plugins: AgentPlugins | undefined, own: 
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
   const readers = listed?.plugins.filter(isReader) ?? [];
   if (readers.length === 0) return undefined;
-  return () => Promise.all(readers.map((one) => askPlugin(plugins!, own, one, question)));
+  const ask = async (one: PluginInstanceView): Promise<Reader> => ({
+    ...(await askPlugin(plugins!, own, one, question)),
+    isBalancer: balancerPlugins.includes(one.plugin),
+  });
+  return () => Promise.all(readers.map(ask));
 }
 
 /** A balancer starts the plugin `template` for itself, and that instance writes no file. */

@@ -41,6 +41,8 @@ export interface Pool {
   /** A file only shows which servers its program has been given. That program may not be a balancer. */
   readonly kind: "balancer" | "program" | "file";
   readonly isStopped: boolean;
+  /** The balancer has listed it among its pools. Others are known only by their servers. */
+  readonly isConfigured: boolean;
   /** See `Reader`. */
   readonly problem: string;
   readonly servers: readonly PoolServer[];
@@ -67,6 +69,8 @@ export interface ReaderNote {
  */
 export interface UnknownReader extends ReaderNote {
   readonly kind: "stranded" | "off" | "blind" | "unasked";
+  /** The reader is known to be HAProxy or nginx. */
+  readonly isBalancer?: boolean;
 }
 
 export interface PoolsView {
@@ -99,10 +103,12 @@ export function viewPools(answers: readonly MemberRoutes[], instances: readonly 
       const { files = [], name: reader, problem, state } = one;
       view.pools.push(...poolsOf(member, one, byEndpoint));
       if (answer.isBehind && (state !== "blind" || files.length > 0)) view.behind.push({ member, reader });
+      // In 0.6.0, only a balancer can be silent.
+      const who = { member, reader, isBalancer: one.isBalancer ?? state === "silent" };
       if (state === "silent")
-        view.unknown.push({ member, reader, kind: "stranded", reason: withCause("has stopped answering", problem) });
+        view.unknown.push({ ...who, kind: "stranded", reason: withCause("has stopped answering", problem) });
       else if (state !== "known")
-        view.unknown.push({ member, reader, kind: "blind", reason: withCause("cannot confirm", problem) });
+        view.unknown.push({ ...who, kind: "blind", reason: withCause("cannot confirm", problem) });
     }
   }
   return view;
@@ -161,6 +167,7 @@ function judgeAbsence({ absence, balancer }: AbsentMember): Pick<UnknownReader, 
 
 function poolsOf(member: string, one: Reader, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {
   const { files, isStopped = false, name: reader, problem } = one;
+  const kind = kindOf(one);
   const routes = groupBy(files ?? one.routes, ({ pool }) => pool);
   const summaries = new Map(one.pools?.map((summary) => [summary.name, summary]));
   return [...new Set([...summaries.keys(), ...routes.keys()])].map((name) => {
@@ -168,7 +175,8 @@ function poolsOf(member: string, one: Reader, byEndpoint: ReadonlyMap<string, re
     const servers = (routes.get(name) ?? []).map((route) => serverOf(route, byEndpoint.get(route.endpoint) ?? []));
     const owners = new Set(servers.flatMap(({ instances }) => instances.map(({ node }) => node)));
     const { members = owners.size, service = servers[0]!.service, unlisted = 0 } = summary ?? {};
-    return { member, reader, name, service, kind: kindOf(one), isStopped, problem, servers, members, unlisted };
+    const isConfigured = summary !== undefined;
+    return { member, reader, name, service, kind, isConfigured, isStopped, problem, servers, members, unlisted };
   });
 }
 

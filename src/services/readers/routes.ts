@@ -99,6 +99,8 @@ export interface Reader {
   readonly files?: readonly Route[];
   /** The balancer is switched off. */
   readonly isStopped?: boolean;
+  /** Whether a plugin is `haproxy` or `nginx`. Absent before 0.7.0. */
+  readonly isBalancer?: boolean;
 }
 
 export interface RouteAnswer {
@@ -141,7 +143,7 @@ export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
   if (typeof isBehind !== "boolean" || !isListOf(readers, readersMax, isReader)) return undefined;
   return {
     isBehind,
-    readers: readers.map(({ name, state, problem, routes, pools, files, isStopped }) => ({
+    readers: readers.map(({ name, state, problem, routes, pools, files, isStopped, isBalancer }) => ({
       name,
       state,
       problem,
@@ -149,6 +151,7 @@ export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
       ...(pools && { pools: pools.map(copySummary) }),
       ...(files && { files: files.map(copyRoute) }),
       ...(isStopped === true && { isStopped }),
+      ...(typeof isBalancer === "boolean" && { isBalancer }),
     })),
   };
 }

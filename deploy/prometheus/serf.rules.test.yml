@@ -166,3 +166,26 @@ tests:
             exp_annotations:
               summary: "The versions of shop differ"
               description: "This is normal during a deploy or a canary. `serf services shop` shows who has which. Choose one, and run `serf deploy shop VERSION`."
+  # An outage raises one alert within a minute. A short gap, a restart, and a plugin that can never ask raise none.
+  - interval: 15s
+    input_series:
+      - { series: 'serf_instances_serving{service="shop"}', values: "2x40" }
+      - { series: 'serf_pool_serving{member="lb-1",balancer="nginx",pool="shop",service="shop"}', values: "0x40" }
+      - { series: 'serf_pool_serving{member="lb-2",balancer="nginx",pool="shop",service="shop"}', values: "2x3 0 2x35" }
+      - { series: 'serf_service_available{service="weightless"}', values: "1x40" }
+      - { series: 'serf_instances_serving{service="weightless"}', values: "0x40" }
+      - { series: 'serf_pool_serving{member="lb-1",balancer="nginx",pool="w",service="weightless"}', values: "0x40" }
+      - { series: 'serf_service_available{service="restarting"}', values: "0x40" }
+      - { series: 'serf_instances_serving{service="restarting"}', values: "1x40" }
+      - { series: 'serf_balancer_unknown{member="lb-3",cause="no answer"}', values: "1x40" }
+      - { series: 'serf_balancer_unknown{member="lb-4",cause="plugin"}', values: "1x40" }
+    promql_expr_test:
+      - eval_time: 1m
+        expr: count by (alertname, member, service) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="SerfPoolDown",member="lb-1",service="shop"}', value: 1 }
+          - { labels: '{alertname="SerfServiceUnavailable",service="weightless"}', value: 1 }
+      - eval_time: 6m
+        expr: count by (member) (ALERTS{alertstate="firing",alertname="SerfBalancerUnknown"})
+        exp_samples:
+          - { labels: '{member="lb-3"}', value: 1 }

@@ -60,13 +60,29 @@ groups:
           summary: "A plugin of the dashboard's agent does not work"
           description: "Its pools and files may not follow the cluster. `serf plugin list` shows why."
       - alert: SerfServiceUnavailable
-        expr: serf_service_available == 0
-        for: 1m
+        expr: (serf_instances_serving or serf_service_available) == 0 # Dashboards before 0.7.0 have only the second.
+        for: 30s
         labels:
           severity: critical
         annotations:
           summary: "No instance of {{ $labels.service }} is available"
           description: "Its page in the dashboard shows the instances, or how to retire it if all have left."
+      - alert: SerfPoolDown
+        expr: serf_pool_serving == 0 unless ignoring (member, balancer, pool) serf_instances_serving == 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The pool {{ $labels.pool }} of {{ $labels.balancer }} on {{ $labels.member }} is down"
+          description: "No server takes its requests. `serf doctor` shows why."
+      - alert: SerfBalancerUnknown
+        expr: serf_balancer_unknown{cause="no answer"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The load balancer on {{ $labels.member }} cannot be asked"
+          description: "Its pools may be down or outdated. Run `serf doctor`."
       - alert: SerfServiceVersionsDiffer
         expr: count without (version) (serf_service_version_instances) > 1
         for: 30m

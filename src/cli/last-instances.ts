@@ -1,12 +1,13 @@
 /** Maintenance is never refused, because it must work in an emergency. So a person must hear if it ends a service. */
 
-import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
+import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import { askBalancers } from "../client/instance-details.ts";
 import { listServices } from "../services/instances.ts";
-import { findUnserved } from "../services/readers/readers.ts";
+import { announcedBalancers, balancerPools, unknownBalancers } from "../services/readers/outages.ts";
+import { describeNote, describePool, isEmpty, type Pool, viewPools } from "../services/readers/pools.ts";
 import type { Terminal } from "./command.ts";
 
 /**
@@ -17,26 +18,43 @@ import type { Terminal } from "./command.ts";
 export async function warnOfEndedServices(client: SerfClient, service: string, terminal: Terminal): Promise<void> {
   // Scripts are spared the question to all members.
   if (terminal.screen === undefined) return;
-  const warn = (ended: string) =>
-    terminal.printError(
-      `Warning: ${ended} has no instance left that gets requests. "serf services -detailed ${ended}" shows why. If this maintenance is the cause, repeat the command with -disable.`,
+  const warn = (text: string) => terminal.printError(escapeUnprintable(`Warning: ${text}`));
+  const warnOfEnd = (ended: string, where = "") =>
+    warn(
+      `${ended} has no instance left that gets requests${where}. "serf services -detailed ${ended}" shows why. If this maintenance is the cause, repeat the command with -disable.`,
     );
+  const warnOfDoubt = (why: string) =>
+    warn(`cannot tell whether other instances still get requests: ${why}. Check with "serf services -detailed".`);
   try {
     const node = (await client.stats())["agent"]?.["name"];
-    const instances = listServices(await client.members({ instances: true }), service || undefined);
+    const members = await client.members({ instances: true });
+    const instances = listServices(members, service || undefined);
     const own = servicesIn(instances.filter((one) => one.node === node));
-    const rest = instances.filter((one) => one.serving && own.has(one.service));
-    const healthy = servicesIn(rest);
+    const healthy = servicesIn(instances.filter((one) => one.serving && own.has(one.service)));
     // These are certain, even if the balancers cannot be asked.
-    for (const name of own) if (!healthy.has(name)) warn(name);
-    const unserved = new Set(findUnserved(await askBalancers(client, rest)).map(({ endpoint }) => endpoint));
-    const served = servicesIn(rest.filter((one) => !unserved.has(formatEndpoint(one))));
-    for (const name of healthy) if (!served.has(name)) warn(name);
+    for (const name of own) if (!healthy.has(name)) warnOfEnd(name);
+    const asked = instances.filter((one) => healthy.has(one.service));
+    const answers = await askBalancers(client, asked);
+    const view = viewPools(answers, asked);
+    for (const pool of balancerPools(view).filter(becomesEmpty)) {
+      const name = pool.service || (pool.servers[0]?.instances[0]?.service ?? "");
+      if (healthy.has(name)) warnOfEnd(name, ` in ${describePool(pool)}`);
+    }
+    // A member that is alive and silent may have a balancer without a tag.
+    const silent = answers.flatMap((one) => ("absence" in one && one.absence === "silent" ? one.member : []));
+    const [first, ...others] = unknownBalancers(view, [...announcedBalancers(members), ...silent]);
+    if (first) warnOfDoubt(`${describeNote(first)}${others.length > 0 ? ` (and ${others.length} more)` : ""}`);
   } catch (error) {
-    terminal.printError(
-      `Warning: cannot tell whether other instances still get requests: ${messageOf(error)}. Check with "serf services -detailed".`,
-    );
+    warnOfDoubt(messageOf(error));
   }
+}
+
+/** The balancer may not have heard of the maintenance yet. */
+function becomesEmpty(pool: Pool): boolean {
+  return isEmpty({
+    ...pool,
+    servers: pool.servers.filter(({ instances }) => instances.some(({ serving }) => serving)),
+  });
 }
 
 function servicesIn(instances: readonly ListedInstance[]): Set<string> {

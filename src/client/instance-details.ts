@@ -1,12 +1,12 @@
 /** Collects why instances get requests or not: the result of each check, and what each balancer does with them. */
 
-import { formatEndpoint } from "../base/address.ts";
 import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
 import type { CheckView } from "../rpc/checks.ts";
 import { rpcErrors } from "../rpc/commands.ts";
-import { hasPort } from "../services/instances.ts";
 import type { BalancerView } from "../services/readers/balancer-view.ts";
+import { questionAbout } from "../services/readers/outages.ts";
+import { describeNote, type Pool, viewPools } from "../services/readers/pools.ts";
 import { endpointsMax, type MemberRoutes } from "../services/readers/routes.ts";
 import type { SerfClient } from "./client.ts";
 
@@ -14,12 +14,16 @@ export interface DetailedInstance extends ListedInstance {
   /** Its own check, and the failing checks of its whole node. */
   readonly checks: readonly CheckView[];
   readonly balancers: readonly BalancerView[];
+  /** The files of templates that have it, or should. `pool` is the path. */
+  readonly files: readonly BalancerView[];
 }
 
 export interface InstanceDetails {
   readonly services: readonly DetailedInstance[];
   /** Members and balancers that could not answer, each in a sentence. */
   readonly problems: readonly string[];
+  /** Members and plugins that may have further routes, such as "dns on lb-1". */
+  readonly unconfirmed: readonly string[];
 }
 
 /** Each member takes one request of the client. Beyond this, only members with an unavailable instance are asked. */
@@ -36,16 +40,22 @@ export async function readDetails(client: SerfClient, instances: readonly Listed
   ];
   if (nodes.length > membersMax) problems.push(`Only the checks of ${membersMax} members are shown. Name a service`);
   for (const node of nodes.slice(0, membersMax)) checks.set(node, (await client.checks(node).catch(noteProblem)) ?? []);
-  const answers = (await askBalancers(client, instances).catch(noteProblem)) ?? [];
-  const views = viewsByEndpoint(answers);
+  const answers = await askBalancers(client, instances).catch(noteProblem);
+  const { pools, unknown } = viewPools(answers ?? [], instances);
+  const balancers = viewsByInstance(pools.filter(({ kind }) => kind !== "file"));
+  const files = viewsByInstance(pools.filter(({ kind }) => kind === "file"));
   const services = instances.map((one) => ({
     ...one,
     checks: (checks.get(one.node) ?? []).filter((check) => concerns(check, one)),
-    balancers: (views.get(formatEndpoint(one)) ?? []).flatMap(({ service, view }) =>
-      ["", one.service].includes(service) ? view : [],
-    ),
+    balancers: balancers.get(one) ?? [],
+    files: files.get(one) ?? [],
   }));
-  return { services, problems: [...problems, ...answers.flatMap(problemsIn)] };
+  const unconfirmed = unknown
+    .filter(({ kind }) => kind !== "off")
+    .map(({ member, reader }) => (reader === "" ? member : `${reader} on ${member}`));
+  if (answers === undefined || instances.length > endpointsMax) unconfirmed.push("the local agent");
+  const stranded = unknown.filter(({ kind, reader }) => kind === "stranded" && reader === "").map(describeNote);
+  return { services, problems: [...problems, ...(answers ?? []).flatMap(problemsIn), ...stranded], unconfirmed };
 }
 
 /** Asks all members. Call it as the last use of the client: an agent before 0.6.0 closes the connection. */
@@ -53,10 +63,10 @@ export async function askBalancers(
   client: SerfClient,
   instances: readonly ListedInstance[],
 ): Promise<readonly MemberRoutes[]> {
-  const endpoints = [...new Set(instances.filter(hasPort).map(formatEndpoint))].slice(0, endpointsMax);
-  if (endpoints.length === 0) return [];
+  const question = questionAbout(instances);
+  if (question.endpoints.length === 0) return [];
   try {
-    return await client.routes({ endpoints, services: [], draining: [] }, []);
+    return await client.routes(question, []);
   } catch (cause) {
     const why = messageOf(cause) === rpcErrors.unsupportedCommand ? "it needs serf-ts 0.6.0" : messageOf(cause);
     throw new Error(`the agent cannot ask the balancers: ${why}`, { cause });
@@ -67,14 +77,11 @@ function concerns({ service, id = service, state }: CheckView, one: ListedInstan
   return service === "" ? state === "down" : service === one.service && id === one.id;
 }
 
-function viewsByEndpoint(answers: readonly MemberRoutes[]) {
-  const views = new Map<string, { service: string; view: BalancerView }[]>();
-  for (const answer of answers)
-    for (const { name, routes } of "readers" in answer ? answer.readers : [])
-      for (const { endpoint, front: _, service, ...route } of routes) {
-        if (!views.has(endpoint)) views.set(endpoint, []);
-        views.get(endpoint)!.push({ service, view: { member: answer.member, balancer: name, ...route } });
-      }
+function viewsByInstance(pools: readonly Pool[]) {
+  const views = new Map<ListedInstance, BalancerView[]>();
+  for (const { member, reader, servers } of pools)
+    for (const { endpoint, front, instances, service, use, ...route } of servers)
+      for (const one of instances) views.set(one, [...(views.get(one) ?? []), { member, balancer: reader, ...route }]);
   return views;
 }
 

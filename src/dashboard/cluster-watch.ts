@@ -50,6 +50,8 @@ export class ClusterWatch {
   onFailed: ((names: readonly string[]) => void) | undefined;
   /** Called with each new event about members, and its number in the history. */
   onMemberEvent: ((event: MemberEvent, number: number) => void) | undefined;
+  /** Counts the connections to the agent. Each new one may lead to an agent that has restarted. */
+  connection = 1;
   private readonly roster: Roster;
   private readonly instanceChanges = new InstanceChanges();
   private readonly cluster: Cluster;
@@ -65,8 +67,6 @@ export class ClusterWatch {
   private listDueMs = 0;
   /** Events may have been lost since the last list. */
   private hasMissed = false;
-  /** Counts the connections to the agent. Each new one may lead to an agent that has restarted. */
-  private connection = 1;
   private listedConnection = 0;
   /** The members with an event while the agent is asked for a list. The event may be newer than the list. */
   private newer: Set<string> | undefined;

@@ -6,6 +6,7 @@ import type { Diagnostics } from "./diagnostics.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
 import type { LogFeed } from "./log-feed.ts";
 import type { ClusterMetrics } from "./metrics.ts";
+import type { PoolWatch } from "./pool-watch.ts";
 import type { ServedRuns } from "./served-runs.ts";
 
 /** What the routes work with. */
@@ -13,6 +14,7 @@ export interface Dashboard {
   readonly cluster: Cluster;
   readonly pool: ConnectionPool;
   readonly watch: ClusterWatch;
+  readonly balancers: PoolWatch;
   readonly coordinates: Coordinates;
   readonly metrics: ClusterMetrics;
   readonly logs: LogFeed;

@@ -61,7 +61,7 @@ scrape_configs:
 \`\`\`
 
 One server for each cluster is enough, because it reports all members. \`deploy/prometheus/serf.rules.yml\` has alert
-rules, and \`deploy/grafana/serf.json\` is a dashboard to import.`;
+rules, and \`deploy/grafana/serf.json\` is a dashboard to import. [Telemetry](TELEMETRY.md#outages) explains the metrics of outages.`;
 
 function renderOverview(): string {
   const rows = routes.map(({ method, path, summary }) => {

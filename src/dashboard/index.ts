@@ -25,6 +25,7 @@ import { type Limits, limitsDefault, reconnect } from "./limits.ts";
 import { LogFeed } from "./log-feed.ts";
 import { ClusterMetrics } from "./metrics.ts";
 import type { LogEntry } from "./page/cluster-event.ts";
+import { PoolWatch, surveyMsDefault } from "./pool-watch.ts";
 import { ServedRuns } from "./served-runs.ts";
 
 export { readTls } from "./exposure.ts";
@@ -46,6 +47,8 @@ export interface DashboardOptions extends WatchOptions {
   /** Keeps history and members across restarts. Empty: they are only in memory. */
   readonly dataDirectory?: string;
   readonly warn?: (message: string) => void;
+  /** @internal The time between two questions to the load balancers. */
+  readonly surveyMs?: number;
   readonly limits?: Partial<Limits>;
 }
 
@@ -126,26 +129,31 @@ async function openDashboard(
   };
   keepUp();
   const upkeep = setInterval(keepUp, upkeepMs);
+  const balancers = new PoolWatch(pool, watch);
+  const surveys = setInterval(() => void balancers.survey(), options.surveyMs ?? surveyMsDefault);
   closed.addEventListener("abort", () => {
+    clearInterval(surveys);
     clearInterval(upkeep);
     watch.stop();
     pool.close();
     directory?.repair();
   });
   await watch.followInstances(pool);
+  void balancers.survey();
   const runs = new ServedRuns(cluster, watch, closed);
   void recordRuns({ cluster, runs, watch }, closed);
   return {
     cluster,
     pool,
     watch,
+    balancers,
     coordinates,
     diagnostics,
     directory,
     rpcAddress,
     publicUrl,
     readOnly,
-    metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), directory),
+    metrics: new ClusterMetrics(cluster, watch, coordinates, new CheckWarnings(pool, watch), balancers, directory),
     logs: new LogFeed(cluster),
     runs,
     epoch: randomBytes(4).toString("hex"),

@@ -6,6 +6,7 @@ import { isRestarting } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
+import { getsRequests } from "../services/readers/pools.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
 import type { CheckWarnings } from "./check-warnings.ts";
@@ -15,7 +16,8 @@ import { type Coordinates, type Place, roundTripTimes } from "./coordinates.ts";
 import type { DataDirectory } from "./history/data-directory.ts";
 import { counter, type Family, gauge, renderFamilies, type Sample } from "./metric-family.ts";
 import { describeFailing, type Member, stateOf } from "./page/member.ts";
-import { groupServices } from "./page/services.ts";
+import { groupServices, type Service } from "./page/services.ts";
+import type { PoolWatch } from "./pool-watch.ts";
 
 const statuses = ["alive", "leaving", "left", "failed"] as const;
 const memberEvents = ["join", "leave", "failed", "update", "reap"] as const;
@@ -35,6 +37,7 @@ export class ClusterMetrics {
   private readonly watch: ClusterWatch;
   private readonly coordinates: Coordinates;
   private readonly warnings: CheckWarnings;
+  private readonly balancers: PoolWatch;
   private readonly directory: DataDirectory | undefined;
   private readonly roundTrips = new Histogram({
     name: "serf_round_trip_seconds",
@@ -50,8 +53,10 @@ export class ClusterMetrics {
     watch: ClusterWatch,
     coordinates: Coordinates,
     warnings: CheckWarnings,
+    balancers: PoolWatch,
     directory?: DataDirectory,
   ) {
+    this.balancers = balancers;
     this.warnings = warnings;
     this.directory = directory;
     this.cluster = cluster;
@@ -82,6 +87,7 @@ export class ClusterMetrics {
       counter("serf_event_gaps_total", "Times at which events of the agent were lost.", counts["missed"] ?? 0),
       ...this.countMembers(),
       ...this.nameTroubles(),
+      ...poolGauges(this.balancers),
       gauge(
         "serf_check_warning",
         "1 for each check that passes with a warning. The members are asked once a minute at most.",
@@ -129,7 +135,6 @@ export class ClusterMetrics {
       ...members,
       ...vanished.map((one) => ({ ...lists.complete(one), status: "left" as const })),
     ]);
-    const instances = services.flatMap((service) => service.instances);
     return [
       gauge(
         "serf_member_failed",
@@ -156,24 +161,8 @@ export class ClusterMetrics {
         "Failures of a member in the last 15 minutes, without announced restarts.",
         failed.flatMap((one) => (isRestarting(one) ? [] : named(one.name))),
       ),
-      gauge(
-        "serf_service_instances",
-        "Instances of a service, by health.",
-        instances.map(({ health, service }) => ({ labels: { service, health }, value: 1 })),
-      ),
-      gauge(
-        "serf_service_available",
-        "Instances of a service that take requests.",
-        services.map(({ available, name }) => ({ labels: { service: name }, value: available })),
-      ),
+      ...serviceGauges(services),
       versionGauge(members),
-      gauge(
-        "serf_service_down",
-        "Instances of a service on a member whose checks fail.",
-        instances
-          .filter(({ health }) => health === "down")
-          .map(({ node, service }) => ({ labels: { service, member: node }, value: 1 })),
-      ),
     ];
   }
 
@@ -196,6 +185,55 @@ export class ClusterMetrics {
     this.observed = places;
     for (const { ms } of roundTripTimes(places, this.watch.selfName)) this.roundTrips.observe(ms / 1000);
   }
+}
+
+function serviceGauges(services: readonly Service[]): readonly Family[] {
+  const instances = services.flatMap((service) => service.instances);
+  return [
+    gauge(
+      "serf_service_instances",
+      "Instances of a service, by health.",
+      instances.map(({ health, service }) => ({ labels: { service, health }, value: 1 })),
+    ),
+    gauge(
+      "serf_service_available",
+      "Instances of a service that are up or unchecked.",
+      services.map(({ available, name }) => ({ labels: { service: name }, value: available })),
+    ),
+    gauge(
+      "serf_instances_serving",
+      "Instances of a service that belong in pools, and have a weight above 0.",
+      services.map(({ name, serving }) => ({ labels: { service: name }, value: serving })),
+    ),
+    gauge(
+      "serf_service_down",
+      "Instances of a service on a member whose checks fail.",
+      instances
+        .filter(({ health }) => health === "down")
+        .map(({ node, service }) => ({ labels: { service, member: node }, value: 1 })),
+    ),
+  ];
+}
+
+function poolGauges({ pools, unknown }: PoolWatch): readonly Family[] {
+  return [
+    gauge(
+      "serf_pool_serving",
+      "Servers that take requests in a pool of a load balancer.",
+      pools.map(({ isStopped, member, name, reader, servers, service, unlisted }) => ({
+        labels: { member, balancer: reader, pool: name, service },
+        value: isStopped ? 0 : servers.filter(getsRequests).length + unlisted,
+      })),
+    ),
+    gauge(
+      "serf_balancer_unknown",
+      "Load balancers on a member whose pools are unknown.",
+      unknown.map(({ kind, member }) => ({
+        labels: { member, cause: kind === "blind" ? "plugin" : "no answer" },
+        value: 1,
+      })),
+    ),
+  ];
 }
 
 function versionGauge(members: readonly Member[]): Family {

@@ -121,6 +121,10 @@ export const catalog = {
     "The instances of a member cannot be fetched, so pools and DNS may be outdated",
     "Open its gossip port for TCP, and read its log.",
   ),
+  "pool-empty": problem(
+    "A pool has no server that works, so its requests fail",
+    "Run serf services -detailed to see why. Start or deploy the service, or remove a pool that is not needed.",
+  ),
   "instance-unreachable": problem(
     "A load balancer cannot reach an instance that passes its check",
     "Open the instance's port for the balancer's machine, and check the route between them. Deploys do not count this instance.",
@@ -144,6 +148,10 @@ export const catalog = {
     "Read their logs. Only current serf-ts agents that TCP reaches can report their state.",
   ),
   "instances-unexamined": unexamined("The instances of some members", "Run serf doctor again."),
+  "pools-unexamined": unexamined(
+    "The pools of some load balancers",
+    "Check that the agent runs there, and run serf plugin list. If the member is gone for good, run serf force-leave -prune NAME.",
+  ),
   sampled: unexamined("Members outside the sample", "Run serf doctor -sample=0 to examine all members."),
   "handler-unexamined": unexamined("Whether an event handler exists", "Check the file yourself."),
   "seeds-skipped": unexamined(
@@ -158,6 +166,10 @@ export const catalog = {
   "instances-missed": note(
     "Load balancers and DNS on older agents may miss instances",
     "Run serf plugin list on these members. If a plugin there uses these services, upgrade to serf-ts 0.5.0 or later.",
+  ),
+  "out-of-service": note(
+    "A service or pool has no instance that takes requests",
+    "Run serf services -detailed to see why. If its members have left for good, run serf force-leave -prune NAME.",
   ),
   "weight-zero": note(
     "A service gets no requests from load balancers",

@@ -1,14 +1,13 @@
 /** Collects the facts for `serf doctor` over an agent's RPC. */
 
 import { untilAborted } from "../api/abort.ts";
-import { formatEndpoint } from "../base/address.ts";
 import { KeysError } from "../base/cluster/key-report.ts";
 import { isProgram, lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
-import { hasPort, servicesOf } from "../services/instances.ts";
-import { endpointsMax } from "../services/readers/routes.ts";
+import { servicesOf } from "../services/instances.ts";
+import { announcedBalancers, questionAbout } from "../services/readers/outages.ts";
 import type { Facts } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";
@@ -61,24 +60,26 @@ async function collectFacts(client: SerfClient, options: DiagnoseOptions): Promi
     examinations: examinations.filter(({ name }) => stayed.has(name)),
     silent: silent.filter((name) => stayed.has(name)),
     keyCounts,
-    routes: await askBalancers(client, agent, members, examinations),
+    ...(await askBalancers(client, agent, after, examinations)),
     plugins: canExamine && members.some(lacksList) ? await listPlugins(client) : undefined,
     missing: (options.expected ?? []).filter((name) => !listed.has(name)),
   };
 }
 
-/** Asks only members that have just answered, and that know the question. */
+/** Asks the members that have just answered and know the question. The survey includes all announced balancers. */
 async function askBalancers(
   client: SerfClient,
   agent: string,
   members: readonly AgentMember[],
   examinations: readonly Examination[],
-) {
+): Promise<Pick<Facts, "routes" | "survey">> {
   const asked = examinations.flatMap(({ name, report }) => (report && !/^0\.[0-5]\./.test(report.version) ? name : []));
-  const serving = members.flatMap(servicesOf).filter((one) => one.serving && hasPort(one));
-  const endpoints = [...new Set(serving.map(formatEndpoint))].slice(0, endpointsMax);
-  if (!asked.includes(agent) || endpoints.length === 0) return [];
-  return client.routes({ endpoints, services: [], draining: [] }, asked);
+  if (!asked.includes(agent)) return {};
+  const question = questionAbout(members.flatMap(servicesOf).filter(({ serving }) => serving));
+  const routes = await client.routes(question, asked);
+  const withReaders = routes.flatMap((one) => ("readers" in one && one.readers.length > 0 ? one.member : []));
+  const surveyed = [...new Set([...withReaders, ...announcedBalancers(members)])];
+  return { routes, survey: surveyed.length > 0 ? await client.routes({ ...question, isSurvey: true }, surveyed) : [] };
 }
 
 async function listPlugins(client: SerfClient): Promise<Facts["plugins"]> {

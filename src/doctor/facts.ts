@@ -21,6 +21,8 @@ export interface Facts {
   readonly keyCounts: { readonly answered: number; readonly holders: readonly number[] } | undefined;
   /** What the balancers among the examined members say about the instances that should get requests. */
   readonly routes?: readonly MemberRoutes[];
+  /** All pools of the balancers. Unlike `routes`, it has no tests of servers in pools with `check=false`. */
+  readonly survey?: readonly MemberRoutes[];
   /** Only if the agent lacks a list of instances: the names of its enabled plugins. */
   readonly plugins?: readonly string[] | undefined;
 }

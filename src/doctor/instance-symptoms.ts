@@ -8,7 +8,8 @@ import type { AgentMember } from "../rpc/agent-member.ts";
 import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { missingId } from "../services/own/deployed.ts";
-import { describeNote, findUnserved } from "../services/readers/readers.ts";
+import { announcedBalancers, balancerPools, explainEmptyPool, unknownBalancers } from "../services/readers/outages.ts";
+import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/readers/pools.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
@@ -21,6 +22,8 @@ export function instanceSymptoms(facts: Facts): Symptom[] {
   return [
     ...alive.flatMap((one) => unfetched(one, facts.agent)),
     ...unreachable(facts, alive),
+    ...unserved(facts),
+    ...poolSymptoms(facts),
     ...resting(alive),
     ...vanished(alive),
     ...mixedVersions(alive),
@@ -37,14 +40,52 @@ function unfetched({ instances, name, outdated }: AgentMember, agent: string): S
 
 /** A server that a balancer merely lacks may be on its way, and a plugin that cannot add it has its own finding. */
 function unreachable({ routes = [] }: Facts, alive: readonly AgentMember[]): Symptom[] {
-  const owners = new Map(alive.flatMap(servicesOf).map((one) => [formatEndpoint(one), one]));
-  const pairs = findUnserved(routes).flatMap((note) => {
-    const owner = owners.get(note.endpoint);
-    if (owner === undefined || note.isMissing) return [];
-    const outage = note.hasOthers ? "" : ", and its pool has no other server that works";
-    return [[`${describeNote(note)} of ${instanceKey(owner)}${outage}`, owner.node] as const];
+  const pairs = balancerPools(viewPools(routes, alive.flatMap(servicesOf))).flatMap((pool) => {
+    const outage = isEmpty(pool) ? ", and its pool has no other server that works" : "";
+    return pool.servers.flatMap((server) => {
+      const [owner] = server.instances;
+      if (owner === undefined || server.use !== "unreachable") return [];
+      return [[`${describeNote(whyNotTaken(pool, [server])!)} of ${instanceKey(owner)}${outage}`, owner.node] as const];
+    });
   });
   return grouped("instance-unreachable", pairs);
+}
+
+/** If a pool's instances are merely not serving, the finding of their cause decides whether that is a problem. */
+function poolSymptoms({ members, others = [], survey = [] }: Facts): Symptom[] {
+  const all = [...members, ...others];
+  const instances = all.flatMap(servicesOf);
+  const view = viewPools(survey, instances);
+  const empty = balancerPools(view)
+    .filter(isEmpty)
+    .map((pool): Symptom => {
+      const hasInstances =
+        pool.members > 0 && (pool.service === "" || instances.some((one) => one.service === pool.service));
+      const isProblem = pool.isStopped || pool.servers.some(isFailing) || !hasInstances;
+      return {
+        id: isProblem ? "pool-empty" : "out-of-service",
+        members: [pool.member],
+        evidence: explainEmptyPool(pool),
+      };
+    });
+  const unknown = unknownBalancers(view, announcedBalancers(all)).map(
+    (note): Symptom => ({ id: "pools-unexamined", members: [note.member], evidence: describeNote(note) }),
+  );
+  return [...empty, ...unknown];
+}
+
+/** Includes the services whose members have all left. The weight 0 has its own finding. */
+function unserved({ members, others = [] }: Facts): Symptom[] {
+  if (members.some(lacksList)) return [];
+  const instances = [...members, ...others].flatMap((one) =>
+    servicesOf(one.status === "left" ? { ...one, status: "leaving" } : one),
+  );
+  const served = new Set(instances.filter((one) => one.serving || one.available).map(({ service }) => service));
+  const out = instances.filter(({ service }) => !served.has(service));
+  return grouped(
+    "out-of-service",
+    out.map(({ node, service }) => [`no instance of ${service} is available`, node]),
+  );
 }
 
 function resting(alive: readonly AgentMember[]): Symptom[] {

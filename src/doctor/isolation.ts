@@ -10,6 +10,8 @@ const consequences: readonly FindingId[] = [
   "member-missing",
   "member-remembered",
   "instances-unfetched",
+  "pools-unexamined",
+  "out-of-service",
 ];
 /** A seed that refuses a connection can be reached. */
 const noWay = /network is unreachable|no route to host|timeout|timed out/;

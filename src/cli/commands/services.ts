@@ -14,7 +14,7 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
-import { describeBalancer } from "../../services/readers/balancer-view.ts";
+import { describeBalancer, describeFile, describeNoRoute } from "../../services/readers/balancer-view.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";
@@ -90,7 +90,7 @@ function noteDetails(shown: readonly ListedInstance[], details: InstanceDetails 
     terminal.printError('"serf services -detailed" shows why an instance is down.');
 }
 
-function linesBelow(one: DetailedInstance): string[] {
+function linesBelow(one: DetailedInstance, { unconfirmed }: InstanceDetails): string[] {
   const ofChecks = one.checks.flatMap(({ name, output = "", result, service, state }) => [
     `${service === "" ? `check ${name} of the node` : "check"}: ${state}${result && `, ${result}`}`,
     ...output
@@ -98,8 +98,9 @@ function linesBelow(one: DetailedInstance): string[] {
       .split("\n")
       .flatMap((line) => (line === "" ? [] : `  ${line.trimEnd()}`)),
   ]);
-  const none = hasPort(one) && one.balancers.length === 0 ? ["no balancer routes to it"] : [];
-  return [...ofChecks, ...one.balancers.map(describeBalancer), ...none].map((line) => `    ${escapeUnprintable(line)}`);
+  const routes = [...one.balancers.map(describeBalancer), ...one.files.map(describeFile)];
+  const none = hasPort(one) && routes.length === 0 ? [describeNoRoute(unconfirmed)] : [];
+  return [...ofChecks, ...routes, ...none].map((line) => `    ${escapeUnprintable(line)}`);
 }
 
 type InstanceTest = (instance: ListedInstance) => boolean;
@@ -171,7 +172,7 @@ function servicesReport(
       const lines = padColumns([...header, ...rows]).map((row) => row.join("  ").trimEnd());
       const below = (index: number) => {
         const one = explained?.services[index - header.length];
-        return one === undefined ? [] : linesBelow(one);
+        return one === undefined ? [] : linesBelow(one, explained!);
       };
       return lines.flatMap((line, index) => [line, ...below(index)]).join("\n");
     },

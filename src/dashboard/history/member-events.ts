@@ -1,4 +1,4 @@
-import { isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
+import { balancerTag, isProgram, listTag, serviceNamesIn } from "../../base/cluster/services.ts";
 import type { AppliedChange } from "../member-map.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
 import { describeFailing, type Member } from "../page/member.ts";
@@ -10,7 +10,7 @@ const membersMax = 100;
 
 /**
  * Divides a change into events whose members have the same topic and the same changes of tags, with one meaning.
- * Tags that only mirror a list of instances do not count. If nothing else has changed, the event has no topic.
+ * Tags that only mirror a list of instances or a balancer do not count. Without other changes, the event has no topic.
  */
 export function memberEvents(
   { before, kind, members }: AppliedChange,
@@ -22,7 +22,8 @@ export function memberEvents(
   for (const member of members) {
     const old = before.get(member.name);
     const all = compareTags(old?.tags ?? member.tags, member.tags);
-    const mirrors = (tag: string) => tag === listTag || (serviceNamesIn({ [tag]: "" }).length > 0 && hasList(member));
+    const mirrors = (tag: string) =>
+      tag === listTag || tag === balancerTag || (serviceNamesIn({ [tag]: "" }).length > 0 && hasList(member));
     const tagChanges = all.filter(({ tag }) => !mirrors(tag));
     const isRoutine =
       all.length > 0 &&

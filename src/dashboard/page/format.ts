@@ -41,3 +41,7 @@ export function age(timeMs: number, nowMs = Date.now()): string {
   const [unit, lengthMs] = units.find(([, length]) => passedMs >= length) ?? ["s", 1_000];
   return `${Math.floor(passedMs / lengthMs)} ${unit} ago`;
 }
+
+export function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { commonTags, type Member } from "./member.ts";
+import { commonTags, defaultGrouping, groupingTags, type Member } from "./member.ts";
 
 const member = (tags: Member["tags"]) => ({ tags }) as Member;
 
@@ -9,4 +9,11 @@ test("a group's common tags are those that all its members have and most other m
   expect(commonTags(some, members)).toEqual([["zone", "a"]]);
   expect(commonTags(some, some)).toEqual([]);
   expect(commonTags(some.slice(1), members)).toEqual([]);
+});
+
+test("the overview groups members by the tags of serf-ts only on request, and never by their balancers", () => {
+  const own = { check: "up", "serf.balancer": ":80/shop", "serf.maint": "", "svc.shop": "80:up" };
+  expect(groupingTags([member(own)])).toEqual(["check", "serf.maint", "svc.shop"]);
+  expect(defaultGrouping(groupingTags([member(own)]))).toBeUndefined();
+  expect(defaultGrouping(groupingTags([member({ ...own, zone: "a" })]))).toBe("zone");
 });

@@ -1,4 +1,12 @@
-import { isCutOff, isServing, listTag, maintenanceOf } from "../../base/cluster/services.ts";
+import {
+  balancerTag,
+  healthTag,
+  isCutOff,
+  isServing,
+  listTag,
+  maintenanceOf,
+  serviceNamesIn,
+} from "../../base/cluster/services.ts";
 import type { AgentMember } from "../../rpc/agent-member.ts";
 import { instanceKey, servicesOf } from "../../services/instances.ts";
 
@@ -93,7 +101,9 @@ export function commonTags(
   if (some.length < 2) return [];
   return Object.entries(some[0]!.tags).filter(([tag, value]) => {
     const hasTag = ({ tags }: Member): boolean => Object.hasOwn(tags, tag) && tags[tag] === value;
-    return tag !== listTag && some.every(hasTag) && 2 * members.filter(hasTag).length < members.length;
+    return (
+      tag !== listTag && tag !== balancerTag && some.every(hasTag) && 2 * members.filter(hasTag).length < members.length
+    );
   });
 }
 
@@ -111,8 +121,16 @@ export function groupingTags(members: readonly Member[]): readonly string[] {
     }
   }
   values.delete(listTag);
+  values.delete(balancerTag);
   const isGrouping = ([, { size }]: [string, Set<string>]): boolean =>
     size <= groupsMax && (size < members.length || members.length < 4);
   const names = [...values].filter(isGrouping).map(([tag]) => tag);
   return names.sort((one, other) => Number(other === "role") - Number(one === "role") || (one < other ? -1 : 1));
+}
+
+/** Returns the first tag that an operator has set. The tags of serf-ts itself group members only on request. */
+export function defaultGrouping(tags: readonly string[]): string | undefined {
+  return tags.find(
+    (tag) => tag !== healthTag && !tag.startsWith("serf.") && serviceNamesIn({ [tag]: "" }).length === 0,
+  );
 }

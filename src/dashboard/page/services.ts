@@ -8,6 +8,8 @@ export interface Service {
   readonly instances: readonly ListedInstance[];
   /** How many of them are up or unchecked. */
   readonly available: number;
+  /** How many of them should get requests. */
+  readonly serving: number;
   /** The members that provided it until they left. Empty while it has an instance. */
   readonly left: readonly Member[];
 }
@@ -40,7 +42,16 @@ export function groupServices(members: readonly Member[]): readonly Service[] {
     }
   }
   const provided = [...groups]
-    .map(([name, instances]) => ({ name, instances, available: instances.filter(isAvailable).length, left: [] }))
+    .map(([name, instances]) => ({
+      name,
+      instances,
+      available: instances.filter(isAvailable).length,
+      serving: instances.filter(({ serving }) => serving).length,
+      left: [],
+    }))
     .sort((one, other) => one.available / one.instances.length - other.available / other.instances.length);
-  return [...[...deserted].map(([name, left]) => ({ name, instances: [], available: 0, left })), ...provided];
+  return [
+    ...[...deserted].map(([name, left]) => ({ name, instances: [], available: 0, serving: 0, left })),
+    ...provided,
+  ];
 }

@@ -1,5 +1,5 @@
-import { count } from "./format.ts";
-import { countStates, type Member } from "./member.ts";
+import { capitalize, count } from "./format.ts";
+import { abridge, countStates, type Member } from "./member.ts";
 import { groupServices } from "./services.ts";
 
 /** The headline. Only the state "alive" is green. */
@@ -9,12 +9,26 @@ export interface Verdict {
   readonly more: string;
 }
 
+/** What the load balancers report. `reason` and `unknown` are sentences. */
+export interface PoolTroubles {
+  readonly empty: readonly { readonly name: string; readonly reason: string }[];
+  readonly unknown: readonly string[];
+}
+
+const reasonsMax = 2;
+
 /** Is the cluster well? `doubt` says why the members may not be those of the cluster now. */
-export function judgeCluster(members: readonly Member[], missing: number, doubt?: string): Verdict {
+export function judgeCluster(
+  members: readonly Member[],
+  missing: number,
+  doubt?: string,
+  pools?: PoolTroubles,
+): Verdict {
   if (doubt !== undefined) return { state: "suspected", text: "The state of the cluster is unknown", more: doubt };
   const { failed, leaving, left, maintenance, suspected, unhealthy } = countStates(members);
   const services = groupServices(members);
-  const out = services.filter(({ available }) => available === 0);
+  const out = services.filter(({ serving }) => serving === 0);
+  const { empty = [], unknown = [] } = pools ?? {};
   const starting = services.flatMap(({ instances }) => instances).filter(({ health }) => health === "starting").length;
   const total = members.length - left + missing;
   const share = (size: number): string => `${size.toLocaleString("en")} of ${count(total, "member")}`;
@@ -24,15 +38,22 @@ export function judgeCluster(members: readonly Member[], missing: number, doubt?
       "failed",
       `${out.length === 1 ? `The service ${out[0]!.name} is` : are(out.length, "service")} unavailable`,
     ],
+    [
+      empty.length,
+      "failed",
+      `${empty.length === 1 ? `The pool ${empty[0]!.name} is` : are(empty.length, "pool")} down`,
+    ],
     [failed, "failed", `${share(failed)} failed`],
     [unhealthy, "failed", `Checks fail on ${share(unhealthy)}`],
     [missing, "suspected", `${are(missing, "member")} missing`],
     [suspected, "suspected", `${count(suspected, "member")} may be unreachable`],
+    [unknown.length, "suspected", `The state of ${count(unknown.length, "load balancer")} is unknown`],
     [starting, "suspected", `${are(starting, "service instance")} starting`],
   ];
   const [worst, ...others] = findings.filter(([size]) => size > 0);
   const notes = maintenance > 0 ? [`${are(maintenance, "member")} in maintenance`] : [];
-  const more = [...others.map(([, , text]) => text), ...notes].join(" · ");
+  const reasons = abridge([...empty.map(({ reason }) => capitalize(reason)), ...unknown], reasonsMax);
+  const more = [...others.map(([, , text]) => text), ...reasons, ...notes].join(" · ");
   if (worst !== undefined) return { state: worst[1], text: worst[2], more };
   const alive = total - leaving;
   if (alive === maintenance) return { state: "suspected", text: "No member is in service", more };

@@ -12,7 +12,8 @@ export const showAgent = defineRoute({
   method: "GET",
   path: "/v1/agent",
   summary: "Show the agent that the server is connected to",
-  description: "`stats` has the sections of `serf info`. They are a few seconds old.",
+  description:
+    "`stats` has the sections of `serf info`. They are a few seconds old. `pools` appears if a pool is empty or unknown.",
   answers: [
     {
       type: "application/json",
@@ -31,6 +32,15 @@ export const showAgent = defineRoute({
           v.description("Only if history is kept on disk. `problem` says why it cannot be saved."),
         ),
         listsId: v.pipe(v.exactOptional(v.string()), v.description("Changes with `/v1/instance-lists`.")),
+        pools: v.pipe(
+          v.exactOptional(
+            v.object({
+              empty: v.array(v.object({ name: v.string(), reason: v.string() })),
+              unknown: v.array(v.string()),
+            }),
+          ),
+          v.description("Only if a pool has no server that takes requests, or a load balancer cannot be asked."),
+        ),
         stats: v.record(v.string(), v.record(v.string(), v.string())),
       }),
       example: {
@@ -42,7 +52,7 @@ export const showAgent = defineRoute({
       },
     },
   ],
-  handle(_, { directory, epoch, readOnly, rpcAddress, watch }) {
+  handle(_, { balancers, directory, epoch, readOnly, rpcAddress, watch }) {
     const { missing, problem, selfName, stats } = watch;
     return json({
       name: selfName,
@@ -53,6 +63,7 @@ export const showAgent = defineRoute({
       ...(missing.length > 0 && { missing }),
       history: directory && { problem: directory.problem },
       ...(watch.lists.revision > 0 && { listsId: `${epoch}-${watch.lists.revision}` }),
+      pools: balancers.troubles,
       stats,
     });
   },

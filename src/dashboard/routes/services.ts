@@ -54,11 +54,14 @@ export const showService = defineRoute({
   handle: ({ name }, { watch }) => json({ services: instancesNamed(name, watch) }),
 });
 
+const route = v.looseObject({ member: v.string(), balancer: v.string(), pool: v.string(), state: v.string() });
+
 export const showServiceDetails = defineRoute({
   method: "GET",
   path: "/v1/service-details/{name}",
   summary: "Show one service with its checks and balancers",
-  description: "As `serf services -detailed`. Each request asks all members.",
+  description:
+    "As `serf services -detailed`. Each request asks all members. `files` has the files of templates that list an instance. `unconfirmed` names the members and plugins that may have further routes.",
   answers: [
     {
       type: "application/json",
@@ -67,14 +70,14 @@ export const showServiceDetails = defineRoute({
           v.object({
             ...instance.entries,
             checks: v.array(v.looseObject({ state: v.string(), result: v.string() })),
-            balancers: v.array(
-              v.looseObject({ member: v.string(), balancer: v.string(), pool: v.string(), state: v.string() }),
-            ),
+            balancers: v.array(route),
+            files: v.array(route),
           }),
         ),
         problems: v.array(v.string()),
+        unconfirmed: v.array(v.string()),
       }),
-      example: { services: [{ ...example, checks: [], balancers: [] }], problems: [] },
+      example: { services: [{ ...example, checks: [], balancers: [], files: [] }], problems: [], unconfirmed: [] },
     },
   ],
   async handle({ name, signal }, { pool, watch }) {

@@ -1,5 +1,7 @@
 import type { Route } from "./routes.ts";
 
+const namedMax = 3;
+
 /** What one balancer, or one program with `node.service`, does with an instance. */
 export interface BalancerView extends Omit<Route, "endpoint" | "front" | "service"> {
   readonly member: string;
@@ -12,8 +14,25 @@ export function describeBalancer({ balancer, host, isReachable, member, pool, re
   const states = { routed: "routed", missing: "lacks it", doubtful: "an old worker still knows it", out: "not routed" };
   const facts = [
     states[state],
-    ...(isReachable === undefined ? [] : [isReachable ? "reachable" : "NOT reachable from there"]),
+    ...describeReach(isReachable),
     ...(requests === undefined ? [] : [`${requests} request${requests === 1 ? "" : "s"} under way`]),
   ];
   return `${balancer} on ${member}, pool ${pool}${host ? ` (${host})` : ""}: ${facts.join(", ")}`;
+}
+
+/** "caddy on lb-1, file /etc/caddy/Caddyfile: lists it, reachable" */
+export function describeFile({ balancer, isReachable, member, pool, state }: BalancerView): string {
+  const facts = [state === "missing" ? "lacks it" : "lists it", ...describeReach(isReachable)];
+  return `${balancer} on ${member}, file ${pool}: ${facts.join(", ")}`;
+}
+
+/** For an instance that no pool and no file has. `unconfirmed` names those that may still send requests to it. */
+export function describeNoRoute(unconfirmed: readonly string[]): string {
+  if (unconfirmed.length === 0) return "no balancer routes to it";
+  const others = unconfirmed.length > namedMax ? ` and ${unconfirmed.length - namedMax} more` : "";
+  return `no known route, but ${unconfirmed.slice(0, namedMax).join(", ")}${others} cannot confirm that`;
+}
+
+function describeReach(isReachable: boolean | undefined): string[] {
+  return isReachable === undefined ? [] : [isReachable ? "reachable" : "NOT reachable from there"];
 }

@@ -8,6 +8,7 @@ import type { LogEntry } from "../cluster-event.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";
 import type { Run } from "../run.ts";
+import type { PoolTroubles } from "../verdict.ts";
 
 /** The agent that the server is connected to. */
 export interface AgentInfo {
@@ -16,6 +17,7 @@ export interface AgentInfo {
   readonly rpcAddress: string;
   readonly connected: boolean;
   readonly readOnly: boolean;
+  readonly pools?: PoolTroubles;
   readonly missing?: readonly string[];
   /** Absent if history is only in memory. */
   readonly history?: { readonly problem?: string };
@@ -38,7 +40,9 @@ export interface ServiceDetails {
   readonly services: readonly (ListedInstance & {
     readonly checks: readonly CheckView[];
     readonly balancers: readonly BalancerView[];
+    readonly files: readonly BalancerView[];
   })[];
+  readonly unconfirmed: readonly string[];
   readonly problems: readonly string[];
 }
 

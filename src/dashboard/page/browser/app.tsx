@@ -38,7 +38,8 @@ export function App({ connection }: { readonly connection: Connection }): JSX.El
   const { members } = connection.view;
   const { agent, doubt, state } = connection;
   const missing = agent?.missing?.length ?? 0;
-  const verdict = useMemo(() => judgeCluster(members, missing, doubt), [members, missing, doubt]);
+  const pools = agent?.pools;
+  const verdict = useMemo(() => judgeCluster(members, missing, doubt, pools), [members, missing, doubt, pools]);
   const alarm = verdict.state === "alive" || state === "starting" ? "" : `(${verdict.text}) `;
   useEffect(() => {
     // Seen while the page is in the background.

@@ -2,9 +2,10 @@ import { Fragment, type JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
 import { instanceKey, showAddress } from "../../../services/instances.ts";
-import { describeBalancer } from "../../../services/readers/balancer-view.ts";
+import { describeBalancer, describeFile, describeNoRoute } from "../../../services/readers/balancer-view.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { escapeDisturbing, withoutColours } from "../disturbing.ts";
+import { capitalize } from "../format.ts";
 import type { Member } from "../member.ts";
 import { groupServices, healthStates, type Service } from "../services.ts";
 import { useAnswer } from "./answer.tsx";
@@ -82,7 +83,7 @@ function ExplainedInstances({ instances, memberCount, name }: ExplainedInstances
   const known = new Map(value?.services.map((one) => [`${one.node} ${one.id}`, one]));
   const explain = ({ id, node }: ListedInstance) => {
     const one = known.get(`${node} ${id}`);
-    return one && <Explanation {...one} />;
+    return one && <Explanation {...one} unconfirmed={value!.unconfirmed} />;
   };
   return (
     <>
@@ -96,7 +97,10 @@ function ExplainedInstances({ instances, memberCount, name }: ExplainedInstances
   );
 }
 
-function Explanation({ balancers, checks, port }: ServiceDetails["services"][number]): JSX.Element {
+type ExplanationProps = ServiceDetails["services"][number] & Pick<ServiceDetails, "unconfirmed">;
+
+function Explanation({ balancers, checks, files, port, unconfirmed }: ExplanationProps): JSX.Element {
+  const routes = [...balancers, ...files];
   return (
     <>
       {checks.map(({ name, output, result, service, state }) => (
@@ -108,15 +112,17 @@ function Explanation({ balancers, checks, port }: ServiceDetails["services"][num
           {output !== undefined && <Output text={output} />}
         </Fragment>
       ))}
-      {balancers.map((one) => (
+      {routes.map((one) => (
         <span
           key={`${one.member} ${one.balancer} ${one.pool}`}
           class={`${one.isReachable === false || one.state === "missing" ? "problem" : "muted"} text details`}
         >
-          {describeBalancer(one)}
+          {files.includes(one) ? describeFile(one) : describeBalancer(one)}
         </span>
       ))}
-      {port !== 0 && balancers.length === 0 && <span class="muted text details">No balancer routes to it</span>}
+      {port !== 0 && routes.length === 0 && (
+        <span class="muted text details">{capitalize(describeNoRoute(unconfirmed))}</span>
+      )}
     </>
   );
 }
@@ -206,11 +212,10 @@ function ServiceLink({ name }: { readonly name: string }): JSX.Element {
   );
 }
 
-function Availability({ service: { available, instances } }: { readonly service: Service }): JSX.Element {
+function Availability({ service: { available, instances, serving } }: { readonly service: Service }): JSX.Element {
   if (instances.length === 0) return <StateMark state="failed" label="Unavailable" />;
-  if (available > 0 && !instances.some(({ serving }) => serving))
-    return <StateMark state="suspected" label="No requests: weight 0" />;
-  const state = available === 0 ? "failed" : available < instances.length ? "suspected" : "alive";
+  if (available > 0 && serving === 0) return <StateMark state="failed" label="No requests: weight 0" />;
+  const state = serving === 0 ? "failed" : available < instances.length ? "suspected" : "alive";
   return (
     <StateMark
       state={state}

@@ -1,7 +1,15 @@
 import type { JSX, TargetedEvent } from "preact";
 import { useMemo } from "preact/hooks";
 import { count } from "../format.ts";
-import { groupByTag, groupingTags, type Member, memberStates, type TagGroup, troubleStates } from "../member.ts";
+import {
+  defaultGrouping,
+  groupByTag,
+  groupingTags,
+  type Member,
+  memberStates,
+  type TagGroup,
+  troubleStates,
+} from "../member.ts";
 import { writeFilter } from "../member-filter.ts";
 import { linkTo, replacePlace } from "./place.ts";
 import { StateShape, stateLabels } from "./state-mark.tsx";
@@ -17,7 +25,7 @@ interface TagTableProps {
 /** The members by a tag, such as role, zone or version. */
 export function TagTable({ members, wanted }: TagTableProps): JSX.Element | null {
   const tags = useMemo(() => groupingTags(members), [members]);
-  const tag = tags.includes(wanted) ? wanted : tags[0];
+  const tag = tags.includes(wanted) ? wanted : defaultGrouping(tags);
   const groups = useMemo(() => (tag === undefined ? [] : groupByTag(members, tag)), [members, tag]);
   if (tag === undefined) return null;
   const largest = Math.max(...groups.map(({ size }) => size));

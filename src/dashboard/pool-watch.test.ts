@@ -1,0 +1,46 @@
+import { expect, test, vi } from "vitest";
+import { rpcErrors } from "../rpc/commands.ts";
+import type { RouteQuestion } from "../services/readers/routes.ts";
+import type { ClusterWatch } from "./cluster-watch.ts";
+import type { ConnectionPool } from "./connection-pool.ts";
+import { PoolWatch } from "./pool-watch.ts";
+
+/** No member has a tag. Each balancer has one empty pool. */
+function start(size: number, balancers: Set<string>) {
+  const members = Array.from({ length: size }, (_, i) => ({ name: `m${i}`, status: "alive", tags: {} }));
+  const pools = [{ name: "shop", service: "shop", members: 0, unlisted: 0 }];
+  const readers = [{ name: "haproxy", state: "known", problem: "", routes: [], pools }];
+  const routes = vi.fn(async (_: RouteQuestion, names: string[]) =>
+    names.map((member) => ({ member, readers: balancers.has(member) ? readers : [] })),
+  );
+  const cluster = { members, connection: 1, isSerfTs: true, lists: { complete: (one: object) => one } };
+  const connections = { use: (_: AbortSignal, call: (client: object) => unknown) => call({ routes }) };
+  const watch = new PoolWatch(connections as unknown as ConnectionPool, cluster as unknown as ClusterWatch);
+  const survey = async (times: number) => {
+    routes.mockClear();
+    for (let i = 0; i < times; i++) await watch.survey();
+    return watch.pools.map(({ member }) => member).sort();
+  };
+  return { cluster, routes, survey, watch };
+}
+
+test("among 1,000 members, the dashboard finds balancers without a tag, and then asks only a few members", async () => {
+  const balancers = new Set(["m999"]);
+  const { routes, survey } = start(1_000, balancers);
+  expect(await survey(4)).toEqual(["m999"]);
+  await survey(1);
+  expect(routes.mock.calls.flatMap(([, names]) => names)).toHaveLength(9);
+  balancers.add("m500");
+  expect(await survey(125)).toEqual(["m500", "m999"]);
+});
+
+test("an agent that lacks the command is asked once until it restarts, and the pools are unknown meanwhile", async () => {
+  const { cluster, routes, survey, watch } = start(2, new Set(["m1"]));
+  await survey(1);
+  routes.mockRejectedValueOnce(new Error(rpcErrors.unsupportedCommand));
+  await survey(3);
+  expect(routes).toHaveBeenCalledOnce();
+  expect(watch.troubles).toEqual({ empty: [], unknown: ["m1 was not reached"] });
+  cluster.connection += 1;
+  expect(await survey(1)).toEqual(["m1"]);
+});

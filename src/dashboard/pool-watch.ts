@@ -1,0 +1,97 @@
+import { isProgram } from "../base/cluster/services.ts";
+import { messageOf } from "../base/errors.ts";
+import { rpcErrors } from "../rpc/commands.ts";
+import { servicesOf } from "../services/instances.ts";
+import {
+  announcedBalancers,
+  balancerPools,
+  explainEmptyPool,
+  questionAbout,
+  unknownBalancers,
+} from "../services/readers/outages.ts";
+import { describeNote, isEmpty, type Pool, type UnknownReader, viewPools } from "../services/readers/pools.ts";
+import { type MemberRoutes, programReader, type Reader, type RouteQuestion } from "../services/readers/routes.ts";
+import type { ClusterWatch } from "./cluster-watch.ts";
+import type { ConnectionPool } from "./connection-pool.ts";
+import type { PoolTroubles } from "./page/verdict.ts";
+
+export const surveyMsDefault = 10_000;
+const callMsMax = 25_000;
+/** Not every balancer has a tag. So each survey also asks new members whether they have one, and a few of the others. */
+const newMembersMax = 256;
+const formerMembersMax = 8;
+
+/** Asks the load balancers for their pools, because no event reports that a pool has lost its last server. */
+export class PoolWatch {
+  pools: readonly Pool[] = [];
+  unknown: readonly UnknownReader[] = [];
+  private readonly connections: ConnectionPool;
+  private readonly watch: ClusterWatch;
+  /** By member. The one that was asked longest ago comes first. */
+  private readonly hasBalancer = new Map<string, boolean>();
+  /** An agent before 0.6.0 logs the question as an error. It is asked again after its restart. */
+  private refusedConnection: number | undefined;
+  private isSurveying = false;
+
+  constructor(connections: ConnectionPool, watch: ClusterWatch) {
+    this.connections = connections;
+    this.watch = watch;
+  }
+
+  /** Undefined if all is well. */
+  get troubles(): PoolTroubles | undefined {
+    const empty = this.pools.filter(isEmpty).map((pool) => ({ name: pool.name, reason: explainEmptyPool(pool) }));
+    return empty.length + this.unknown.length > 0 ? { empty, unknown: this.unknown.map(describeNote) } : undefined;
+  }
+
+  /** Never rejects. */
+  async survey(): Promise<void> {
+    if (this.isSurveying) return;
+    this.isSurveying = true;
+    const names = await this.findBalancers();
+    const members = names.length > 0 ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
+    const instances = members.flatMap(servicesOf);
+    const question = { ...questionAbout(instances.filter(({ serving }) => serving)), isSurvey: true };
+    const view = viewPools(await this.ask(question, names), instances);
+    this.pools = balancerPools(view);
+    this.unknown = unknownBalancers(view, names);
+    this.isSurveying = false;
+  }
+
+  private async findBalancers(): Promise<string[]> {
+    const { hasBalancer, watch } = this;
+    const agents = [...watch.members].filter((one) => !isProgram(one));
+    const alive = new Set(agents.flatMap(({ name, status }) => (status === "alive" ? name : [])));
+    for (const [name, has] of hasBalancer) {
+      const isKept = alive.has(name) || (has && watch.members.get(name)?.status === "failed");
+      if (!isKept) hasBalancer.delete(name);
+    }
+    const unasked = [...alive].filter((name) => !hasBalancer.has(name)).slice(0, newMembersMax);
+    const due = [...unasked, ...[...hasBalancer.keys()].slice(0, formerMembersMax)];
+    for (const answer of await this.ask(questionAbout([]), watch.doubt === undefined ? due : [])) {
+      const has = "readers" in answer ? answer.readers.some(isBalancer) : hasBalancer.get(answer.member);
+      hasBalancer.delete(answer.member);
+      hasBalancer.set(answer.member, has ?? false);
+    }
+    const found = [...hasBalancer].flatMap(([name, has]) => (has ? name : []));
+    return [...new Set([...announcedBalancers(agents), ...found])];
+  }
+
+  /** If the agent cannot ask the members, they count as not reached. */
+  private async ask(question: RouteQuestion, names: readonly string[]): Promise<readonly MemberRoutes[]> {
+    const { connection, isSerfTs } = this.watch;
+    const unreached = names.map((member): MemberRoutes => ({ member, absence: "silent", problem: "" }));
+    if (names.length === 0 || !isSerfTs || connection === this.refusedConnection) return unreached;
+    try {
+      return await this.connections.use(AbortSignal.timeout(callMsMax), (client) => client.routes(question, names));
+    } catch (error) {
+      if (messageOf(error) === rpcErrors.unsupportedCommand) this.refusedConnection = connection;
+      return unreached;
+    }
+  }
+}
+
+/** In 0.6.0, all other plugins are blind. */
+function isBalancer(reader: Reader): boolean {
+  return reader.isBalancer ?? (reader.name !== programReader && reader.state !== "blind");
+}

@@ -1,0 +1,34 @@
+import { serveAgent } from "../../../src/dashboard/index.ts";
+import { judgeCluster } from "../../../src/dashboard/page/verdict.ts";
+import type { Diagnosis } from "../../../src/doctor/finding.ts";
+import { ask, askJson } from "../fakes/dashboard.ts";
+import type { Sandbox } from "../sandbox.ts";
+import { commandHere } from "./command-here.ts";
+
+/** Starts a dashboard for an agent, and returns functions that read each place where an outage must show. */
+export async function watchSignals(sandbox: Pick<Sandbox, "onClose">, address: string) {
+  const { url, close, history } = await serveAgent({ address, authKey: "" }, { listen: "127.0.0.1:0", surveyMs: 200 });
+  sandbox.onClose(close);
+  const serf = (...words: string[]) => commandHere(words, { SERF_RPC_ADDR: address });
+  return {
+    serf,
+    history,
+    async headline() {
+      const [{ members }, { pools }] = await Promise.all([askJson(`${url}/v1/members`), askJson(`${url}/v1/agent`)]);
+      const { state, text } = judgeCluster(members, 0, undefined, pools);
+      return state === "alive" ? state : `${state}: ${text}`;
+    },
+    /** "instances 1, pool 0" */
+    async metrics() {
+      const { text } = await ask(`${url}/metrics`);
+      const samples = text.matchAll(/^serf_(?:(\w+)_serving|balancer_(unknown))\{.* (\d+)$/gm);
+      return Array.from(samples, ([, serving, unknown, value]) => `${serving ?? unknown} ${value}`).join(", ");
+    },
+    /** "problem pool-empty" */
+    async doctor() {
+      const { findings }: Diagnosis = JSON.parse((await serf("doctor", "-format=json")).stdout);
+      const related = findings.filter(({ id }) => /pool|service|instance|weight/.test(id));
+      return related.map(({ id, severity }) => `${severity} ${id}`).join(", ");
+    },
+  };
+}

@@ -87,7 +87,7 @@ export const deregisterCommand = defineCommand({
   synopsis: "Remove an instance that was registered",
   description: [
     "Remove an instance that serf register has added. Load balancers follow a moment later, and let its requests finish.",
-    "The exit code is 1 while the agent is cut off from its cluster, because others may still send requests.",
+    "The exit code is 1 while the agent is cut off from its cluster, because others may still send requests. In the script of a deploy, that is only a warning.",
   ],
   example: "deregister -id blue shop",
   options: { id, format, ...rpcOptions },
@@ -99,7 +99,9 @@ export const deregisterCommand = defineCommand({
     return withAgent(options, terminal, "Error deregistering", async (client) => {
       const isKnown = await awaitChange(client.deregister(service, { id }), client, terminal, false);
       printReport(report({ service, id }, false), options.format, terminal);
-      return isKnown ? 0 : 1;
+      // The deploy has already dealt with the balancers, and its script must get to stop the instance.
+      const isInDeploy = Boolean(terminal.environment["SERF_RUN_SERVICE"]);
+      return isKnown || isInDeploy ? 0 : 1;
     });
   },
 });

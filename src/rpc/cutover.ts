@@ -37,12 +37,16 @@ export interface CutoverStanding {
   readonly healthMs: number;
   readonly old: readonly ListedInstance[];
   readonly fresh: readonly ListedInstance[];
-  /** Where the balancers of the last cutover took their clients. */
+  /** The keys of those among both whose check fails. Their health may only show the drain. Absent before 0.7.0. */
+  readonly down?: readonly string[];
+  /** Where the balancers of the last cutover took their clients. It counts for those that announce no tag. */
   readonly formerFronts: readonly { readonly member: string; readonly address: string; readonly port: number }[];
   /** Why the new instances cannot take over yet, or "". */
   readonly problem: string;
   /** A new instance is gone or down. Otherwise `problem` only says that checks are under way, as after a restart of the agent. */
   readonly hasFailed: boolean;
+  /** The caller of the deploy wants the old instances to stay. `problem` says why. */
+  readonly isRecalled?: boolean;
   /** What is wrong with containers or programs, or "". Only after "begin" and "retreat". */
   readonly sourceProblem: string;
 }

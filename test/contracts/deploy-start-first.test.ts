@@ -26,6 +26,32 @@ describe.skipIf(process.platform === "win32")("start-first deploys", () => {
     expect((await client.services("shop")).map(({ id, tags }) => id + tags["version"])).toEqual(["v22", "v22"]);
   });
 
+  test("if the new version ends on a finished member, the cutover of the next one goes back", async () => {
+    // On web-2, a second new instance never passes its check, so the cutover would wait for all its time.
+    const late = `[ "$v $SERF_SELF_NAME" != "2 web-2" ] || ${serf} register '{"name": "shop", "id": "late", "port": 81, "check": {"command": "false"}}'`;
+    const { client } = await start(startFirst.replace("\n", `\n${late}\n`), [{}, {}], { start_first: "shop" });
+    await client.deploy("shop", "1", { handler: "job", nodes: ["web-1", "web-2"] });
+    const deployed = client.deploy("shop", "2", { handler: "job", healthTimeoutMs: 100_000 });
+    await waitFor(async () => (await client.services("shop")).some(({ id }) => id === "late"), { what: "web-2" });
+    await client.deregister("shop", { id: "v2" });
+    expect((await deployed).results).toMatchObject([
+      { status: "failed", reason: expect.stringContaining("down again") },
+      { status: "failed", output: expect.stringContaining("failed: the new version has gone down on another member") },
+    ]);
+    expect(await client.services("shop")).toContainEqual(expect.objectContaining({ id: "v1", serving: true }));
+  });
+
+  test("the only member that is left can deregister in a deploy's script", async () => {
+    const { agents, client } = await start(`set -e; ${startFirst}`, [{}, {}], { start_first: "shop" });
+    const options = { handler: "job", nodes: ["web-1"], drainMs: 50 };
+    await client.deploy("shop", "1", options);
+    await agents[1]!.shutdown();
+    await expect.poll(() => client.members({ status: "failed" })).toHaveLength(1);
+    expect((await client.deploy("shop", "2", options)).results).toMatchObject([
+      { status: "ok", output: expect.stringContaining("No other member knows this") },
+    ]);
+  });
+
   test("an instance that an interrupted script has started does not get the former version", async () => {
     const script = `${startFirst.replace("\n", '\n[ "$v" != slow ] || exec sleep 60\n')}`;
     const { client } = await start(script, [{}], { start_first: "shop" });

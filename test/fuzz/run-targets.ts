@@ -1,5 +1,7 @@
 /** Fuzzing of what agents send each other on channels: both ends of a run, and the messages of the doctor. */
 
+import { fileRoutes } from "../../src/plugins/files/file-routes.ts";
+import { readBalancerTag } from "../../src/services/readers/balancer-tag.ts";
 import { ValiError } from "valibot";
 import { decodeAnswer, decodeRequest } from "../../src/agent/doctor/messages.ts";
 import { KeptChannels } from "../../src/agent/runs/kept-channels.ts";
@@ -61,10 +63,37 @@ export const runTargets: Readonly<Record<string, FuzzTarget>> = {
     seeds: [
       { endpoints: ["10.0.0.2:80", "[fd00::2]:80"], services: ["shop"], draining: ["web"] },
       { isBehind: false, readers: [{ name: "haproxy", state: "known", problem: "", routes: [route] }] },
+      {
+        isBehind: true,
+        readers: [
+          {
+            name: "nginx",
+            state: "blind",
+            problem: "",
+            routes: [],
+            files: [{ ...route, weight: 1, checkMs: 2 }],
+            pools: [{ name: "p", service: "", members: 1, unlisted: 0 }],
+          },
+        ],
+      },
     ].map((it) => utf8Encode(JSON.stringify(it))),
     decode: (input) => [decodeQuestion(input), decodeRouteAnswer(input)],
     isRefusal: (results) => (results as unknown[]).every((result) => result === undefined),
     resultBytesMax: (bytes) => 2000 + 100 * bytes,
+  },
+  "balancer-tag": {
+    inputBytesMax: 512,
+    seeds: ["10.0.0.80:443/shop/blog+/api", "[fd00::1]:80/shop", ":80"].map((text) => utf8Encode(text)),
+    decode: (input) => readBalancerTag({ "serf.balancer": utf8Decode(input) }).flatMap(({ services }) => services),
+    isRefusal: (services) => (services as unknown[]).length === 0,
+    resultBytesMax: (bytes) => 2000 + 100 * bytes,
+  },
+  "file-routes": {
+    inputBytesMax: 4_096,
+    seeds: ["to 10.0.0.2:80 [fd00::2]:80", 'host = "10.0.0.2"; port = 80'].map((text) => utf8Encode(text)),
+    decode: (input) => fileRoutes({ path: "/site", loaded: utf8Decode(input), wanted: "" }, ["10.0.0.2:80"], true),
+    isRefusal: (routes) => (routes as unknown[]).length === 0,
+    resultBytesMax: () => 2000,
   },
   "attach-message": {
     inputBytesMax: 4_096,

@@ -1,5 +1,6 @@
 /** Start-first deploys with a script that registers its instances, behind a real HAProxy. */
 
+import { createServer } from "node:http";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, type ExpectStatic, test } from "vitest";
 import { connectSerf, type DeployOptions } from "../../src/client/index.ts";
@@ -207,6 +208,45 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     context.expect(await deploy("2")).toMatch(/^ok: the drain is not confirmed, because dns on web-1 cannot/);
     context.expect(performance.now() - beganMs).toBeGreaterThan(10_000);
   }, 60_000);
+
+  test("a version that fails only HAProxy's own check does not replace the old one", async (context) => {
+    const { deploy, front, sandbox, serf, shown, write } = await startSite(context);
+    const port = await sandbox.port();
+    const server = createServer(({ url }, response) => response.writeHead(url === "/ping" ? 404 : 200).end());
+    server.listen(port, "127.0.0.1");
+    sandbox.onClose(async () => server.close().closeAllConnections());
+    write("3", port);
+    await serf("plugin", "configure", "haproxy", "check_path=/ping");
+    context.expect(await deploy("3", { healthTimeoutMs: 8_000 })).toMatch(/^failed.*haproxy on web-1 .*its own check/s);
+    context.expect([await shown(), await ask(front)]).toEqual(["v1 up 1", "1"]);
+    context.expect(await deploy("2")).toMatch(/^ok: \n/);
+  });
+
+  test.for(["check", "reload"])(
+    "a template whose %s fails keeps the old instance until its repair",
+    async (step, context) => {
+      const { client, deploy, folder, serf, shown, write } = await startSite(context);
+      const text = '{{#each (where alive service="shop")}}to {{endpoint}};{{/each}}';
+      const file = { text, destination: `${folder}/site`, [step]: `test ! -s ${folder}/typo` };
+      await serf("plugin", "install", "template", "-as", "site", `templates=${JSON.stringify([file])}`);
+      await context.expect.poll(async () => (await client.members())[0]!.tags["serf.balancer"]).toBe("/shop");
+      write("typo", "yes");
+      const result = await deploy("2", { drainMs: 100, healthTimeoutMs: 8_000 });
+      context.expect(result).toMatch(/^failed.*site on web-1 lacks .*"serf plugin logs site"/s);
+      context.expect(await shown()).toBe("v1 up 1");
+      write("typo", "");
+      context.expect(await deploy("2", { drainMs: 100 })).toMatch(/^ok/);
+    },
+  );
+
+  test("a fixed server in the operator's template only gives a warning", async (context) => {
+    const { deploy, folder, front, serf, webs, write } = await startSite(context);
+    const { stdout: builtIn } = await serf("plugin", "haproxy", "template");
+    write("own.hbs", `${builtIn}\nbackend admin\n  server first 127.0.0.1:${webs[0].port}\n`);
+    await serf("plugin", "configure", "haproxy", `template=${folder}/own.hbs`);
+    context.expect(await deploy("2")).toMatch(/^ok: haproxy on web-1 has the fixed server \S+ in admin/);
+    context.expect(await ask(front)).toBe("2");
+  });
 
   test("a pool by tag that would lose its only server stops the cutover", async (context) => {
     const { deploy, front, serf, webs } = await startSite(context);

@@ -3,11 +3,12 @@
  * the script does the waiting, and asks for each step. All state is in the run's record.
  */
 
+import { planDrain } from "../../rpc/drain-plan.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStanding, CutoverStep } from "../../rpc/cutover.ts";
-import { drainTimeoutMsDefault, type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
+import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
@@ -41,9 +42,16 @@ const frontsMax = 64;
 
 /** A caller before 0.6.0 does not say whether its time of the drain is only a default. */
 export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): State {
-  const { Asks: asks = true, MinimumMs: minimumMs = DrainMs, RequestsMs = drainTimeoutMsDefault } = Cutover ?? {};
-  const [services, oldIds] = [[Deploy!.Service], old.map(({ id }) => id)];
-  return { phase: "holding", asks, minimumMs, requestsMs: RequestsMs, services, oldIds, remark: "" };
+  const usual = planDrain("start-first", {});
+  return {
+    phase: "holding",
+    asks: Cutover?.Asks ?? usual.asks,
+    minimumMs: Cutover?.MinimumMs ?? DrainMs,
+    requestsMs: Cutover?.RequestsMs ?? usual.requestsMs,
+    services: [Deploy!.Service],
+    oldIds: old.map(({ id }) => id),
+    remark: "",
+  };
 }
 
 /** The scope follows the state. */
@@ -67,6 +75,8 @@ export class Cutover {
   /** The former process of the agent has begun the cutover. */
   private readonly isTakenOver: boolean;
   private hasRead = false;
+  /** It is not saved, because the caller repeats its request. */
+  private isRecalled = false;
 
   /** In a deploy that replaces its instances in place, a script can only look at those that it names. */
   constructor(record: StoredRun, deps: CutoverDeps) {
@@ -81,6 +91,13 @@ export class Cutover {
   /** The IDs of the old instances that are still declared. */
   get remainingIds(): string[] {
     return this.deps.instances.declaredOf(this.service).flatMap(({ id }) => (isNew(this.state, id) ? [] : id));
+  }
+
+  /** The new version has failed on another member. Without an old instance that works, there is nothing to go back to. */
+  recall(): void {
+    const { record, state } = this;
+    const hasOld = this.instances.some(({ id, verdict }) => !isNew(state, id) && isAvailable({ health: verdict }));
+    if (record.cutover !== undefined && state.phase !== "done" && hasOld) this.isRecalled = true;
   }
 
   /** Each step can be repeated, because the script cannot know whether an agent that restarts has taken it. */
@@ -109,12 +126,14 @@ export class Cutover {
       healthMs: record.plan.healthMs || runHealthTimeoutMsDefault,
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),
+      down: this.instances.filter(({ verdict }) => verdict === "down").map(instanceKey),
       formerFronts: versions.frontsOf(service).flatMap((front) => {
         const address = serf.member(front.member)?.address;
         return address === undefined ? [] : { ...front, address };
       }),
       problem,
-      hasFailed: this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one)),
+      isRecalled: this.isRecalled,
+      hasFailed: this.isRecalled || this.findAbsence() !== undefined || this.fresh.some((one) => this.hasFailed(one)),
       sourceProblem,
     };
   }
@@ -148,6 +167,7 @@ export class Cutover {
   }
 
   private whyNotReady(): string {
+    if (this.isRecalled) return "the new version has gone down on another member";
     return this.findAbsence() ?? this.fresh.flatMap((one) => this.whyNotUp(one) ?? []).join("; ");
   }
 

@@ -125,8 +125,11 @@ export class RunTarget {
     return { kind: "draining", lastedMs: drains.lastedMs(order.ID) };
   }
 
+  /** During the script of a start-first deploy, it makes the cutover go back. */
   undrain(order: Order): Answer {
-    if (this.check.isOfCaller(order)) this.deps.drains.undo(order.ID);
+    if (!this.check.isOfCaller(order)) return { kind: "undrained" };
+    this.deps.drains.undo(order.ID);
+    if (order.Nonce !== "") this.running.get(order.ID)?.run.cutover?.recall();
     return { kind: "undrained" };
   }
 

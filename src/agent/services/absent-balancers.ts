@@ -11,6 +11,10 @@ type Cluster = Pick<Serf, "localMember" | "member" | "members">;
 
 /** Long enough for one lost packet. */
 const connectMsMax = 1_500;
+/** A deploy asks many times, and must not wait for a dead machine each time. */
+const deadMsMin = 15_000;
+/** By the record of a member, which each change of its status replaces: when its machine was last found dead. */
+const foundDeadMs = new WeakMap<Endpoint, number>();
 
 /** Adds `balancer` to the absent members that announce one. Never rejects. */
 export function probeAbsentBalancers(
@@ -43,11 +47,14 @@ export function probeAbsentBalancers(
  * machine does, which then accepts or refuses a connection to the gossip port.
  */
 export async function mayRun(balancer: AnnouncedBalancer, member: Endpoint, self: Endpoint): Promise<boolean> {
+  if (performance.now() - (foundDeadMs.get(member) ?? -Infinity) < deadMsMin) return false;
   const frontend = frontendOf(balancer, member);
   const isInSight = frontend !== undefined && (!isLocalAddress(frontend.address) || member.address === self.address);
   const state = isInSight ? await probePort(frontend, connectMsMax) : "silent";
   if (state !== "silent") return state === "accepted";
-  return (await probePort(member, connectMsMax)) !== "silent";
+  if ((await probePort(member, connectMsMax)) !== "silent") return true;
+  foundDeadMs.set(member, performance.now());
+  return false;
 }
 
 function frontendOf({ frontend }: AnnouncedBalancer, { address }: Endpoint): Endpoint | undefined {

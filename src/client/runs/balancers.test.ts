@@ -12,14 +12,14 @@ const route = (host: number, changes: Partial<Route> = {}): Route => {
   return { pool: "shop", service: "shop", endpoint: `10.0.0.${host}:80`, state: "routed", requests: 0, ...changes };
 };
 
-function balancersWith(routes: readonly Route[], asked: string[] = []) {
+function balancersWith(routes: readonly Route[], asked: string[] = [], requestsMs = 0) {
   return new Balancers({
     askForRoutes: async ({ endpoints }) => {
       asked.push(...endpoints);
       return [{ member: "lb", isBehind: false, readers: [{ name: "haproxy", state: "known", problem: "", routes }] }];
     },
     services: ["shop"],
-    requestsMs: 0,
+    plan: { asks: true, minimumMs: 0, requestsMs },
     notify: () => undefined,
   });
 }
@@ -61,7 +61,7 @@ test.each<[string, Route[], string | RegExp]>([
     },
     members: async () => members,
     checks: async () => [],
-    findUnserved: (serving) => balancers.findUnserved(serving),
+    lookAtPools: (serving) => balancers.look(serving),
     deployed: () => [],
     fall: () => {},
     noteWait: () => {},
@@ -79,4 +79,11 @@ test("a drain waits neither for another service at its port, nor for a server th
   const sharing = members.map((member) => ({ ...member, address: "10.0.0.9" }));
   await balancers.untilLetGo(["a"], withoutA(listServices(sharing, "shop")), 0, signal);
   expect([asked, balancers.reports.map(({ state }) => state)]).toEqual([["10.0.0.1:80"], ["confirmed", "confirmed"]]);
+});
+
+test("a drain does not wait for an instance that is down, and counts its requests as cut", async () => {
+  const balancers = balancersWith([route(1, { requests: 4 })], [], 600_000);
+  const instances = { ...withoutA(listServices(members, "shop")), isDown: () => true };
+  await balancers.untilLetGo(["a"], instances, 0, new AbortController().signal);
+  expect(balancers.reports).toMatchObject([{ state: "confirmed", cutRequests: 4 }]);
 });

@@ -8,24 +8,32 @@ import { plural } from "../../base/text/plural.ts";
 import { hasPort } from "../../services/instances.ts";
 import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
 import { type LetGo, routingMsMax, untilLetGo } from "../../services/readers/let-go.ts";
-import { type AskForRoutes, describeNote, type ReaderNote, Readers } from "../../services/readers/readers.ts";
-import { endpointsMax, programReader, type Route } from "../../services/readers/routes.ts";
+import type { DrainPlan } from "../../rpc/drain-plan.ts";
+import { describeNote, type PoolsView, type ReaderNote } from "../../services/readers/pools.ts";
+import { type AskForRoutes, concernsServices, Readers } from "../../services/readers/readers.ts";
+import { endpointsMax, type Route } from "../../services/readers/routes.ts";
+import { adviseOn, describeNotes } from "./pool-rules.ts";
 import type { DrainReport, RunNotice } from "./types.ts";
 
 /** Readers normally follow sooner, so a shorter wait is no news. */
 const quietMs = 2_000;
-/** The most readers in a line of the terminal, and in a list of the report. */
-const namedMax = 3;
+/** The most readers in a list of the report. */
 const listedMax = 20;
 
 interface BalancersDeps {
   readonly askForRoutes: AskForRoutes;
   /** Empty for a plain run, which drains all services of a member. */
   readonly services: readonly string[];
-  readonly requestsMs: number;
-  /** See `LetGoPlan`. */
-  readonly unconfirmedMs?: number | undefined;
+  readonly plan: DrainPlan;
   notify(notice: RunNotice): void;
+}
+
+interface DrainedInstances {
+  readonly drained: readonly ListedInstance[];
+  /** These stay in their pools. */
+  readonly others: readonly ListedInstance[];
+  /** Whether the check of a drained instance has found it down by now. Its requests may never end. */
+  isDown?(instance: ListedInstance): boolean;
 }
 
 export class Balancers {
@@ -33,53 +41,51 @@ export class Balancers {
   readonly reports: DrainReport[] = [];
   readonly readers: Readers;
   private readonly deps: BalancersDeps;
-  private lastWarning = "";
+  private readonly warnings = new Set<string>();
 
   constructor(deps: BalancersDeps) {
     this.deps = deps;
     this.readers = new Readers(deps.askForRoutes);
   }
 
-  /** Resolves to a function that says why a balancer sends one of these instances no requests, if that is so. */
-  async findUnserved(serving: readonly ListedInstance[]): Promise<(one: ListedInstance) => string | undefined> {
-    const question = { endpoints: endpointsOf(serving), services: this.deps.services, draining: [] };
-    const found = await this.readers.findUnserved(question);
-    const reasons = new Map(found.flatMap((one) => (one.hasOthers ? [[`${one.service} ${one.endpoint}`, one]] : [])));
-    return (one) => {
-      const note = reasons.get(`${one.service} ${formatEndpoint(one)}`) ?? reasons.get(` ${formatEndpoint(one)}`);
-      return note && describeNote(note);
-    };
-  }
-
-  /** Resolves to the reason why the balancers could not do without the `old` instances yet, or to "". */
-  async whyUnready(old: readonly ListedInstance[], fresh: readonly ListedInstance[]): Promise<string> {
+  /** Resolves to the pools that can have these instances, without fixed servers. `owner` is their one member. */
+  async look(instances: readonly ListedInstance[], owner = ""): Promise<PoolsView> {
     const { services } = this.deps;
-    const question = {
-      endpoints: endpointsOf([...old, ...fresh]),
-      services,
-      draining: [],
-      owner: fresh[0]?.node ?? "",
-    };
-    return describeNotes(await this.readers.findUnready(question, endpointsOf(fresh)));
+    const view = await this.readers.look(
+      { endpoints: endpointsOf(instances), services, draining: [], owner },
+      instances,
+    );
+    const pools = view.pools
+      .filter(({ service }) => concernsServices(service, services))
+      .map((pool) => ({ ...pool, servers: pool.servers.filter(({ isFixed }) => !isFixed) }));
+    return { ...view, pools };
   }
 
-  /** See `DrainSteps.untilLetGo`. `others` are the instances that stay in their pools. */
+  /** See `DrainSteps.untilLetGo`. */
   async untilLetGo(
     nodes: readonly string[],
-    { drained, others }: Readonly<Record<"drained" | "others", readonly ListedInstance[]>>,
+    { drained, isDown = () => false, others }: DrainedInstances,
     minimumMs: number,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { notify, requestsMs, services, unconfirmedMs } = this.deps;
+    const { notify, plan, services } = this.deps;
     const question = { endpoints: drainedEndpoints(drained, others), services, draining: nodes };
     // Another service can share the port, as virtual hosts do, and keeps serving.
-    const counts = ({ service }: Route) => services.length === 0 || service === "" || services.includes(service);
+    const counts = ({ service }: Route) => concernsServices(service, services);
+    const judge = async () => {
+      const down = new Set(endpointsOf(drained.filter(isDown)));
+      for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));
+      const standing = await this.readers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
+      // A plain run also drains servers of pools by tag, whose health is unknown.
+      const isRepair = services.length > 0 && drained.every(isDown);
+      return isRepair ? { ...standing, routing: [] } : standing;
+    };
     const beganMs = performance.now();
     const waitedFor = new Map<string, ReaderNote>();
     const outcome = await untilLetGo(
-      { minimumMs, requestsMs, unconfirmedMs },
+      { ...plan, minimumMs },
       {
-        judge: () => this.readers.judgeDrain(question, counts),
+        judge,
         nowMs: () => performance.now(),
         sleep: (ms) => sleep(ms, true, { signal }).catch(() => false),
         waitsFor: (notes, isOverdue) => {
@@ -103,19 +109,30 @@ export class Balancers {
     return undefined;
   }
 
-  private warn(nodes: readonly string[], { cutRequests, unconfirmed }: Extract<LetGo, { kind: "over" }>): void {
-    const { notify, requestsMs, unconfirmedMs } = this.deps;
+  private warn(nodes: readonly string[], { cutRequests, last, unconfirmed }: Extract<LetGo, { kind: "over" }>): void {
+    const { requestsMs, unconfirmedMs } = this.deps.plan;
+    const longer = "To wait longer, set -drain-timeout";
     if (cutRequests > 0) {
       const what = `${plural(cutRequests, "request or WebSocket", "requests or WebSockets")} of ${nodes.join(", ")}`;
-      const reason = `the script will cut ${what}, still open after ${formatDuration(requestsMs)}. To wait longer, set -drain-timeout`;
-      notify({ kind: "warning", reason });
+      const why =
+        last.busy.length > 0
+          ? `still open after ${formatDuration(requestsMs)}. ${longer}`
+          : "at instances that are down";
+      this.warnOnce(`the script will cut ${what}, ${why}`);
     }
-    const reason =
-      unconfirmed.length > 0
-        ? `the drain is not confirmed, because ${describeNotes(unconfirmed)}. ${unconfirmedMs ? "It may still use the old instances" : "Only the time of -drain covers that"}`
-        : "";
-    if (reason !== "" && reason !== this.lastWarning) notify({ kind: "warning", reason });
-    this.lastWarning = reason;
+    if (unconfirmed.length > 0) {
+      const risk = unconfirmedMs ? "It may still use the old instances" : "Only the time of -drain covers that";
+      const ofWorker = `The script will cut the requests that such a worker still sends. ${longer}`;
+      this.warnOnce(
+        `the drain is not confirmed, because ${describeNotes(unconfirmed)}. ${last.doubtful.length > 0 ? ofWorker : risk}`,
+      );
+    }
+    if (last.ignored.length > 0) this.warnOnce(describeNotes(last.ignored));
+  }
+
+  private warnOnce(reason: string): void {
+    if (!this.warnings.has(reason)) this.deps.notify({ kind: "warning", reason });
+    this.warnings.add(reason);
   }
 }
 
@@ -134,16 +151,6 @@ function verdictOf(
 }
 
 function describeStuck(routing: readonly ReaderNote[]): string {
-  const { member, reader } = routing[0]!;
-  const isPlugin = reader !== "" && reader !== programReader;
-  const remedy = isPlugin
-    ? `Run "serf plugin logs ${reader}" on ${member}`
-    : `Check the agent${member && ` on ${member}`}`;
   const after = `the drain was undone after ${formatDuration(routingMsMax)}`;
-  return `${after}, because ${describeNotes(routing)}. ${remedy}. To accept failed requests, use -drain 0`;
-}
-
-function describeNotes(notes: readonly ReaderNote[]): string {
-  const others = notes.length - namedMax;
-  return `${notes.slice(0, namedMax).map(describeNote).join("; ")}${others > 0 ? `; and ${others} more` : ""}`;
+  return `${after}, because ${describeNotes(routing)}. ${adviseOn(routing[0]!)}`;
 }

@@ -1,5 +1,6 @@
 /** One run as its caller sees it: connects the rollout with the targets, and writes the report. */
 
+import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
@@ -15,17 +16,20 @@ import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
 import { describeDeploy, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
-import { emptyResult, rollOut } from "./rollout.ts";
+import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
 import type { SideLink } from "./side-link.ts";
 import { Target, type TargetDeps } from "./target.ts";
 import { type FoundTargets, select, sortNaturally } from "./targets.ts";
 import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from "./types.ts";
 
+const watchCutoversMs = 250;
+
 export interface RunOrder {
   readonly name: string;
   readonly payload: Uint8Array;
-  readonly options: RunOptions & { readonly user: string; readonly drainTimeoutMs: number };
+  readonly options: RunOptions & { readonly user: string };
   readonly targets: FoundTargets;
+  readonly drain: DrainPlan;
   readonly deploy?: RunRequest["Deploy"];
   readonly cutover?: RunRequest["Cutover"];
 }
@@ -83,7 +87,7 @@ export class CalledRun {
           () => undefined,
         ),
       services: order.deploy ? [order.deploy.Service] : [],
-      requestsMs: order.options.drainTimeoutMs,
+      plan: order.drain,
       notify: deps.notify,
     });
     this.targets = new Map(order.targets.nodes.map((node) => [node, new Target(node, deps)]));
@@ -154,6 +158,7 @@ export class CalledRun {
       sign: sign === undefined ? undefined : (nodes) => this.sign(nodes, sign),
       gate,
       drain: drainMs && gate ? this.drainSteps(gate) : undefined,
+      cutovers: gate && this.cutoverSteps(gate),
       fallenCount: () => this.fallen,
       last: waitRestart ? targets.self : undefined,
     });
@@ -185,13 +190,23 @@ export class CalledRun {
       begin: (node) => this.target(node).drain(),
       undo: (node) => this.target(node).undrain(),
       untilLetGo: (nodes, minimumMs, signal) => {
-        const [drained, others] = [true, false].map((is) =>
-          gate.instances.filter((one) => nodes.includes(one.node) === is),
-        );
-        const instances = { drained: drained!, others: others! };
+        const instances = {
+          drained: gate.instances.filter(({ node }) => nodes.includes(node)),
+          others: gate.instances.filter(({ node }) => !nodes.includes(node)),
+          isDown: gate.isDown.bind(gate),
+        };
         return this.balancers.untilLetGo(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
       },
       sleep: (ms) => wait(ms, this.stop.signal),
+    };
+  }
+
+  private cutoverSteps(gate: HealthGate): CutoverSteps {
+    return {
+      startsFirst: (node) => this.target(node).startsFirst,
+      watch: () => gate.watch(),
+      recall: (node) => this.target(node).recall(),
+      pause: () => sleep(watchCutoversMs, undefined, { ref: false }),
     };
   }
 
@@ -211,7 +226,8 @@ export class CalledRun {
       members: () => side.use(membersWithInstances),
       checks: async (Node) =>
         (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
-      findUnserved: drainMs ? (serving) => this.balancers.findUnserved(serving) : undefined,
+      lookAtPools: this.order.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,
+      needsProof: this.order.deploy !== undefined && this.order.options.waitHealthy === true,
       deployed: () => this.results.flatMap(({ node, status }) => (status === "ok" ? node : [])),
       fall: (node, reason) => {
         const result: RunResult = { ...this.target(node).result!, status: "failed", reason };
@@ -220,6 +236,8 @@ export class CalledRun {
         this.notify({ kind: "revised", result });
       },
       noteWait: (reason) => this.notify({ kind: "waiting", reason }),
+      warnOfEmpty: (pools) =>
+        this.notify({ kind: "warning", reason: `no instance takes requests in ${pools.join(", ")}` }),
       warn: (reason) => {
         if (!this.hasWarnedOfOutage) this.notify({ kind: "warning", reason });
       },

@@ -6,12 +6,28 @@ import type { Endpoint } from "../../base/address.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CutoverPhase, CutoverStanding, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
-import { deployDrainMsDefault } from "../../rpc/runs.ts";
+import { planDrain } from "../../rpc/drain-plan.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { instanceKey } from "../../services/instances.ts";
+import { describePool, type Pool, whyNotTaken } from "../../services/readers/pools.ts";
+import {
+  describeObstacle,
+  findStranded,
+  findUnready,
+  isUnreachable,
+  type Obstacle,
+  obstacleOf,
+  takes,
+} from "./pool-rules.ts";
+import { watchWork } from "./watch-work.ts";
 import type { AgentLink } from "../connection.ts";
 import { askForRoutes } from "../instances.ts";
 import { Balancers } from "./balancers.ts";
 
 const pollMs = 50;
+const watchMs = 200;
+/** Each such look connects to the new instances from every balancer. */
+const watchPoolsMs = 1_000;
 const connectMsMax = 2_000;
 /** A shorter wait is no news. */
 const quietMs = 3_000;
@@ -49,7 +65,10 @@ export class CalledCutover {
   private readonly warnings: string[] = [];
   private readonly beganMs = performance.now();
   private noted = "";
-  private fronts: ReadonlyMap<string, number> = new Map();
+  /** The pools as they were when old and new instances served. */
+  private pools: readonly Pool[] = [];
+  /** See `CutoverStanding`. */
+  private down: readonly string[] = [];
 
   constructor(link: AgentLink, order: CutoverOrder) {
     this.link = link;
@@ -79,30 +98,76 @@ export class CalledCutover {
     return this.until(first, async ({ fresh, problem }) => {
       // The agent has just read the containers, so a named one that it lacks will not come.
       if (this.order.newIds?.some((id) => !fresh.some((one) => one.id === id))) throw new Failure(problem);
-      return problem;
+      return problem === "" ? undefined : { reason: problem };
     });
   }
 
   private async cutOver(ready: CutoverStanding, times: CutoverTimes): Promise<CutoverStanding> {
-    const balancers = this.balancersOf(ready, times);
-    const shared = await this.until(
-      await this.advance("share", "sharing"),
-      async ({ fresh, hasFailed, old, problem }) => {
-        if (hasFailed) throw new Failure(problem);
-        return times.asks ? balancers.whyUnready(old, fresh) : "";
+    const balancers = times.asks ? this.balancersOf(ready, times) : undefined;
+    if (balancers) await this.awaitFollowing(ready, balancers);
+    const shared = await this.advance("share", "sharing");
+    if (balancers) await this.awaitPools(shared, balancers);
+    const draining = await this.advance("drain", "draining");
+    if (balancers && shared.old.length > 0) await this.drainOld(draining, balancers, times.minimumMs);
+    return this.advance("finish", "done");
+  }
+
+  /** The new instances get no request before all balancers can follow. A repair goes on without the others. */
+  private async awaitFollowing(ready: CutoverStanding, balancers: Balancers): Promise<void> {
+    if (this.isRepair(ready)) return;
+    await this.until(ready, async () => obstacleOf(findStranded(await balancers.look([]))));
+    if (ready.old.length > 0) await refuseUnannounced(ready, balancers);
+  }
+
+  private async awaitPools(shared: CutoverStanding, balancers: Balancers): Promise<void> {
+    await this.until(shared, async (standing) => {
+      const { fresh, hasFailed, node, old, problem } = standing;
+      if (hasFailed) throw new Failure(problem);
+      const view = await balancers.look([...old, ...fresh], node);
+      this.pools = view.pools;
+      return obstacleOf([...(this.isRepair(standing) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
+    });
+  }
+
+  /** Fails if a new instance goes down meanwhile, by its own check or in a pool that had taken it. */
+  private async drainOld({ fresh, node, old }: CutoverStanding, balancers: Balancers, minimumMs: number) {
+    // If no new instance serves, the agent marks no old one. One that does not serve either needs no drain.
+    const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
+    const instances = { drained, others: fresh, isDown: this.isDown };
+    let lookedMs = performance.now();
+    const end = await watchWork(
+      (signal) => balancers.untilLetGo([node], instances, minimumMs, signal),
+      () => sleep(watchMs, undefined, { ref: false }),
+      async () => {
+        this.failIfAborted();
+        const { hasFailed, problem } = await this.take("look");
+        if (hasFailed) return problem;
+        if (performance.now() - lookedMs < watchPoolsMs) return undefined;
+        const why = await this.whyDropped(fresh, node, balancers);
+        lookedMs = performance.now();
+        return why;
       },
     );
-    if (times.asks && shared.old.length > 0) await refuseOrphans(shared, balancers);
-    this.fronts = balancers.readers.fronts;
-    const { fresh, node, old } = await this.advance("drain", "draining");
-    if (times.asks && shared.old.length > 0) {
-      const instances = { drained: old, others: fresh };
-      const whyStuck = await this.whileHealthy((signal) =>
-        balancers.untilLetGo([node], instances, times.minimumMs, signal),
-      );
-      if (whyStuck !== undefined) throw new Failure(whyStuck);
-    }
-    return this.advance("finish", "done");
+    const why = "whyGivenUp" in end ? end.whyGivenUp : (end.result ?? (await this.whyDropped(fresh, node, balancers)));
+    if (why !== undefined) throw new Failure(why);
+  }
+
+  private async whyDropped(fresh: readonly ListedInstance[], node: string, balancers: Balancers) {
+    const keyOf = (pool: Pool, endpoint: string) => `${endpoint} ${describePool(pool)}`;
+    const taken = new Set(
+      this.pools.flatMap((pool) => pool.servers.filter(takes).map((one) => keyOf(pool, one.endpoint))),
+    );
+    const notes = (await balancers.look(fresh, node)).pools.flatMap((pool) => {
+      const dropped = pool.servers.filter((one) => isUnreachable(one) && taken.has(keyOf(pool, one.endpoint)));
+      return whyNotTaken(pool, dropped) ?? [];
+    });
+    return obstacleOf(notes)?.reason;
+  }
+
+  private readonly isDown = (one: ListedInstance): boolean => this.down.includes(instanceKey(one));
+
+  private isRepair({ old }: CutoverStanding): boolean {
+    return old.length > 0 && old.every(this.isDown);
   }
 
   /** Puts the old instances back. If the new ones have had requests, it waits until these have ended. */
@@ -114,43 +179,29 @@ export class CalledCutover {
     // Without an old instance that serves, the new ones stay in their pools.
     const drained = fresh.filter(({ health }) => health === "maintenance");
     if (!plan?.asks || before.plan?.phase === "holding" || drained.length === 0) return { kind: "failed", reason };
-    const [instances, never] = [{ drained, others: old }, new AbortController().signal];
+    const instances = { drained, others: old, isDown: this.isDown };
+    const never = new AbortController().signal;
     const whyStuck = await this.balancersOf(standing, plan).untilLetGo([node], instances, plan.minimumMs, never);
     if (whyStuck === undefined) return { kind: "failed", reason };
     return { kind: "unknown", reason: `${reason}. A balancer has not let go of the new instances either` };
   }
 
   /** Resolves when `whyWait` has no reason any more. All waits together have the time of `-health-timeout`. */
-  private async until(first: CutoverStanding, whyWait: (standing: CutoverStanding) => Promise<string>) {
+  private async until(first: CutoverStanding, whyWait: (standing: CutoverStanding) => Promise<Obstacle | undefined>) {
     for (let standing = first; ; standing = await this.take("look")) {
       this.failIfAborted();
-      const reason = await whyWait(standing);
-      if (reason === "") return standing;
+      if (standing.isRecalled) throw new Failure(standing.problem);
+      const obstacle = await whyWait(standing);
+      if (obstacle === undefined) return standing;
+      const { reason } = obstacle;
       const waitedMs = performance.now() - this.beganMs;
       if (waitedMs >= standing.healthMs)
-        throw new Failure(`not healthy after ${formatDuration(standing.healthMs)}: ${reason}`);
+        throw new Failure(`not healthy after ${formatDuration(standing.healthMs)}: ${describeObstacle(obstacle)}`);
       if (waitedMs >= quietMs && reason !== this.noted) {
         this.noted = reason;
         this.order.say(`Waiting: ${reason}`);
       }
       await sleep(pollMs);
-    }
-  }
-
-  /** Ends `work` by its signal, and fails, if a new instance goes down meanwhile. */
-  private async whileHealthy<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const giveUp = new AbortController();
-    const ended = work(giveUp.signal).then((result) => ({ result }));
-    try {
-      for (;;) {
-        const end = await Promise.race([ended, sleep(4 * pollMs, undefined, { ref: false })]);
-        this.failIfAborted();
-        if (end !== undefined) return end.result;
-        const { hasFailed, problem } = await this.take("look");
-        if (hasFailed) throw new Failure(problem);
-      }
-    } finally {
-      giveUp.abort();
     }
   }
 
@@ -175,8 +226,7 @@ export class CalledCutover {
       askForRoutes: (question, members) =>
         again(() => askForRoutes(this.link, question, members)).catch(() => undefined),
       services: [...new Set([service, ...fresh.map((one) => one.service)])],
-      requestsMs,
-      unconfirmedMs: minimumMs || deployDrainMsDefault,
+      plan: planDrain("start-first", { drainMs: minimumMs || undefined, drainTimeoutMs: requestsMs }),
       notify: (notice) => {
         if (notice.kind === "warning") this.warnings.push(notice.reason);
         else if (notice.kind === "waiting") this.order.say(`Waiting: ${notice.reason}`);
@@ -186,7 +236,9 @@ export class CalledCutover {
 
   private async take(Step: CutoverStep): Promise<CutoverStanding> {
     const { id: ID, newIds = [], services = [] } = this.order;
-    const Fronts = [...this.fronts].map(([Member, Port]) => ({ Member, Port }));
+    const fronts = new Map<string, number>();
+    for (const { member, servers } of this.pools) for (const { front } of servers) if (front) fronts.set(member, front);
+    const Fronts = [...fronts].map(([Member, Port]) => ({ Member, Port }));
     const request = {
       Fronts,
       ID,
@@ -196,13 +248,15 @@ export class CalledCutover {
       Step,
       Token: this.order.token,
     };
-    return JSON.parse((await again(() => this.link.call("cutover", request))).Output);
+    const standing: CutoverStanding = JSON.parse((await again(() => this.link.call("cutover", request))).Output);
+    this.down = standing.down ?? [];
+    return standing;
   }
 }
 
-/** A balancer outlives its agent and its plugin, and then knows only the old instances. A dead one stops nothing. */
-async function refuseOrphans({ formerFronts }: CutoverStanding, { readers }: Balancers): Promise<void> {
-  const unheard = formerFronts.filter(({ member }) => !readers.hasBalancer(member));
+/** A balancer has no tag in 0.6.0, without room, or if its plugin is disabled. Only the last cutover then knows of it. */
+async function refuseUnannounced({ formerFronts }: CutoverStanding, { readers }: Balancers): Promise<void> {
+  const unheard = formerFronts.filter(({ member }) => !readers.knowsBalancerOf(member));
   const runs = await Promise.all(unheard.map(accepts));
   const { member, port } = unheard.find((_, index) => runs[index]) ?? {};
   if (member === undefined) return;
@@ -214,7 +268,10 @@ async function refuseOrphans({ formerFronts }: CutoverStanding, { readers }: Bal
 function accepts({ address, port }: Endpoint): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port, timeout: connectMsMax });
-    const end = (isAccepted: boolean) => () => resolve(Boolean(socket.destroy()) && isAccepted);
+    const end = (isAccepted: boolean) => () => {
+      socket.destroy();
+      resolve(isAccepted);
+    };
     socket.once("connect", end(true)).once("timeout", end(false)).on("error", end(false));
   });
 }

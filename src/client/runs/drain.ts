@@ -1,5 +1,6 @@
 /** Drains a batch. The scripts start only afterwards, so the caller can still take the drain back. */
 
+import { watchWork } from "./watch-work.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { RunResult } from "./types.ts";
 
@@ -59,16 +60,10 @@ async function wait(
   steps: DrainSteps,
   whyUndo: () => Promise<string | undefined>,
 ): Promise<DrainedBatch | undefined> {
-  const giveUp = new AbortController();
-  const ended = steps.untilLetGo(nodes, minimumMs, giveUp.signal).then((whyStuck) => ({ whyStuck }));
-  for (;;) {
-    const end = await Promise.race([ended, steps.sleep(lookEveryMs).then(() => undefined)]);
-    if (end !== undefined) return end.whyStuck === undefined ? undefined : { kind: "stuck", reason: end.whyStuck };
-    const reason = await whyUndo();
-    if (reason === undefined) continue;
-    giveUp.abort();
-    return undone(reason);
-  }
+  const drain = (signal: AbortSignal) => steps.untilLetGo(nodes, minimumMs, signal);
+  const end = await watchWork(drain, () => steps.sleep(lookEveryMs), whyUndo);
+  if ("whyGivenUp" in end) return undone(end.whyGivenUp);
+  return end.result === undefined ? undefined : { kind: "stuck", reason: end.result };
 }
 
 function undone(reason: string): DrainedBatch {

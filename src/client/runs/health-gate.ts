@@ -1,10 +1,13 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
+import type { PoolsView } from "../../services/readers/pools.ts";
+import { DeployProof, findEmptyPools, whySiteFails } from "./deploy-proof.ts";
+import { describeObstacle, findStranded, findUnserved, type Obstacle, obstacleOf } from "./pool-rules.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CheckView } from "../../rpc/checks.ts";
-import type { ServiceProvider } from "../../services/instances.ts";
+import { announcedBy, type ServiceProvider } from "../../services/instances.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { chooseBatch } from "./next-batch.ts";
 import {
@@ -31,13 +34,18 @@ export interface GateDeps extends Plan {
   members(): Promise<readonly ServiceProvider[] | undefined>;
   /** Asks the member itself, because its tags here can be older than its results. Empty if it does not answer. */
   checks(node: string): Promise<readonly CheckView[]>;
-  /** Asks the balancers about these instances. Absent if the run does not drain. */
-  readonly findUnserved?: ((serving: readonly ListedInstance[]) => Promise<WhyUnserved>) | undefined;
+  /** See `Balancers.look`. Absent if the run asks no balancers. */
+  readonly lookAtPools?: ((instances: readonly ListedInstance[], owner?: string) => Promise<PoolsView>) | undefined;
+  /** A deployed member is ok only when the balancers take it. */
+  readonly needsProof?: boolean;
   /** The targets that are ok so far. */
   deployed(): readonly string[];
   fall(node: string, reason: string): void;
   noteWait(reason: string): void;
+  /** A batch will leave a pool without an instance. */
   warn(text: string): void;
+  /** These pools have no instance that takes requests at the end of a deploy. */
+  warnOfEmpty?(pools: readonly string[]): void;
 }
 
 export class HealthGate {
@@ -48,15 +56,27 @@ export class HealthGate {
   private readonly awaitedResults = new Set<string>();
   private hasAskedForRoles = false;
   /** What the balancers said when the last batch was chosen. */
+  private view: PoolsView | undefined;
   private whyUnserved: WhyUnserved | undefined;
+  private readonly proof: DeployProof | undefined;
+  /** The deployed members that have been seen healthy. A later "down" is not old gossip. */
+  private readonly seenHealthy = new Set<string>();
 
   constructor(deps: GateDeps) {
+    const { lookAtPools, needsProof } = deps;
     this.deps = deps;
+    this.proof = lookAtPools && needsProof ? new DeployProof({ ...deps, lookAtPools }) : undefined;
   }
 
   /** The instances that count in this run, as of the last look. */
   get instances(): readonly ListedInstance[] {
     return [...this.tracked.values()].flatMap(({ member }) => countedIn(member, this.deps));
+  }
+
+  /** Whether the instance's own check fails, as of the last look. Its health would only show its drain. */
+  isDown({ id, node, service }: ListedInstance): boolean {
+    const announced = announcedBy(this.tracked.get(node)!.member);
+    return announced.some((one) => one.service === service && one.id === id && one.verdict === "down");
   }
 
   /** Resolves to the batch, or to the reason why the run stops. */
@@ -68,17 +88,21 @@ export class HealthGate {
     let batch: readonly string[] = [];
     const problem = await this.waitUntil(isStopped, async () => {
       await this.askBalancers();
-      const next = chooseBatch([...this.tracked.values()], this.deps, pending, size);
-      if ("waitsFor" in next) return next.waitsFor;
+      const next = this.chooseAmong([...this.tracked.values()], pending, size);
+      if ("waitsFor" in next) return { reason: next.waitsFor };
+      const stranded = this.whyStranded(next.batch);
+      if (stranded !== undefined) return stranded;
       if (!next.emptied.every(isServiceName) && (await this.findLostRoles()))
-        return "a check has removed the role of another member";
+        return { reason: "a check has removed the role of another member" };
       const unsure = await this.findUnchecked(next.reliedOn);
-      if (unsure !== undefined) return `the check of ${unsure} has no result yet`;
+      if (unsure !== undefined) return { reason: `the check of ${unsure} has no result yet` };
       batch = next.batch;
       for (const [name, one] of this.tracked)
         this.tracked.set(name, { ...one, whenChosen: batch.includes(name) ? one : undefined });
-      if ((this.deps.drains || this.deps.isDeploy) && next.emptied.length > 0)
-        this.deps.warn(`this batch leaves no available instance of ${next.emptied.join(", ")}`);
+      for (const node of batch) this.proof?.expect(node, this.view!);
+      const emptied = next.emptied.length > 0 ? next.emptied : next.emptiedAtBalancers;
+      if ((this.deps.drains || this.deps.isDeploy) && emptied.length > 0)
+        this.deps.warn(`this batch leaves no available instance of ${emptied.join(", ")}`);
       return undefined;
     });
     return problem ?? batch;
@@ -92,6 +116,16 @@ export class HealthGate {
     }
   }
 
+  /** A look while scripts run. It does not wait for a member whose instances have ended, as a cutover would not. */
+  async watch(): Promise<void> {
+    const { deployed, fall } = this.deps;
+    if (deployed().length > 0) await this.look(false);
+    for (const node of deployed().filter((name) => this.seenHealthy.has(name))) {
+      const down = countedIn(this.tracked.get(node)!.member, this.deps).find(({ health }) => health === "down");
+      if (down !== undefined) fall(node, `down again after its script: ${down.service} is down`);
+    }
+  }
+
   /** Resolves to the reason why the last batch would not be chosen any more, if there is one. */
   async review(size: number): Promise<string | undefined> {
     const doubt = await this.look(false);
@@ -99,21 +133,44 @@ export class HealthGate {
     const all = [...this.tracked.values()];
     const batch = all.flatMap(({ whenChosen }) => whenChosen?.member.name ?? []);
     const undrained = all.map((one) => one.whenChosen ?? one);
-    const next = chooseBatch(undrained, this.deps, batch, size);
+    const next = this.chooseAmong(undrained, batch, size);
     if ("waitsFor" in next) return next.waitsFor;
     return next.batch.length < batch.length ? "too few instances are available" : undefined;
   }
 
-  /** The look at the end. Resolves to a problem if the health cannot be known. */
+  /** The look at the end. Resolves to a problem if the health cannot be known, or clients cannot get the service. */
   async conclude(isStopped: () => boolean): Promise<string | undefined> {
-    return this.deps.deployed().length === 0 ? undefined : this.waitUntil(isStopped, async () => undefined);
+    if (this.deps.deployed().length === 0) return undefined;
+    return this.waitUntil(isStopped, async () => {
+      if (this.proof === undefined || isStopped()) return undefined;
+      await this.askBalancers();
+      const obstacle = whySiteFails(this.view!);
+      if (obstacle !== undefined)
+        return { ...obstacle, reason: `the members have the version, but ${obstacle.reason}` };
+      const empty = findEmptyPools(this.view!);
+      if (empty.length > 0) this.deps.warnOfEmpty?.(empty);
+      return undefined;
+    });
+  }
+
+  /** The only member of a service is not drained, and no pool's minimum holds it back. */
+  private chooseAmong(all: readonly Tracked[], pending: readonly string[], size: number) {
+    return chooseBatch(all, this.deps, pending, size, this.deps.drains ? this.view : undefined);
+  }
+
+  /** A balancer that cannot follow stops a deploy before its script, unless that only repairs instances that are down. */
+  private whyStranded(batch: readonly string[]): Obstacle | undefined {
+    const replaced = this.instances.filter(({ node }) => batch.includes(node));
+    const isRepair = replaced.length > 0 && replaced.every((one) => this.isDown(one));
+    return this.deps.isDeploy && this.view && !isRepair ? obstacleOf(findStranded(this.view)) : undefined;
   }
 
   /** An instance that a balancer cannot reach, or does not have yet, cannot stand in for a drained one. */
   private async askBalancers(): Promise<void> {
     const { deps, tracked } = this;
-    if (deps.findUnserved === undefined) return;
-    this.whyUnserved = await deps.findUnserved(this.instances.filter(({ serving }) => serving));
+    if (deps.lookAtPools === undefined) return;
+    this.view = await deps.lookAtPools(this.instances.filter(({ serving }) => serving));
+    this.whyUnserved = findUnserved(this.view);
     const deployed = new Set(deps.deployed());
     for (const [name, one] of tracked) tracked.set(name, this.observe(one.member, deployed.has(name)));
   }
@@ -153,14 +210,16 @@ export class HealthGate {
   }
 
   /** Waits until each deployed member is healthy or has failed, and `whyWait` has no reason. */
-  private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<string | undefined>) {
+  private async waitUntil(isStopped: () => boolean, whyWait: () => Promise<Obstacle | undefined>) {
     const { limitMs, noteWait, nowMs, sleep } = this.deps;
     const beganMs = nowMs();
     for (let noted = ""; ; await sleep(pollMs)) {
       const isLate = nowMs() - beganMs >= limitMs;
-      const reason = (await this.look(isLate)) ?? (await whyWait());
-      if (reason === undefined || isStopped()) return undefined;
-      if (isLate) return `stopped after waiting ${formatDuration(limitMs)}: ${reason}`;
+      const doubt = await this.look(isLate);
+      const obstacle = doubt === undefined ? await whyWait() : { reason: doubt };
+      if (obstacle === undefined || isStopped()) return undefined;
+      if (isLate) return `stopped after waiting ${formatDuration(limitMs)}: ${describeObstacle(obstacle)}`;
+      const { reason } = obstacle;
       if (reason === noted || nowMs() - beganMs < quietMs) continue;
       noteWait(reason);
       noted = reason;
@@ -187,14 +246,25 @@ export class HealthGate {
     // The plugin `check` can show a failure in any tag.
     const tags = JSON.stringify(one.member.tags);
     const isKnown = this.askedTags.get(name) === tags || maintenanceOf(one.member) !== undefined;
-    if (why === undefined && isKnown) return undefined;
+    if (why === undefined && isKnown) return this.prove(one, isLate);
     this.askedTags.set(name, tags);
     const { isDeploy, service } = this.deps;
     const checks = status === "alive" ? await this.deps.checks(name) : [];
     const failed = checks.find((check) => check.state === "down" && (!isDeploy || check.service === service));
     const failure = failed ? `${failed.name} is down: ${failed.result}` : isLate ? why : undefined;
-    if (failure === undefined) return why && `${name} has been deployed, but: ${why}`;
+    if (failure === undefined) return why ? `${name} has been deployed, but: ${why}` : this.prove(one, isLate);
     this.deps.fall(name, `down again after its script: ${failure}`);
+    return undefined;
+  }
+
+  /** The rest of `judge`, for a member that is healthy by its own checks. */
+  private async prove({ member }: Tracked, isLate: boolean): Promise<string | undefined> {
+    const { name } = member;
+    this.seenHealthy.add(name);
+    const obstacle = await this.proof?.whyUnproved(name, countedIn(member, this.deps));
+    if (obstacle === undefined) return undefined;
+    if (!isLate) return `${name} has been deployed, but: ${obstacle.reason}`;
+    this.deps.fall(name, `its checks pass, but ${describeObstacle(obstacle)}`);
     return undefined;
   }
 }

@@ -6,33 +6,58 @@
  * remain, the run waits for the first result of their plugin `check`.
  */
 
+import { describeNote, describePool, getsRequests, type PoolsView, whyNotTaken } from "../../services/readers/pools.ts";
+import { isShutOut, takes } from "./pool-rules.ts";
 import { healthTag, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
 
 /**
- * `emptied`: the pools from which the batch takes the last available instance. `reliedOn`: the members that go on serving
- * its pools, where those are few.
+ * `emptied`: the pools from which the batch takes the last available instance. `emptiedAtBalancers`: the same for the
+ * balancers' own pools. `reliedOn`: the members that go on serving its pools, where those are few.
  */
 export type NextBatch =
-  | { readonly batch: readonly string[]; readonly emptied: readonly string[]; readonly reliedOn: readonly string[] }
+  | {
+      readonly batch: readonly string[];
+      readonly emptied: readonly string[];
+      readonly emptiedAtBalancers: readonly string[];
+      readonly reliedOn: readonly string[];
+    }
   | { readonly waitsFor: string };
 
 interface Pool {
   readonly name: string;
-  readonly members: readonly Tracked[];
   readonly minimum: number;
   available: number;
+  /** Says why members of the pool are not available, in brackets. Can be empty. */
+  explain(): string;
+}
+
+/** The members with one service or role. */
+interface MemberPool extends Pool {
+  readonly members: readonly Tracked[];
+}
+
+interface BalancerPool extends Pool {
+  /** By member, the number of its servers that take requests. Only members that get requests are listed. */
+  readonly shares: ReadonlyMap<string, number>;
 }
 
 const namedMax = 3;
 const fewMax = 4;
 
 /** `all` includes members that are no targets, because they serve too. `pending` are the targets that have not begun. */
-export function chooseBatch(all: readonly Tracked[], plan: Plan, pending: readonly string[], size: number): NextBatch {
+export function chooseBatch(
+  all: readonly Tracked[],
+  plan: Plan,
+  pending: readonly string[],
+  size: number,
+  view?: PoolsView,
+): NextBatch {
   const { minAvailable, service } = plan;
   const pools = countPools(all, plan, size);
+  const balancerPools = view ? countBalancerPools(view, all, plan, size) : [];
   // The fix for the selected service must get through, whatever else its members have.
   const isFix = service !== undefined && all.every(({ seats }) => !seats.get(service)?.mayServe);
   const alive = new Map(all.flatMap((one) => (one.member.status === "alive" ? [[one.member.name, one]] : [])));
@@ -40,22 +65,29 @@ export function chooseBatch(all: readonly Tracked[], plan: Plan, pending: readon
   const emptied: string[] = [];
   let waitsFor: string | undefined;
   for (const one of pending.flatMap((name) => alive.get(name) ?? []).sort((a, b) => rankOf(a) - rankOf(b))) {
-    const taken = [...one.seats].flatMap(([name, { available, mayServe }]) => {
-      const pool = pools.get(name)!;
-      return mayServe && !plan.keepsServing?.(one.member.name) ? { pool, left: pool.available - available } : [];
-    });
-    const isRepair = isFix || (minAvailable === undefined && isBroken(one));
+    const { name } = one.member;
+    const shares = [
+      ...[...one.seats].flatMap(([pool, seat]) =>
+        seat.mayServe ? { pool: pools.get(pool)!, share: seat.available } : [],
+      ),
+      ...balancerPools.flatMap((pool) => (pool.shares.has(name) ? { pool, share: pool.shares.get(name)! } : [])),
+    ];
+    const taken = plan.keepsServing?.(name)
+      ? []
+      : shares.map(({ pool, share }) => ({ pool, left: pool.available - share }));
+    const getsNoRequests = isBroken(one) || (plan.isDeploy === true && view !== undefined && isShutOut(view, name));
+    const isRepair = isFix || (minAvailable === undefined && getsNoRequests);
     const short = isRepair ? undefined : taken.find(({ pool, left }) => left < pool.minimum);
     if (short !== undefined) {
       const { pool, left } = short;
-      waitsFor ??= `without ${one.member.name}, ${pool.name} would have ${left} available, and ${belowMinimum} ${pool.minimum}${listDown(pool)}`;
+      waitsFor ??= `without ${name}, ${pool.name} would have ${left} available, and ${belowMinimum} ${pool.minimum}${pool.explain()}`;
       continue;
     }
     for (const { pool, left } of taken) {
       if (left === 0 && pool.available > 0) emptied.push(pool.name);
       pool.available = left;
     }
-    if (batch.push(one.member.name) === size) break;
+    if (batch.push(name) === size) break;
   }
   if (batch.length === 0) return { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
   const isTaken = new Set(batch);
@@ -63,10 +95,15 @@ export function chooseBatch(all: readonly Tracked[], plan: Plan, pending: readon
     const rest = pools.get(name)!.members.filter((one) => serves(one, name) && !isTaken.has(one.member.name));
     return rest.length <= fewMax ? rest.map(({ member }) => member.name) : [];
   });
-  return { batch, emptied, reliedOn: [...new Set(reliedOn)] };
+  return {
+    batch,
+    emptied: emptied.filter((name) => pools.has(name)),
+    emptiedAtBalancers: emptied.filter((name) => !pools.has(name)),
+    reliedOn: [...new Set(reliedOn)],
+  };
 }
 
-function countPools(all: readonly Tracked[], plan: Plan, size: number): ReadonlyMap<string, Pool> {
+function countPools(all: readonly Tracked[], plan: Plan, size: number): ReadonlyMap<string, MemberPool> {
   const { minAvailable, service, targets } = plan;
   const seated = new Map<string, Tracked[]>();
   for (const one of all) for (const name of one.seats.keys()) if (!seated.get(name)?.push(one)) seated.set(name, [one]);
@@ -77,9 +114,35 @@ function countPools(all: readonly Tracked[], plan: Plan, size: number): Readonly
     const isSecondary = name.startsWith(rolePrefix) && (service !== undefined || members.length === 1);
     const limit = isSecondary && members.some(({ seats }) => seats.size > 1) ? usual : Infinity;
     const available = members.reduce((sum, { seats }) => sum + seats.get(name)!.available, 0);
-    return [name, { name, members, available, minimum: Math.min(limit, minAvailable ?? usual) }] as const;
+    const explain = () => listDown(members, name);
+    return [name, { name, members, available, explain, minimum: Math.min(limit, minAvailable ?? usual) }] as const;
   });
   return new Map(pools);
+}
+
+/** A balancer's pool can be a part of a service, such as one region. Health that is newer than the view counts too. */
+function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan, size: number): BalancerPool[] {
+  const { isDeploy, minAvailable, targets } = plan;
+  const byName = new Map(all.map((one) => [one.member.name, one]));
+  return view.pools
+    .filter(({ kind }) => kind !== "program")
+    .map((pool) => {
+      const shares = new Map<string, number>();
+      for (const server of pool.servers.filter(getsRequests)) {
+        const healthy = server.instances.filter(({ node, service }) => byName.get(node)?.seats.get(service)?.mayServe);
+        for (const [node, service] of new Map(healthy.map((one) => [one.node, one.service])))
+          shares.set(node, (shares.get(node) ?? 0) + Number(takes(server) && serves(byName.get(node)!, service)));
+      }
+      // The question has named all serving instances. So only a pool by tag can have further servers that work.
+      const others = pool.service === "" ? pool.unlisted : 0;
+      const available = [...shares.values()].reduce((sum, share) => sum + share, others);
+      const usual = pool.members <= 1 || (size >= targets.size && !isDeploy) ? 0 : 1;
+      // The operator's minimum is meant for the whole service, and must not lock a smaller pool for good.
+      const minimum = Math.min(minAvailable ?? usual, Math.max(1, pool.members - 1));
+      const note = whyNotTaken(pool, pool.servers);
+      const explain = () => (note ? ` (${describeNote(note)})` : "");
+      return { name: describePool(pool), minimum, available, explain, shares };
+    });
 }
 
 function serves({ seats }: Tracked, pool: string): boolean {
@@ -97,7 +160,7 @@ function isBroken({ member }: Tracked): boolean {
   return instances.length > 0 && instances.every(({ health }) => health === "down") && member.tags[healthTag] !== "up";
 }
 
-function listDown({ members, name }: Pool): string {
+function listDown(members: readonly Tracked[], name: string): string {
   const down = members.filter((one) => !serves(one, name));
   const named = down.slice(0, namedMax).map((one) => `${one.member.name}: ${whyDown(one, name)}`);
   return down.length === 0 ? "" : ` (${named.join(", ")}${down.length > namedMax ? ", …" : ""})`;

@@ -1,5 +1,6 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
+import { watchWork } from "./watch-work.ts";
 import { plural } from "../../base/text/plural.ts";
 import type { RunStatus } from "../../rpc/runs.ts";
 import { type DrainSteps, drainBatch } from "./drain.ts";
@@ -27,10 +28,20 @@ export interface RolloutSteps {
   /** Takes the place of `pause`, and chooses the batches. */
   readonly gate?: Pick<HealthGate, "choose" | "conclude" | "pause" | "review"> | undefined;
   readonly drain?: DrainSteps | undefined;
+  readonly cutovers?: CutoverSteps | undefined;
   /** The number of targets that were ok, and have failed since. */
   fallenCount?(): number;
   /** The target that goes last, and alone. */
   readonly last?: string | undefined;
+}
+
+/** A start-first target keeps its old instances until late in its script, and can go back to them. */
+export interface CutoverSteps {
+  startsFirst(node: string): boolean;
+  /** Looks for finished members that have failed since. */
+  watch(): Promise<void>;
+  recall(node: string): Promise<void>;
+  pause(): Promise<unknown>;
 }
 
 /** Asks each node to run at most once. Resolves to a problem of the whole run, or to an empty string. */
@@ -97,16 +108,29 @@ class Rollout {
   }
 
   private async runBatches(): Promise<void> {
-    const { gate, pause, run } = this.steps;
+    const { gate, pause } = this.steps;
     for (let isFirst = true; this.open.size > 0 && !this.isStopped(); isFirst = false) {
       if (!isFirst) await (gate?.pause(this.options.pauseMs ?? 0, this.isStopped) ?? pause());
       const batch = await this.prepareBatch();
       if (typeof batch === "string") this.blocked = batch;
-      else
-        await forEachTarget(batch, async (node) => {
-          if (!this.isStopped()) this.settle(await run(node));
-        });
+      else await this.runBatch(batch);
     }
+  }
+
+  private async runBatch(batch: readonly string[]): Promise<void> {
+    const { cutovers, fallenCount, run } = this.steps;
+    const runAll = () =>
+      forEachTarget(batch, async (node) => {
+        if (!this.isStopped()) this.settle(await run(node));
+      });
+    if (cutovers === undefined || !batch.some(cutovers.startsFirst)) return runAll();
+    await watchWork(runAll, cutovers.pause, async () => {
+      await cutovers.watch();
+      if (!fallenCount?.() || this.whyFailed() === undefined) return undefined;
+      const underWay = batch.filter((node) => this.open.has(node) && cutovers.startsFirst(node));
+      await forEachTarget(underWay, cutovers.recall);
+      return undefined;
+    });
   }
 
   /** Chooses the next batch and drains it. Resolves to the batch, or to the reason why the run stops. */

@@ -3,18 +3,13 @@
  * agent without runs closes it.
  */
 
+import { planDrain } from "../../rpc/drain-plan.ts";
 import { onAbort } from "../../api/abort.ts";
 import { expectRecord } from "../../api/arguments.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
-import {
-  deployDrainMsDefault,
-  drainTimeoutMsDefault,
-  type RunRequest,
-  runRequest,
-  runVersions,
-} from "../../rpc/runs.ts";
+import { type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import { connectionClosed, type RpcConnection } from "../connection.ts";
 import { CalledRun } from "./called-run.ts";
 import { cancel, expectVersion, list, recall } from "./recall.ts";
@@ -50,7 +45,8 @@ export class Runs {
     expectLabel("name", name);
     checkRunOptions(given);
     checkSelection(given);
-    const options = withBatch(deploy ? { ...given, drainMs: given.drainMs ?? deployDrainMsDefault } : given);
+    const usualDrain = planDrain(deploy ? "in place" : "run", given);
+    const options = withBatch({ ...given, drainMs: usualDrain.minimumMs });
     const bytes = runPayload(payload);
     return this.withConnection(options.signal, async (connection) => {
       // An older agent would pass the request on as a plain run.
@@ -63,15 +59,12 @@ export class Runs {
       ]);
       const [side, toReaders] = [new SideLink(this.connect), new SideLink(this.connect)];
       // If no other member can take the requests, a drain only makes the outage longer.
-      const drainMs = targets.isAlone && given.minAvailable === undefined ? given.drainMs : options.drainMs;
-      const drainTimeoutMs = given.drainTimeoutMs ?? given.drainMs ?? drainTimeoutMsDefault;
-      const cutover = deploy && {
-        Asks: given.drainMs !== 0,
-        MinimumMs: Math.ceil(given.drainMs ?? 0),
-        RequestsMs: Math.ceil(drainTimeoutMs),
-      };
-      const planned = { ...options, drainMs, drainTimeoutMs, user };
-      const order = { name, payload: bytes, options: planned, targets, deploy, cutover };
+      const isAlone = deploy !== undefined && targets.isAlone && given.minAvailable === undefined;
+      const drain = isAlone ? planDrain("alone", given) : usualDrain;
+      const { asks, minimumMs, requestsMs } = planDrain("start-first", given);
+      const cutover = deploy && { Asks: asks, MinimumMs: minimumMs, RequestsMs: requestsMs };
+      const planned = { ...options, drainMs: drain.minimumMs, user };
+      const order = { name, payload: bytes, options: planned, targets, drain, deploy, cutover };
       try {
         return await new CalledRun({ connection, side, toReaders }, order).perform();
       } finally {

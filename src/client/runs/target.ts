@@ -112,6 +112,11 @@ export class Target {
     await this.askAside("undrain");
   }
 
+  /** Makes a cutover that is under way go back. Targets of 0.6.0 ignore that. */
+  async recall(): Promise<void> {
+    await this.askAside("undrain");
+  }
+
   /** Starts the script, and resolves to its result. If the target's agent restarts meanwhile, it asks the next one. */
   async run(): Promise<RunResult> {
     const { node } = this;

@@ -4,7 +4,8 @@ import { describeInstance, hasPort, listServices } from "../../services/instance
 import { type Declaration, toAnnounced } from "../../services/own/declaration.ts";
 import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
 import { untilLetGo } from "../../services/readers/let-go.ts";
-import { describeNote, Readers } from "../../services/readers/readers.ts";
+import { describeNote } from "../../services/readers/pools.ts";
+import { Readers } from "../../services/readers/readers.ts";
 import { askForRoutes } from "../../services/readers/route-channel.ts";
 import type { ServiceDeps } from "./deps.ts";
 

@@ -71,6 +71,7 @@ export interface RunningServer {
   /** Set if the program's own check of the server fails. */
   readonly isDown?: boolean;
   /** See `Route`. */
+  readonly checkMs?: number;
   readonly isChecking?: boolean;
   readonly isFixed?: boolean;
   /** The requests, WebSockets and TCP connections under way, without idle ones. Absent if they cannot be counted. */

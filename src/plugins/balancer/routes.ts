@@ -54,11 +54,12 @@ export function routesOf(
 ): Route[] {
   const services = new Map(wanted.pools.map(({ name, service }) => [name, service]));
   const routes = new Map<string, Route>();
-  for (const { isChecking, isDown, isFixed, ...server } of running) {
+  for (const { checkMs, isChecking, isDown, isFixed, ...server } of running) {
     routes.set(`${server.pool} ${server.endpoint}${isFixed ? " fixed" : ""}`, {
       ...server,
       service: services.get(server.pool) ?? "",
       ...(isDown && { isReachable: false }),
+      ...(checkMs && { checkMs }),
       ...(isChecking && { isChecking }),
       ...(isFixed && { isFixed }),
     });

@@ -155,7 +155,7 @@ export class FileKeeper {
         .then(render)
         .catch(() => "");
       const written = await readOrEmpty(path);
-      return { path, loaded: this.loaded.get(path) ?? written, wanted: Buffer.from(wanted).toString("utf8") };
+      return { path, loaded: this.loaded.get(path) || written, written, wanted: Buffer.from(wanted).toString("utf8") };
     };
     return Promise.all([...this.files.values()].map(read));
   }
@@ -255,7 +255,8 @@ export class FileKeeper {
 
   private async oweReload({ destination, reload, signal }: KeptFile): Promise<undefined> {
     const isOwed = Boolean(reload || signal);
-    if (isOwed && !this.loaded.has(destination)) this.loaded.set(destination, await readOrEmpty(destination));
+    // If the file is new, its program can only start with the content that is written now.
+    if (isOwed && !this.loaded.get(destination)) this.loaded.set(destination, await readOrEmpty(destination));
     return this.owed.set(destination, isOwed);
   }
 

@@ -6,6 +6,8 @@ export interface FileContents {
   readonly path: string;
   /** The last content that the program has been given. */
   readonly loaded: string;
+  /** The content on the disk, if that can be newer. A program that has restarted has this one. */
+  readonly written?: string;
   /** The content for today's members. Empty if it cannot be rendered. */
   readonly wanted: string;
 }
@@ -15,7 +17,7 @@ export interface FileContents {
  * should lose, because a template may list an instance in any state.
  */
 export function fileRoutes(file: FileContents, endpoints: Iterable<string>, isDrain: boolean): Route[] {
-  const loaded = endpointsInText(file.loaded);
+  const loaded = endpointsInText(isDrain ? `${file.loaded}\n${file.written ?? ""}` : file.loaded);
   const wanted = endpointsInText(file.wanted);
   const pool = file.path.slice(-textLengthMax);
   const counts = (one: string) => (isDrain ? loaded.has(one) && !wanted.has(one) : loaded.has(one) || wanted.has(one));

@@ -92,6 +92,12 @@ export function readConfig(text: string, base = ""): ConfigText {
   };
 }
 
+/** Reads the setting `inter`. For a server that is not known, it returns HAProxy's default. */
+export function checkIntervalMs(server: ConfigServer | undefined): number {
+  const [, count = "2000", unit = "ms"] = /.*\binter (\d+)(ms|s|m|h)?\b/.exec(server?.settings ?? "") ?? [];
+  return Number(count) * { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[unit]!;
+}
+
 export function bindsOf(text: string): Bind[] {
   return [...text.matchAll(/^[ \t]*bind[ \t]+(\S+)(.*)/gm)].flatMap(([, list = "", settings = ""]) =>
     list.split(",").map((address) => ({ address, settings })),

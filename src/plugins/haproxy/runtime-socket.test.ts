@@ -28,8 +28,8 @@ test("readStats counts the served and queued requests of each HAProxy server, an
 web,a,1,4,UP 1/3,,a1,
 web,b,0,0,DOWN,"refused, twice",,`;
   expect(Object.fromEntries(readStats(text))).toEqual({
-    a: { requests: 5, isDown: false, hasCookie: true },
-    b: { requests: 0, isDown: true, hasCookie: false },
+    a: { requests: 5, isDown: false, check: "", hasCookie: true },
+    b: { requests: 0, isDown: true, check: "", hasCookie: false },
   });
   expect(() => readStats("No such proxy.")).toThrow("HAProxy does not show statistics");
 });

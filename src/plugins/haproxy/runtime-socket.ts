@@ -95,8 +95,8 @@ export interface ServerStats {
   /** The requests, WebSockets and TCP connections that it serves or has in its queue. Idle connections do not count. */
   readonly requests: number;
   readonly isDown: boolean;
-  /** It has a check, which has not run yet or has failed last. A new server is up before its first check. */
-  readonly isUnproved: boolean;
+  /** The last result of its check, such as "L7OK", or "INI" before the first. Empty without a check. */
+  readonly check: string;
   readonly hasCookie: boolean;
 }
 
@@ -117,8 +117,7 @@ export function readStats(text: string): ReadonlyMap<string, ServerStats> {
       const fields = line.replace(/"[^"]*"/g, "").split(",");
       const [name = "", served, queued, status = "", cookie = "", check = ""] = columns.map((index) => fields[index]);
       const requests = Number(served) + Number(queued);
-      const isUnproved = check !== "" && !check.includes("OK");
-      return [name, { requests, isDown: status.startsWith("DOWN"), isUnproved, hasCookie: cookie !== "" }];
+      return [name, { requests, isDown: status.startsWith("DOWN"), check, hasCookie: cookie !== "" }];
     }),
   );
 }

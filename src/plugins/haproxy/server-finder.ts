@@ -5,7 +5,7 @@ import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import { isClosed } from "../balancer/blocked-binds.ts";
 import { commandOf } from "../balancer/child-program.ts";
 import type { RunningServer, RunningServers } from "../balancer/program.ts";
-import { bindsOf, type ConfigText, readConfig, serverKey } from "./config-text.ts";
+import { bindsOf, checkIntervalMs, type ConfigText, readConfig, serverKey } from "./config-text.ts";
 import {
   askSocket,
   readDownServers,
@@ -155,15 +155,27 @@ async function askWorker(
     const stats = readStats(await ask(showStats(pool, own.length === 1 ? own[0]!.server.id : undefined)));
     for (const { server, endpoint } of own) {
       // An operator may have deleted the server meanwhile.
-      const { requests = 0, isDown = false, isUnproved = false, hasCookie = false } = stats.get(server.name) ?? {};
+      const { requests = 0, isDown = false, check = "", hasCookie = false } = stats.get(server.name) ?? {};
       const isSticky = hasCookie || config.sticky.has(pool);
       const isBarred = barsStickyClients(server);
       const isOpen = server.admin === "ready" || (isSticky && (config.persists || !isBarred));
       // An old worker cannot be changed, and takes one more request on each of its idle connections.
       const state = !isOpen ? "out" : isOld ? "doubtful" : "routed";
-      const isChecking = isUnproved && !isDown && state === "routed" && config.hasDeepChecks;
+      const hasDeepCheck = check !== "" && state === "routed" && config.hasDeepChecks;
+      const checkMs = hasDeepCheck ? checkIntervalMs(config.servers.get(serverKey(pool, server.name))) : 0;
+      // A new server is up before its first check.
+      const isChecking = hasDeepCheck && !isDown && !check.includes("OK");
       const isFixed = hasServer(fixed, server);
-      servers.push({ pool, endpoint, state, requests, isDown: isDown && !isOld && !isBarred, isChecking, isFixed });
+      servers.push({
+        pool,
+        endpoint,
+        state,
+        requests,
+        isDown: isDown && !isOld && !isBarred,
+        checkMs,
+        isChecking,
+        isFixed,
+      });
     }
   }
   return servers;

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { type LetGoPlan, untilLetGo } from "./let-go.ts";
-import { describeNote, Readers } from "./readers.ts";
-import type { MemberRoutes, Reader, Route } from "./routes.ts";
+import { describeNote } from "./pools.ts";
+import { Readers } from "./readers.ts";
+import type { AbsentMember, MemberRoutes, Reader, Route } from "./routes.ts";
 
 const question = { endpoints: ["10.0.0.2:80"], services: ["shop"], draining: ["web"] };
 const route = (state: Route["state"], requests: number | undefined = 0, service = "shop"): Route => ({
@@ -18,10 +19,14 @@ const lb = (reader: Partial<Reader>, isBehind = false): MemberRoutes => ({
 });
 const has = (...routes: Route[]) => lb({ routes });
 const program = lb({ name: "program", routes: [route("routed")] });
-const absent = (absence: "older" | "silent" | "failed" | "left"): MemberRoutes => ({
+const absent = (
+  absence: "older" | "silent" | "failed" | "left",
+  balancer?: AbsentMember["balancer"],
+): MemberRoutes => ({
   member: "lb",
   absence,
   problem: "x",
+  ...(balancer && { balancer }),
 });
 
 /** The balancer gives each answer from its second on. Returns the ending with its second, and who was asked. */
@@ -45,7 +50,12 @@ async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Pa
       waitsFor: () => undefined,
     },
   );
-  const notes = outcome.kind === "over" ? outcome.unconfirmed : outcome.kind === "stuck" ? outcome.routing : [];
+  const notes =
+    outcome.kind === "over"
+      ? [...outcome.unconfirmed, ...outcome.last.ignored]
+      : outcome.kind === "stuck"
+        ? outcome.routing
+        : [];
   const cut = outcome.kind === "over" && outcome.cutRequests > 0 ? [`${outcome.cutRequests} cut`] : [];
   return { asked, ending: [`${outcome.kind} at ${nowMs / 1000}`, ...cut, ...notes.map(describeNote)].join(", ") };
 }
@@ -74,6 +84,33 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
   ["fails and returns", { 0: has(route("routed")), 8: absent("failed"), 20: has() }, "over at 20"],
   ["had failed before", { 0: absent("failed") }, "over at 1, lb is marked as failed"],
   ["had left before", { 0: absent("left") }, "over at 1"],
+  [
+    "runs without its agent",
+    { 0: absent("left", "runs") },
+    "stuck at 30, lb has left, but its balancer keeps its old servers",
+  ],
+  ["gets its agent back", { 0: absent("failed", "runs"), 9: has() }, "over at 9"],
+  [
+    "loses power",
+    { 0: has(route("routed")), 3: absent("failed", "off") },
+    "over at 3, lb is marked as failed, and its balancer takes no connections",
+  ],
+  ["has other services, and loses its agent", { 0: has(), 1: absent("left", "unrelated") }, "over at 1"],
+  [
+    "has other services, and loses its plugin",
+    { 0: lb({ pools: [{ name: "p", service: "blog", members: 1, unlisted: 1 }] }), 1: lb({ state: "blind" }) },
+    "over at 1",
+  ],
+  [
+    "has a fixed server",
+    { 0: has({ ...route("routed", 3), isFixed: true }) },
+    "over at 1, haproxy on lb has the fixed server 10.0.0.2:80 in p, whose requests can fail",
+  ],
+  [
+    "reads a stale file",
+    { 0: lb({ state: "blind", problem: "a typo", files: [route("routed", -1)] }) },
+    "stuck at 30, haproxy on lb still routes to 10.0.0.2:80: a typo",
+  ],
   ["is a program that fails", { 0: program, 8: absent("failed") }, "over at 8, lb is marked as failed"],
   ["is a program that leaves", { 0: program, 8: absent("left") }, "over at 8"],
   ["was never reached", { 0: absent("silent") }, "over at 1, lb was not reached"],
@@ -97,7 +134,7 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
   [
     "keeps an old worker",
     { 0: has(route("doubtful")) },
-    "over at 10, haproxy on lb has an old worker that knows 10.0.0.2:80",
+    "over at 30, haproxy on lb has an old worker that knows 10.0.0.2:80",
   ],
   [
     "is behind an older agent",
@@ -122,6 +159,10 @@ test.each<[Partial<LetGoPlan>, string]>([
   [{ requestsMs: undefined }, "over at 1, 1 cut"],
 ])("a drain with the plan %j and an endless request is %s", async (plan, ending) => {
   expect((await drain({ 0: has(route("out", 1)) }, plan)).ending).toBe(ending);
+});
+
+test("a program, whose plan has no time for requests, waits 10 seconds for an old worker", async () => {
+  expect((await drain({ 0: has(route("doubtful")) }, { requestsMs: undefined })).ending).toMatch(/^over at 10,/);
 });
 
 test("after the first round, a drain asks only the members that have readers", async () => {

@@ -1,12 +1,13 @@
 /** Waits until the readers have let go of drained endpoints. It has no I/O or clock of its own. */
 
-import type { ReaderNote, Standing } from "./readers.ts";
+import type { ReaderNote } from "./pools.ts";
+import type { Standing } from "./readers.ts";
 
 /** The time that a balancer gets to stop routing. */
 export const routingMsMax = 30_000;
 /** A reader that begins to hold the drain up late still gets this time, so that one lost answer stops no deploy. */
 const lateRoutingMsMax = 6_000;
-/** Only its end proves that an old worker sends nothing more, and another site's WebSocket can keep it alive for hours. */
+/** The wait for an old worker if the plan has no time for requests. Another site's WebSocket can keep it for hours. */
 const doubtMsMax = 10_000;
 const askEveryMs = 50;
 
@@ -31,7 +32,12 @@ export interface LetGoDeps {
 
 export type LetGo =
   /** No reader that can know routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
-  | { readonly kind: "over"; readonly cutRequests: number; readonly unconfirmed: readonly ReaderNote[] }
+  | {
+      readonly kind: "over";
+      readonly cutRequests: number;
+      readonly unconfirmed: readonly ReaderNote[];
+      readonly last: Standing;
+    }
   | { readonly kind: "stuck"; readonly routing: readonly ReaderNote[] }
   | { readonly kind: "given up" };
 
@@ -60,7 +66,7 @@ export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFo
       const awaited = stillAwaited(standing, plan, askedMs - beganMs, askedMs - stoppedMs);
       if (!isPastMinimum) pauseMs = Math.max(0, minimumEndMs - nowMs());
       else if (awaited.length > 0) waitsFor(awaited, true);
-      else return { kind: "over", cutRequests: requests, unconfirmed: [...unconfirmed, ...doubtful] };
+      else return { kind: "over", cutRequests: requests, unconfirmed: [...unconfirmed, ...doubtful], last: standing };
     }
     if (!(await sleep(pauseMs))) return { kind: "given up" };
   }
@@ -68,6 +74,6 @@ export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFo
 
 /** Returns the readers that route no more, but may still use the endpoints within their time. */
 function stillAwaited({ busy, doubtful }: Standing, { requestsMs }: LetGoPlan, lastedMs: number, unroutedMs: number) {
-  if (unroutedMs >= (requestsMs ?? Infinity)) return [];
-  return [...(requestsMs === undefined ? [] : busy), ...(lastedMs < doubtMsMax ? doubtful : [])];
+  if (requestsMs === undefined) return lastedMs < doubtMsMax ? doubtful : [];
+  return unroutedMs < requestsMs ? [...busy, ...doubtful] : [];
 }

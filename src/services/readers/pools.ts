@@ -138,7 +138,10 @@ export function whyNotTaken({ member, problem, reader }: Pool, servers: readonly
   const named = (wanted: ServerUse) => nameEndpoints(servers.filter(({ use }) => use === wanted));
   const note = (reason: string) => ({ member, reader, reason });
   if (named("missing") !== "") return note(withCause(`lacks ${named("missing")}`, problem));
-  if (named("unreachable") !== "") return note(`cannot reach ${named("unreachable")}`);
+  if (named("unreachable") !== "") {
+    const hasOwnCheck = servers.some(({ checkMs }) => checkMs !== undefined);
+    return note(`cannot reach ${named("unreachable")}${hasOwnCheck ? " with its own check" : ""}`);
+  }
   return named("checking") === "" ? undefined : note(`waits for its own check of ${named("checking")}`);
 }
 

@@ -49,7 +49,9 @@ export interface Route {
   readonly state: RouteState;
   /** Absent if it was not tested. */
   readonly isReachable?: boolean;
-  /** The balancer has a check that needs more than a connection, and its last result is not a pass. */
+  /** The interval of the balancer's own check, if that needs more than a connection. */
+  readonly checkMs?: number;
+  /** That check has not run yet, or has failed last. */
   readonly isChecking?: boolean;
   /** The operator's own text has this server, whatever the members are. */
   readonly isFixed?: boolean;
@@ -205,6 +207,7 @@ function copyRoute(route: Route): Route {
     endpoint,
     state,
     ...(isReachable !== undefined && { isReachable }),
+    ...(isCount(route.checkMs) && { checkMs: route.checkMs }),
     ...(isChecking === true && { isChecking }),
     ...(isFixed === true && { isFixed }),
     ...(weight !== undefined && { weight }),

@@ -1,0 +1,104 @@
+/** Decides whether the balancers take what a deploy has started. A member's own checks do not show that. */
+
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
+import {
+  describePool,
+  getsRequests,
+  isEmpty,
+  type Pool,
+  type PoolsView,
+  type ReaderNote,
+  whyNotTaken,
+  withCause,
+} from "../../services/readers/pools.ts";
+import { findStranded, isComplete, isPending, type Obstacle, obstacleOf, serversOf, takes } from "./pool-rules.ts";
+
+/** The time that a pool gets to add an instance, if it may rightly leave it out. */
+const followMsMax = 5_000;
+/** A check takes a moment after its interval has passed. */
+const checkSlackMs = 500;
+
+interface ProofDeps {
+  readonly limitMs: number;
+  nowMs(): number;
+  /** See `Balancers.look`. */
+  lookAtPools(instances: readonly ListedInstance[], owner?: string): Promise<PoolsView>;
+  keepsServing?(node: string): boolean;
+}
+
+interface Unproved {
+  /** The pools that took the member before its script, by `describePool`. */
+  readonly formerPools: ReadonlyMap<string, Pool>;
+  /** When its own checks were first known to pass again. */
+  healthyMs?: number;
+}
+
+export class DeployProof {
+  private readonly deps: ProofDeps;
+  private readonly unproved = new Map<string, Unproved>();
+
+  constructor(deps: ProofDeps) {
+    this.deps = deps;
+  }
+
+  /** Call it before the member's script, with the pools of that time. */
+  expect(node: string, { pools }: PoolsView): void {
+    const former = pools.filter((pool) => serversOf(pool, node).some(getsRequests));
+    this.unproved.set(node, { formerPools: new Map(former.map((pool) => [describePool(pool), pool])) });
+  }
+
+  /** Resolves to undefined once each pool that used the healthy member has taken it again. */
+  async whyUnproved(node: string, instances: readonly ListedInstance[]): Promise<Obstacle | undefined> {
+    const { keepsServing, limitMs, lookAtPools, nowMs } = this.deps;
+    const open = this.unproved.get(node);
+    if (open === undefined) return undefined;
+    if (instances.some(({ reason }) => isServiceDrain(reason))) return { reason: "its drain has not ended" };
+    open.healthyMs ??= nowMs();
+    const ageMs = nowMs() - open.healthyMs;
+    // Waits that only give the balancers time must end before the limit.
+    const isWithin = (ms: number) => ageMs < Math.min(ms, limitMs / 2);
+    const whyNotIn = (pool: Pool): ReaderNote | undefined => {
+      const { kind, member, name, problem, reader, servers } = pool;
+      // In place, the last result of the balancer's check can still be that of the former version.
+      const mayBeStale = servers.some(({ checkMs }) => checkMs !== undefined && isWithin(checkMs + checkSlackMs));
+      if (mayBeStale && !keepsServing?.(node)) return { member, reader, reason: "waits for its own check" };
+      if (isWithin(followMsMax) && servers.some(isPending)) return whyNotTaken(pool, servers);
+      if (!open.formerPools.has(describePool(pool)) || pool.isStopped || servers.some(takes)) return undefined;
+      if (servers.some(({ use }) => use !== "idle")) return whyNotTaken(pool, servers);
+      // The new version may belong in another pool. With an own template, only a problem of the plugin shows a lack.
+      const mayLack = isWithin(followMsMax) || (kind === "balancer" && problem !== "");
+      return mayLack ? { member, reader, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
+    };
+    const serving = instances.filter((one) => one.serving);
+    const { behind = [], pools = [] } = serving.length > 0 ? await lookAtPools(serving, node) : {};
+    const formerMembers = [...open.formerPools.values()].map(({ member }) => member);
+    const unheard = behind
+      .filter(({ member }) => isWithin(followMsMax) || formerMembers.includes(member))
+      .map((reader) => ({ ...reader, reason: "has not heard of that" }));
+    const obstacle = obstacleOf(unheard.length > 0 ? unheard : pools.flatMap((pool) => whyNotIn(pool) ?? []));
+    if (obstacle === undefined) this.unproved.delete(node);
+    return obstacle;
+  }
+}
+
+/** For the end of a deploy, with a view of all serving instances: returns why clients may not get the service. */
+export function whySiteFails(view: PoolsView): Obstacle | undefined {
+  const { pools } = view;
+  const isStuck = (pool: Pool) => pool.problem !== "" && isEmpty(pool) && pool.servers.some(isPending);
+  const isDown = isComplete(view) && !pools.some(({ servers }) => servers.some(takes));
+  const notes = pools.flatMap((pool) => {
+    if (isStuck(pool)) return whyNotTaken(pool, pool.servers) ?? [];
+    // Without a problem of the plugin, a server is missing only because the operator holds it back.
+    const tested = pool.servers.filter(({ use }) => use !== "missing");
+    return (isDown && whyNotTaken(pool, tested)) || [];
+  });
+  return obstacleOf([...findStranded(view), ...notes]);
+}
+
+/** Names the pools of the service that have no instance which takes requests. */
+export function findEmptyPools({ pools }: PoolsView): string[] {
+  const isOfService = ({ kind, servers, service }: Pool) =>
+    kind !== "program" && (service !== "" || servers.length > 0);
+  return pools.filter((pool) => isOfService(pool) && isEmpty(pool)).map(describePool);
+}

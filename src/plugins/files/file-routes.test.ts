@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import { fileRoutes } from "./file-routes.ts";
+
+const asked = ["10.0.0.1:80", "[fd00::1]:80"];
+const statesOf = (loaded: string, wanted: string, isDrain: boolean) =>
+  fileRoutes({ path: "/site", loaded, wanted }, asked, isDrain).map(({ state }) => state);
+
+test.each([
+  ["to 10.0.0.1:80", ["routed"]],
+  ['url = "http://[fd00::1]:80/"', ["routed"]],
+  ['.host = "10.0.0.1";\r\n.port = "80";', ["routed"]],
+  ["to 10.0.0.1:8080 110.0.0.1:80 10.0.0.11:80", []],
+])("a stale file with %j has the routes %j", (loaded, states) => {
+  expect(statesOf(loaded, "", true)).toEqual(states);
+});
+
+test("an endpoint that the template still lists holds no drain up, and one that it adds is missing", () => {
+  expect(statesOf(asked[0]!, asked.join(), true)).toEqual([]);
+  expect(statesOf(asked[0]!, asked.join(), false)).toEqual(["routed", "missing"]);
+});

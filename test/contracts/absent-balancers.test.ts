@@ -1,0 +1,58 @@
+/** What the cluster knows of a balancer whose agent is away, with real ports on loopback. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { probeAbsentBalancers } from "../../src/agent/services/absent-balancers.ts";
+import { resolveOptions } from "../../src/base/options/options.ts";
+import { poolOptions } from "../../src/plugins/balancer/pools.ts";
+import { announcementOf } from "../../src/plugins/balancer/routes.ts";
+import { withBalancers } from "../../src/services/own/announced-tags.ts";
+import { WebServer } from "../support/network/web.ts";
+import { useSandbox } from "../support/sandbox.ts";
+
+const sandbox = useSandbox();
+
+test.each([
+  [":OPEN/shop", "runs"],
+  ["127.0.0.1:OPEN", "runs"],
+  [":CLOSED/shop", "off"],
+  [":CLOSED/shop+:OPEN/blog", "off"],
+  [":OPEN/blog", "unrelated"],
+  ["/shop", "runs"],
+  ["192.0.2.80:80/shop", "unrelated"],
+  [undefined, undefined],
+])("for a deploy of shop, a member that has left with the tag %s has a balancer that is: %s", async (tag, expected) => {
+  const web = await WebServer.start("balancer");
+  onTestFinished(() => web.close());
+  const closed = await sandbox.port();
+  const value = tag?.replace("OPEN", String(web.port)).replace("CLOSED", String(closed));
+  const lb = {
+    name: "lb",
+    address: "127.0.0.1",
+    port: closed,
+    status: "left",
+    tags: value ? { "serf.balancer": value } : {},
+  };
+  // It has taken over the floating address, so nothing connects to that.
+  const standby = { ...lb, name: "standby", port: 1, status: "alive", tags: { "serf.balancer": "192.0.2.80:80" } };
+  const cluster = { localMember: standby, member: () => lb, members: () => [lb, standby] };
+  const absent = { member: "lb", absence: "left", problem: "" } as const;
+  expect(await probeAbsentBalancers([absent], cluster as never, ["shop"])).toEqual([{ ...absent, balancer: expected }]);
+});
+
+test.each([
+  [[{ bind: ["*:443 ssl"], service: "shop" }, { service: "blog" }], true, ":443/shop/blog"],
+  [[{ bind: ["127.0.0.1:81", "[fd00::1]:80"], service: "shop" }, { tag: "role=web" }], true, "[fd00::1]:80"],
+  [[{ bind: ["127.0.0.1:80"], service: "shop" }], true, undefined],
+  [[{ bind: ["127.0.0.1:80"], service: "shop" }], false, "127.0.0.1:80/shop"],
+  [[{ service: "shop" }], false, "/shop"],
+  [["a", "b", "c"].map((letter) => ({ bind: ["80"], service: letter.repeat(50) })), false, ":80"],
+])("the pools %j, with isChild %s, give the tag %s", (given, isChild, value) => {
+  const pools = given.map((one) => resolveOptions(poolOptions, one));
+  const announced = announcementOf(pools, { hasOwnTemplate: false, isChild });
+  expect(withBalancers({}, announced ? [announced] : [], 5)["serf.balancer"]).toBe(value);
+});
+
+test("the tag gives way to the operator's tags, and to those of a restart", () => {
+  const tags = { long: "x".repeat(470) };
+  expect(withBalancers(tags, [{ frontend: ":80", services: [] }], 5)).toEqual(tags);
+});

@@ -122,7 +122,8 @@ export class Balancers {
     }
     if (unconfirmed.length > 0) {
       const risk = unconfirmedMs ? "It may still use the old instances" : "Only the time of -drain covers that";
-      const ofWorker = `The script will cut the requests that such a worker still sends. ${longer}`;
+      const open = last.oldConnections > 0 ? plural(last.oldConnections, "connection") : "connections";
+      const ofWorker = `The script can cut ${open} of such a worker to ${nodes.join(", ")}. ${longer}`;
       this.warnOnce(
         `the drain is not confirmed, because ${describeNotes(unconfirmed)}. ${last.doubtful.length > 0 ? ofWorker : risk}`,
       );

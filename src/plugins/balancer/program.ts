@@ -74,6 +74,7 @@ export interface RunningServer {
   readonly checkMs?: number;
   readonly isChecking?: boolean;
   readonly isFixed?: boolean;
+  readonly oldConnections?: number;
   /** The requests, WebSockets and TCP connections under way, without idle ones. Absent if they cannot be counted. */
   readonly requests?: number;
 }

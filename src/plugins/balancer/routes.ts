@@ -54,7 +54,7 @@ export function routesOf(
 ): Route[] {
   const services = new Map(wanted.pools.map(({ name, service }) => [name, service]));
   const routes = new Map<string, Route>();
-  for (const { checkMs, isChecking, isDown, isFixed, ...server } of running) {
+  for (const { checkMs, isChecking, isDown, isFixed, oldConnections, ...server } of running) {
     routes.set(`${server.pool} ${server.endpoint}${isFixed ? " fixed" : ""}`, {
       ...server,
       service: services.get(server.pool) ?? "",
@@ -62,6 +62,7 @@ export function routesOf(
       ...(checkMs && { checkMs }),
       ...(isChecking && { isChecking }),
       ...(isFixed && { isFixed }),
+      ...(oldConnections && { oldConnections }),
     });
   }
   for (const { name: pool, service, servers } of hasOwnTemplate ? [] : wanted.pools) {

@@ -128,6 +128,11 @@ export function readWorker(text: string): number | undefined {
   return pid === undefined ? undefined : Number(pid);
 }
 
+/** Returns the number of clients' connections, also idle ones, from the answer to `show info`. */
+export function readConnectionCount(text: string): number {
+  return Number(/^CurrConns: (\d+)$/m.exec(text)?.[1] ?? 0);
+}
+
 /** The state of the master process. */
 export interface MasterState {
   readonly pid: number;

@@ -8,6 +8,7 @@ import type { RunningServer, RunningServers } from "../balancer/program.ts";
 import { bindsOf, checkIntervalMs, type ConfigText, readConfig, serverKey } from "./config-text.ts";
 import {
   askSocket,
+  readConnectionCount,
   readDownServers,
   readProcesses,
   readServersState,
@@ -149,6 +150,7 @@ async function askWorker(
   const matches = readServersState(states)
     .map((server) => ({ server, endpoint: endpointOf(server) }))
     .filter(({ server, endpoint }) => config.backends.has(server.backend) && endpoints.has(endpoint));
+  const connections = isOld && matches.length > 0 ? readConnectionCount(await ask("show info")) : 0;
   const servers: Required<RunningServer>[] = [];
   for (const pool of new Set(matches.map(({ server }) => server.backend))) {
     const own = matches.filter(({ server }) => server.backend === pool);
@@ -175,6 +177,7 @@ async function askWorker(
         checkMs,
         isChecking,
         isFixed,
+        oldConnections: state === "doubtful" ? connections : 0,
       });
     }
   }
@@ -198,6 +201,7 @@ function combine(one: Required<RunningServer>, other: Required<RunningServer>): 
     ...one,
     state,
     requests: one.requests + other.requests,
+    oldConnections: one.oldConnections + other.oldConnections,
     isDown: one.isDown || other.isDown,
     isChecking: one.isChecking || other.isChecking,
   };

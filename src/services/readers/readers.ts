@@ -28,6 +28,8 @@ export interface Standing {
   /** These have requests under way. */
   readonly busy: ReaderNote[];
   requests: number;
+  /** The connections of clients at those old workers, as far as they can be counted. */
+  oldConnections: number;
   /** Nothing is known of these. */
   readonly unconfirmed: ReaderNote[];
   /** The drain goes on without these, and names them. */
@@ -87,6 +89,7 @@ export class Readers {
       doubtful: [],
       busy: [],
       requests: 0,
+      oldConnections: 0,
       unconfirmed: ofKinds("blind", "unasked"),
       ignored: ofKinds("off"),
     };
@@ -163,6 +166,7 @@ function judgePool(pool: Pool, all: readonly Route[], isDown: (endpoint: string)
   if (doubtful.length > 0) addOnce(standing.doubtful, note(`has an old worker that knows ${nameEndpoints(doubtful)}`));
   else if (routes.some(({ requests }) => requests === undefined))
     addOnce(standing.unconfirmed, note("cannot count its requests"));
+  standing.oldConnections += Math.max(0, ...doubtful.map(({ oldConnections = 0 }) => oldConnections));
   if (routes.some(({ requests = 0 }) => requests > 0)) addOnce(standing.busy, note("has requests under way"));
   for (const { isFixed, requests = 0 } of all) if (!isFixed) standing.requests += requests;
 }

@@ -59,6 +59,8 @@ export interface Route {
   readonly weight?: number;
   /** The requests, WebSockets and TCP connections that are under way. Absent if the reader cannot count them. */
   readonly requests?: number;
+  /** For a doubtful route: the connections of clients that old workers still have, if they can be counted. */
+  readonly oldConnections?: number;
   /** A port at which the pool takes its clients, if the plugin opens one. */
   readonly front?: number;
   /** The hosts for which the pool takes requests, if it is a site. */
@@ -212,6 +214,7 @@ function copyRoute(route: Route): Route {
     ...(isFixed === true && { isFixed }),
     ...(weight !== undefined && { weight }),
     ...(requests !== undefined && { requests }),
+    ...(isCount(route.oldConnections) && { oldConnections: route.oldConnections }),
     ...(front !== undefined && { front }),
     ...(host !== undefined && { host }),
   };

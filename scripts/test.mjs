@@ -37,6 +37,8 @@ function run() {
     return spawnSync(process.execPath, ["test/package/main.mjs", ...rest], { cwd: root, stdio: "inherit" }).status ?? 1;
   if (name === "faults" && rest[0] === "pools")
     return runContained("--import", "tsx", "test/faults/pools/main.ts", ...rest);
+  if (name === "faults" && rest[0] === "deploys")
+    return runContained("--import", "tsx", "test/faults/deploys/main.ts", ...rest.slice(1));
   if (checks.has(name)) return runContained("--import", "tsx", checks.get(name), ...rest);
   return runContained(...vitest, ...(parts.has(name) ? [`--project=${parts.get(name)}`, ...rest] : parameters));
 }

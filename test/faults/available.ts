@@ -16,3 +16,10 @@ export async function whyNoPools(): Promise<string | undefined> {
     if (requirePeer(peer) === undefined) return `the trial of pools needs ${peer}`;
   return whyNoMounts() ?? (await whyNoNetworks());
 }
+
+/** The same for the trial of deploys. */
+export async function whyNoDeploys(): Promise<string | undefined> {
+  for (const peer of ["haproxy", "nginx", "caddy"] as const)
+    if (requirePeer(peer) === undefined) return `the trial of deploys needs ${peer}`;
+  return whyNoMounts() ?? (await whyNoNetworks());
+}

@@ -21,7 +21,7 @@ export interface Request {
 }
 
 export class Clients {
-  readonly requests: Request[] = [];
+  readonly requests: readonly Request[];
   private readonly routes: readonly Route[];
   private readonly program: RunningProcess;
 
@@ -29,12 +29,7 @@ export class Clients {
     this.routes = routes;
     const script = join(import.meta.dirname, "client.mjs");
     this.program = server.start([process.execPath, script, site, `${perSecond}`, `${downloadEveryMs}`, ...routes]);
-    let rest = "";
-    this.program.onStdout((text) => {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop()!;
-      this.requests.push(...lines.map((line) => JSON.parse(line)));
-    });
+    this.requests = collectJsonLines(this.program);
   }
 
   /** The routes by which a request that began after this time has reached the backend, given by name or port. */
@@ -58,4 +53,16 @@ export class Clients {
     this.program.signal("SIGINT");
     if ((await this.program.exited) !== 0) throw new Error(this.program.describe());
   }
+}
+
+/** Returns a list that grows with each line that the program prints. */
+export function collectJsonLines<T>(program: RunningProcess): readonly T[] {
+  const all: T[] = [];
+  let rest = "";
+  program.onStdout((text) => {
+    const lines = (rest + text).split("\n");
+    rest = lines.pop()!;
+    all.push(...lines.map((line) => JSON.parse(line)));
+  });
+  return all;
 }

@@ -1,6 +1,6 @@
 /** A machine with a network namespace and a small disk of its own, and the programs on it. */
 
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { HostNetwork, NetworkHost } from "../../support/network/netns.ts";
 import type { Sandbox } from "../../support/sandbox.ts";
@@ -16,6 +16,7 @@ export class Server {
   /** Where its programs see its disk. */
   readonly disk: string;
   readonly programs: RunningProcess[] = [];
+  isOff = false;
   private readonly holder: RunningProcess;
   private readonly network: HostNetwork;
 
@@ -75,11 +76,13 @@ export class Server {
   }
 
   async losePower(): Promise<void> {
+    this.isOff = true;
     await this.network.unplug(this.host);
     await this.killAll();
   }
 
   powerOn(): Promise<void> {
+    this.isOff = false;
     return this.network.plugIn(this.host);
   }
 
@@ -105,17 +108,27 @@ export class Server {
     throw new Error(`the disk of ${this.name} is not full`);
   }
 
-  /** Each program leads a process group, so the workers of balancers end too. */
-  private async killAll(): Promise<void> {
-    const running = this.programs.filter(({ exit }) => exit === undefined);
-    for (const { pid } of running) {
-      try {
-        process.kill(-pid, "SIGKILL");
-      } catch {
-        // It has no group yet, or has just ended.
-      }
+  /** Whether this process is in the machine's network namespace. */
+  runs(pid: number): boolean {
+    try {
+      return statSync(`/proc/${pid}/ns/net`).ino === statSync(`/run/netns/${this.host.namespace}`).ino;
+    } catch {
+      return false;
     }
-    await Promise.all(running.map((program) => program.kill()));
+  }
+
+  /** Also ends the workers of balancers, and the daemons that scripts have started. */
+  private async killAll(): Promise<void> {
+    const ended = this.programs.map((program) => program.kill());
+    const killRest = () => {
+      const rest = readdirSync("/proc")
+        .map(Number)
+        .filter((pid) => pid > 0 && pid !== this.holder.pid && this.runs(pid));
+      for (const pid of rest) process.kill(pid, "SIGKILL");
+      return rest.length === 0;
+    };
+    await waitFor(killRest, { what: `the end of all processes of ${this.name}` });
+    await Promise.all(ended);
   }
 
   private launch(command: readonly string[], env: Readonly<Record<string, string>> = {}): RunningProcess {

@@ -35,6 +35,16 @@ export class AgentService {
     return this.agent?.exit !== undefined;
   }
 
+  /** The log since its last start. */
+  get log(): string {
+    return this.agent?.output.replace(/^.*Log data will now stream[^\n]*\n+/s, "") ?? "";
+  }
+
+  /** The assignment with which a command reaches this agent. */
+  get rpcVariable(): string {
+    return `SERF_RPC_ADDR=${this.config["rpc_addr"]}`;
+  }
+
   describe(): string {
     return this.agent?.describe() ?? "";
   }
@@ -45,6 +55,15 @@ export class AgentService {
 
   startCommand(...args: string[]): RunningProcess {
     return this.server.start(this.command(args));
+  }
+
+  /** Starts a line for the shell that begins with `serf`. Its errors go to `stdout` too. */
+  startTyped(line: string): RunningProcess {
+    return this.server.start(["sh", "-c", `${line.replace(/^serf/, 'exec "$@"')} 2>&1`, "sh", ...this.command([])]);
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.agent?.signal(signal);
   }
 
   async start(): Promise<void> {
@@ -79,7 +98,7 @@ export class AgentService {
 
   private command(args: readonly string[]): string[] {
     const program = [process.execPath, join(this.build, "dist/serf.cjs")];
-    return ["env", `SERF_RPC_ADDR=${this.config["rpc_addr"]}`, ...program, ...args];
+    return ["env", this.rpcVariable, ...program, ...args];
   }
 
   private onDisk(text: string): string {

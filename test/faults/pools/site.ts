@@ -129,19 +129,8 @@ export class Site {
       const sockets = [`socket=${disk}/admin.sock`, `master_socket=${disk}/master.sock`];
       return ["run=service", `config=${config}`, ...sockets, "bind=127.0.0.1:8080", "service=web"];
     }
-    const config = server.write("upstreams.conf", "");
-    const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
-      (name) => `${name}_temp_path ${disk}/${name};`,
-    );
-    const http = `access_log off; ${temporary.join(" ")} include ${config};`;
-    const main = server.write(
-      "nginx.conf",
-      `daemon off; pid ${disk}/nginx.pid; error_log stderr; events {} http { ${http} }`,
-    );
-    chmodSync(server.outside(""), 0o755);
-    const nginx = server.start([requirePeer("nginx")!, "-c", main]);
-    await waitFor(() => existsSync(server.outside("nginx.pid")), { what: "nginx", witnesses: [nginx] });
-    return ["run=service", `config=${config}`, `reload=kill -HUP ${nginx.pid}`, "bind=127.0.0.1:8081", "service=web"];
+    const { config, pid } = await startNginx(server);
+    return ["run=service", `config=${config}`, `reload=kill -HUP ${pid}`, "bind=127.0.0.1:8081", "service=web"];
   }
 }
 
@@ -150,10 +139,28 @@ export function newKey(): string {
 }
 
 /** Starts an HAProxy without servers, whose master listens at master.sock. Returns the path of its file. */
-export async function startHaproxy(server: Server): Promise<string> {
+export async function startHaproxy(server: Server, base = ""): Promise<string> {
   const config = server.write("haproxy.cfg", "frontend none\n  bind 127.0.0.1:8080\n  timeout client 1s\n");
-  const files = ["-f", server.write("base.cfg", ""), "-f", config];
+  const files = ["-f", server.write("base.cfg", base), "-f", config];
   const haproxy = server.start([requirePeer("haproxy")!, "-W", "-S", `${server.disk}/master.sock`, ...files]);
   await waitFor(() => /Loading success|New worker/.test(haproxy.output), { what: "HAProxy", witnesses: [haproxy] });
   return config;
+}
+
+/** Starts an nginx whose nginx.conf includes the empty file `config`. */
+export async function startNginx(server: Server): Promise<{ config: string; pid: number }> {
+  const { disk } = server;
+  const config = server.write("upstreams.conf", "");
+  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+    (name) => `${name}_temp_path ${disk}/${name};`,
+  );
+  const http = `access_log off; ${temporary.join(" ")} include ${config};`;
+  const main = server.write(
+    "nginx.conf",
+    `daemon off; pid ${disk}/nginx.pid; error_log stderr; events {} http { ${http} }`,
+  );
+  chmodSync(server.outside(""), 0o755);
+  const nginx = server.start([requirePeer("nginx")!, "-c", main]);
+  await waitFor(() => existsSync(server.outside("nginx.pid")), { what: "nginx", witnesses: [nginx] });
+  return { config, pid: nginx.pid };
 }

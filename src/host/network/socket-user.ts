@@ -48,10 +48,13 @@ export async function readConnections(
   const owner = /^Uid:\s+\d+\s+(\d+)/m.exec(status)?.[1];
   if (owner === undefined || !/^ *\d+: /m.test(tcp + tcp6)) return undefined;
   const counts = new Map<string | undefined, number>();
+  // The table can repeat rows if it changes while it is read.
+  const seen = new Set<string | undefined>();
   for (const row of (tcp + tcp6).split("\n")) {
     const [, , remote, state = "", , , , user, , inode] = row.trim().split(/ +/);
     const isOpen = (connectedStates.includes(state) || state === connectingState) && inode !== "0";
-    if (isOpen && user === owner) counts.set(remote, (counts.get(remote) ?? 0) + 1);
+    if (isOpen && user === owner && !seen.has(inode)) counts.set(remote, (counts.get(remote) ?? 0) + 1);
+    seen.add(inode);
   }
   return (endpoint) => counts.get(column(parseEndpoint(endpoint)!, endpoint.startsWith("[") ? 16 : 4)) ?? 0;
 }

@@ -280,4 +280,15 @@ export const differences: readonly Difference[] = [
     what: "`fetch` with a streamed body failed at a refused connection. Nothing was sent, so it goes to another instance.",
     failures: [["test/contracts/library-services.test.ts > a body that can be read only once", '-   "fetch failed",']],
   },
+  {
+    versions: ["0.6.0"],
+    reason: "wording",
+    what: "The file of `nginx` repeated the error pages of the section `http`. Its locations inherit them.",
+    failures: [
+      [
+        "test/interop/applications.test.ts > nginx > nginx, installed > as a service > the contract > the operator's values",
+        "to contain 'error_page 413'",
+      ],
+    ],
+  },
 ];

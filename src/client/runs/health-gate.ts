@@ -116,13 +116,16 @@ export class HealthGate {
     }
   }
 
-  /** A look while scripts run. It does not wait for a member whose instances have ended, as a cutover would not. */
+  /** A look while scripts run. A member whose instances have ended fails at once, because a cutover does not wait. */
   async watch(): Promise<void> {
     const { deployed, fall } = this.deps;
     if (deployed().length > 0) await this.look(false);
     for (const node of deployed().filter((name) => this.seenHealthy.has(name))) {
-      const down = countedIn(this.tracked.get(node)!.member, this.deps).find(({ health }) => health === "down");
-      if (down !== undefined) fall(node, `down again after its script: ${down.service} is down`);
+      const one = this.tracked.get(node)!;
+      const instances = countedIn(one.member, this.deps);
+      const hasEnded = instances.length === 0 || instances.some(({ health }) => health === "down");
+      if (hasEnded && one.member.status === "alive" && one.member.outdated === undefined)
+        fall(node, `down again after its script: ${whyNotHealthy(one, this.deps)}`);
     }
   }
 

@@ -1,7 +1,5 @@
 /** Fuzzing of what agents send each other on channels: both ends of a run, and the messages of the doctor. */
 
-import { fileRoutes } from "../../src/plugins/files/file-routes.ts";
-import { readBalancerTag } from "../../src/services/readers/balancer-tag.ts";
 import { ValiError } from "valibot";
 import { decodeAnswer, decodeRequest } from "../../src/agent/doctor/messages.ts";
 import { KeptChannels } from "../../src/agent/runs/kept-channels.ts";
@@ -10,9 +8,11 @@ import { parseNotes } from "../../src/agent/scripts/lasting-script.ts";
 import { concatBytes, emptyBytes, utf8Decode, utf8Encode } from "../../src/base/bytes.ts";
 import { assert } from "../../src/base/errors.ts";
 import type { Channel, ChannelHandler } from "../../src/memberlist/channels/channel.ts";
+import { fileRoutes } from "../../src/plugins/files/file-routes.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
 import { decodeGreeting, decodeReport } from "../../src/services/programs/attach-messages.ts";
+import { readBalancerTag } from "../../src/services/readers/balancer-tag.ts";
 import { decodeQuestion, decodeAnswer as decodeRouteAnswer } from "../../src/services/readers/routes.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { serfMember } from "../support/fakes/members.ts";

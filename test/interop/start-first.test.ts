@@ -1,7 +1,7 @@
 /** Start-first deploys with a script that registers its instances, behind a real HAProxy. */
 
-import { createServer } from "node:http";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { describe, type ExpectStatic, test } from "vitest";
 import { connectSerf, type DeployOptions } from "../../src/client/index.ts";
 import { serfCommand } from "../support/agents/serf-command.ts";

@@ -3,11 +3,11 @@
  * the script does the waiting, and asks for each step. All state is in the run's record.
  */
 
-import { planDrain } from "../../rpc/drain-plan.ts";
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverPhase, CutoverStanding, CutoverStep } from "../../rpc/cutover.ts";
+import { planDrain } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";

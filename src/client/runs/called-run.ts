@@ -1,11 +1,11 @@
 /** One run as its caller sees it: connects the rollout with the targets, and writes the report. */
 
-import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onAbort, untilAborted } from "../../api/abort.ts";
 import { messageOf } from "../../base/errors.ts";
 import { readChecks } from "../../rpc/checks.ts";
+import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";

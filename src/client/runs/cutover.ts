@@ -3,13 +3,16 @@
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Endpoint } from "../../base/address.ts";
+import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CutoverPhase, CutoverStanding, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
-import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { describePool, type Pool, whyNotTaken } from "../../services/readers/pools.ts";
+import type { AgentLink } from "../connection.ts";
+import { askForRoutes } from "../instances.ts";
+import { Balancers } from "./balancers.ts";
 import {
   describeObstacle,
   findStranded,
@@ -20,9 +23,6 @@ import {
   takes,
 } from "./pool-rules.ts";
 import { watchWork } from "./watch-work.ts";
-import type { AgentLink } from "../connection.ts";
-import { askForRoutes } from "../instances.ts";
-import { Balancers } from "./balancers.ts";
 
 const pollMs = 50;
 const watchMs = 200;

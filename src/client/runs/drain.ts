@@ -1,8 +1,8 @@
 /** Drains a batch. The scripts start only afterwards, so the caller can still take the drain back. */
 
-import { watchWork } from "./watch-work.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { RunResult } from "./types.ts";
+import { watchWork } from "./watch-work.ts";
 
 const lookEveryMs = 200;
 /** A restart of its agent begins a target's drain anew. After this many waits, the target refuses the run. */

@@ -1,15 +1,15 @@
 /** Lets the health of the cluster decide each batch, and notices deployed members that go down again. */
 
-import type { PoolsView } from "../../services/readers/pools.ts";
-import { DeployProof, findEmptyPools, whySiteFails } from "./deploy-proof.ts";
-import { describeObstacle, findStranded, findUnserved, type Obstacle, obstacleOf } from "./pool-rules.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { healthTag, isServiceName, maintenanceOf } from "../../base/cluster/services.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CheckView } from "../../rpc/checks.ts";
 import { announcedBy, type ServiceProvider } from "../../services/instances.ts";
+import type { PoolsView } from "../../services/readers/pools.ts";
+import { DeployProof, findEmptyPools, whySiteFails } from "./deploy-proof.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import { chooseBatch } from "./next-batch.ts";
+import { describeObstacle, findStranded, findUnserved, type Obstacle, obstacleOf } from "./pool-rules.ts";
 import {
   countedIn,
   observe,
@@ -97,12 +97,7 @@ export class HealthGate {
       const unsure = await this.findUnchecked(next.reliedOn);
       if (unsure !== undefined) return { reason: `the check of ${unsure} has no result yet` };
       batch = next.batch;
-      for (const [name, one] of this.tracked)
-        this.tracked.set(name, { ...one, whenChosen: batch.includes(name) ? one : undefined });
-      for (const node of batch) this.proof?.expect(node, this.view!);
-      const emptied = next.emptied.length > 0 ? next.emptied : next.emptiedAtBalancers;
-      if ((this.deps.drains || this.deps.isDeploy) && emptied.length > 0)
-        this.deps.warn(`this batch leaves no available instance of ${emptied.join(", ")}`);
+      this.begin(batch, next.emptied.length > 0 ? next.emptied : next.emptiedAtBalancers);
       return undefined;
     });
     return problem ?? batch;
@@ -154,6 +149,16 @@ export class HealthGate {
       if (empty.length > 0) this.deps.warnOfEmpty?.(empty);
       return undefined;
     });
+  }
+
+  /** Records the state of a batch before its drain, and warns of the pools that it empties. */
+  private begin(batch: readonly string[], emptied: readonly string[]): void {
+    const { drains, isDeploy, warn } = this.deps;
+    for (const [name, one] of this.tracked)
+      this.tracked.set(name, { ...one, whenChosen: batch.includes(name) ? one : undefined });
+    for (const node of batch) this.proof?.expect(node, this.view!);
+    if ((drains || isDeploy) && emptied.length > 0)
+      warn(`this batch leaves no available instance of ${emptied.join(", ")}`);
   }
 
   /** The only member of a service is not drained, and no pool's minimum holds it back. */

@@ -6,11 +6,11 @@
  * remain, the run waits for the first result of their plugin `check`.
  */
 
-import { describeNote, describePool, getsRequests, type PoolsView, whyNotTaken } from "../../services/readers/pools.ts";
-import { isShutOut, takes } from "./pool-rules.ts";
 import { healthTag, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
 import { servicesOf } from "../../services/instances.ts";
+import { describeNote, describePool, getsRequests, type PoolsView, whyNotTaken } from "../../services/readers/pools.ts";
+import { isShutOut, takes } from "./pool-rules.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
 
 /**
@@ -55,7 +55,7 @@ export function chooseBatch(
   size: number,
   view?: PoolsView,
 ): NextBatch {
-  const { minAvailable, service } = plan;
+  const { service } = plan;
   const pools = countPools(all, plan, size);
   const balancerPools = view ? countBalancerPools(view, all, plan, size) : [];
   // The fix for the selected service must get through, whatever else its members have.
@@ -66,17 +66,8 @@ export function chooseBatch(
   let waitsFor: string | undefined;
   for (const one of pending.flatMap((name) => alive.get(name) ?? []).sort((a, b) => rankOf(a) - rankOf(b))) {
     const { name } = one.member;
-    const shares = [
-      ...[...one.seats].flatMap(([pool, seat]) =>
-        seat.mayServe ? { pool: pools.get(pool)!, share: seat.available } : [],
-      ),
-      ...balancerPools.flatMap((pool) => (pool.shares.has(name) ? { pool, share: pool.shares.get(name)! } : [])),
-    ];
-    const taken = plan.keepsServing?.(name)
-      ? []
-      : shares.map(({ pool, share }) => ({ pool, left: pool.available - share }));
-    const getsNoRequests = isBroken(one) || (plan.isDeploy === true && view !== undefined && isShutOut(view, name));
-    const isRepair = isFix || (minAvailable === undefined && getsNoRequests);
+    const taken = plan.keepsServing?.(name) ? [] : poolsWithout(one, pools, balancerPools);
+    const isRepair = isFix || needsNoMinimum(one, plan, view);
     const short = isRepair ? undefined : taken.find(({ pool, left }) => left < pool.minimum);
     if (short !== undefined) {
       const { pool, left } = short;
@@ -101,6 +92,23 @@ export function chooseBatch(
     emptiedAtBalancers: emptied.filter((name) => !pools.has(name)),
     reliedOn: [...new Set(reliedOn)],
   };
+}
+
+/** Returns the pools in which a member may serve, each with the number of instances that it has without that member. */
+function poolsWithout(one: Tracked, pools: ReadonlyMap<string, Pool>, balancerPools: readonly BalancerPool[]) {
+  const shares = new Map<Pool, number>();
+  for (const [name, { available, mayServe }] of one.seats) if (mayServe) shares.set(pools.get(name)!, available);
+  for (const pool of balancerPools) {
+    const share = pool.shares.get(one.member.name);
+    if (share !== undefined) shares.set(pool, share);
+  }
+  return [...shares].map(([pool, share]) => ({ pool, left: pool.available - share }));
+}
+
+/** The default minimum does not protect a member that gets no requests anyway. */
+function needsNoMinimum(one: Tracked, { isDeploy, minAvailable }: Plan, view: PoolsView | undefined): boolean {
+  if (minAvailable !== undefined) return false;
+  return isBroken(one) || (isDeploy === true && view !== undefined && isShutOut(view, one.member.name));
 }
 
 function countPools(all: readonly Tracked[], plan: Plan, size: number): ReadonlyMap<string, MemberPool> {

@@ -1,12 +1,12 @@
 /** The order of a run: batches, pauses and the limit on failures. It has no I/O of its own. */
 
-import { watchWork } from "./watch-work.ts";
 import { plural } from "../../base/text/plural.ts";
 import type { RunStatus } from "../../rpc/runs.ts";
 import { type DrainSteps, drainBatch } from "./drain.ts";
 import { forEachTarget } from "./for-each-target.ts";
 import type { HealthGate } from "./health-gate.ts";
 import type { RunOptions, RunResult } from "./types.ts";
+import { watchWork } from "./watch-work.ts";
 
 /** A run gives up if health makes it take back this many drains in a row. */
 const drainsMax = 3;

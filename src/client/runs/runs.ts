@@ -3,12 +3,12 @@
  * agent without runs closes it.
  */
 
-import { planDrain } from "../../rpc/drain-plan.ts";
 import { onAbort } from "../../api/abort.ts";
 import { expectRecord } from "../../api/arguments.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { rpcErrors } from "../../rpc/commands.ts";
+import { planDrain } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runRequest, runVersions } from "../../rpc/runs.ts";
 import { connectionClosed, type RpcConnection } from "../connection.ts";
 import { CalledRun } from "./called-run.ts";

@@ -192,11 +192,8 @@ export class Balancer<O extends CommonOptions> {
     const wanted = renderer.model(this.appliedOptions);
     if (found.kind === "blind") {
       const { failure, whyNotServing } = this.report;
-      const file = {
-        path: kind.config,
-        loaded: reconciler.running,
-        wanted: [fixed, ...wanted.servers.values()].join(),
-      };
+      const text = applied ? await renderer.render(applied, wanted).catch(() => "") : "";
+      const file = { path: kind.config, loaded: reconciler.running, wanted: text };
       const files = whyNotServing === undefined ? fileRoutes(file, endpoints, isDrain) : [];
       return { state: "blind", problem: (files.length > 0 && failure) || found.why, routes: [], files };
     }

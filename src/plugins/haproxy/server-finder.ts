@@ -5,7 +5,7 @@ import { canonicalIp, formatEndpoint } from "../../base/address.ts";
 import { isClosed } from "../balancer/blocked-binds.ts";
 import { commandOf } from "../balancer/child-program.ts";
 import type { RunningServer, RunningServers } from "../balancer/program.ts";
-import { bindsOf, checkIntervalMs, type ConfigText, readConfig, serverKey } from "./config-text.ts";
+import { bindsOf, type ConfigText, checkIntervalMs, readConfig, serverKey } from "./config-text.ts";
 import {
   askSocket,
   readConnectionCount,
@@ -15,6 +15,7 @@ import {
   readStats,
   readWorker,
   type ServerState,
+  type ServerStats,
   showStats,
 } from "./runtime-socket.ts";
 
@@ -147,39 +148,38 @@ async function askWorker(
   const barsStickyClients = ({ backend, name, admin }: ServerState) =>
     admin === "maint" ||
     (admin === "drain" && config.canMarkDown && down.get(serverKey(backend, name)) === "untilCommand");
-  const matches = readServersState(states)
-    .map((server) => ({ server, endpoint: endpointOf(server) }))
-    .filter(({ server, endpoint }) => config.backends.has(server.backend) && endpoints.has(endpoint));
+  const matches = readServersState(states).filter(
+    (one) => config.backends.has(one.backend) && endpoints.has(endpointOf(one)),
+  );
   const connections = isOld && matches.length > 0 ? readConnectionCount(await ask("show info")) : 0;
-  const servers: Required<RunningServer>[] = [];
-  for (const pool of new Set(matches.map(({ server }) => server.backend))) {
-    const own = matches.filter(({ server }) => server.backend === pool);
-    const stats = readStats(await ask(showStats(pool, own.length === 1 ? own[0]!.server.id : undefined)));
-    for (const { server, endpoint } of own) {
-      // An operator may have deleted the server meanwhile.
-      const { requests = 0, isDown = false, check = "", hasCookie = false } = stats.get(server.name) ?? {};
-      const isSticky = hasCookie || config.sticky.has(pool);
-      const isBarred = barsStickyClients(server);
-      const isOpen = server.admin === "ready" || (isSticky && (config.persists || !isBarred));
-      // An old worker cannot be changed, and takes one more request on each of its idle connections.
-      const state = !isOpen ? "out" : isOld ? "doubtful" : "routed";
-      const hasDeepCheck = check !== "" && state === "routed" && config.hasDeepChecks;
-      const checkMs = hasDeepCheck ? checkIntervalMs(config.servers.get(serverKey(pool, server.name))) : 0;
+  const describe = (server: ServerState, stats: ServerStats | undefined): Required<RunningServer> => {
+    const pool = server.backend;
+    // An operator may have deleted the server meanwhile.
+    const { requests = 0, isDown = false, check = "", hasCookie = false } = stats ?? {};
+    const isSticky = hasCookie || config.sticky.has(pool);
+    const isBarred = barsStickyClients(server);
+    const isOpen = server.admin === "ready" || (isSticky && (config.persists || !isBarred));
+    // An old worker cannot be changed, and takes one more request on each of its idle connections.
+    const state = !isOpen ? "out" : isOld ? "doubtful" : "routed";
+    const hasDeepCheck = check !== "" && state === "routed" && config.hasDeepChecks;
+    return {
+      pool,
+      endpoint: endpointOf(server),
+      state,
+      requests,
+      isDown: isDown && !isOld && !isBarred,
+      checkMs: hasDeepCheck ? checkIntervalMs(config.servers.get(serverKey(pool, server.name))) : 0,
       // A new server is up before its first check.
-      const isChecking = hasDeepCheck && !isDown && !check.includes("OK");
-      const isFixed = hasServer(fixed, server);
-      servers.push({
-        pool,
-        endpoint,
-        state,
-        requests,
-        isDown: isDown && !isOld && !isBarred,
-        checkMs,
-        isChecking,
-        isFixed,
-        oldConnections: state === "doubtful" ? connections : 0,
-      });
-    }
+      isChecking: hasDeepCheck && !isDown && !check.includes("OK"),
+      isFixed: hasServer(fixed, server),
+      oldConnections: state === "doubtful" ? connections : 0,
+    };
+  };
+  const servers: Required<RunningServer>[] = [];
+  for (const pool of new Set(matches.map(({ backend }) => backend))) {
+    const own = matches.filter(({ backend }) => backend === pool);
+    const stats = readStats(await ask(showStats(pool, own.length === 1 ? own[0]!.id : undefined)));
+    for (const server of own) servers.push(describe(server, stats.get(server.name)));
   }
   return servers;
 }

@@ -179,10 +179,12 @@ tests:
       - { series: 'serf_instances_serving{service="restarting"}', values: "1x40" }
       - { series: 'serf_balancer_unknown{member="lb-3",cause="no answer"}', values: "1x40" }
       - { series: 'serf_balancer_unknown{member="lb-4",cause="plugin"}', values: "1x40" }
+      - { series: 'serf_balancer_unknown{member="lb-5",cause="off"}', values: "1x40" }
     promql_expr_test:
       - eval_time: 1m
         expr: count by (alertname, member, service) (ALERTS{alertstate="firing"})
         exp_samples:
+          - { labels: '{alertname="SerfBalancerDown",member="lb-5"}', value: 1 }
           - { labels: '{alertname="SerfPoolDown",member="lb-1",service="shop"}', value: 1 }
           - { labels: '{alertname="SerfServiceUnavailable",service="weightless"}', value: 1 }
       - eval_time: 6m

@@ -75,6 +75,14 @@ groups:
         annotations:
           summary: "The pool {{ $labels.pool }} of {{ $labels.balancer }} on {{ $labels.member }} is down"
           description: "No server takes its requests. `serf doctor` shows why."
+      - alert: SerfBalancerDown
+        expr: serf_balancer_unknown{cause="off"} > 0
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "The last load balancer, on {{ $labels.member }}, takes no connections"
+          description: "Start it. If it is gone for good, run `serf force-leave -prune` with its name."
       - alert: SerfBalancerUnknown
         expr: serf_balancer_unknown{cause="no answer"} > 0
         for: 5m

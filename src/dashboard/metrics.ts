@@ -215,6 +215,8 @@ function serviceGauges(services: readonly Service[]): readonly Family[] {
   ];
 }
 
+const unknownCauses = { blind: "plugin", off: "off", stranded: "no answer", unasked: "no answer" };
+
 function poolGauges({ pools, unknown }: PoolWatch): readonly Family[] {
   return [
     gauge(
@@ -229,7 +231,7 @@ function poolGauges({ pools, unknown }: PoolWatch): readonly Family[] {
       "serf_balancer_unknown",
       "Load balancers on a member whose pools are unknown.",
       unknown.map(({ kind, member }) => ({
-        labels: { member, cause: kind === "blind" ? "plugin" : "no answer" },
+        labels: { member, cause: unknownCauses[kind] },
         value: 1,
       })),
     ),

@@ -41,7 +41,12 @@ export class PoolWatch {
   /** Undefined if all is well. */
   get troubles(): PoolTroubles | undefined {
     const empty = this.pools.filter(isEmpty).map((pool) => ({ name: pool.name, reason: explainEmptyPool(pool) }));
-    return empty.length + this.unknown.length > 0 ? { empty, unknown: this.unknown.map(describeNote) } : undefined;
+    const unknown: string[] = [];
+    for (const note of this.unknown) {
+      if (note.kind === "off") empty.push({ name: `of ${note.member}`, reason: `the member ${describeNote(note)}` });
+      else unknown.push(describeNote(note));
+    }
+    return empty.length + unknown.length > 0 ? { empty, unknown } : undefined;
   }
 
   /** Never rejects. */

@@ -125,9 +125,13 @@ export const catalog = {
     "A pool has no server that works, so its requests fail",
     "Run serf services -detailed to see why. Start or deploy the service, or remove a pool that is not needed.",
   ),
+  "balancer-down": problem(
+    "The last load balancer takes no connections",
+    "Start its machine and its agent. If it is gone for good, run serf force-leave -prune NAME.",
+  ),
   "instance-unreachable": problem(
     "A load balancer cannot reach an instance that passes its check",
-    "Open the instance's port for the balancer's machine, and check the route between them. Deploys do not count this instance.",
+    "Open the instance's port for the balancer's machine, and check the route between them. With check_path, ask the instance for that path. Deploys do not count this instance.",
   ),
   "pool-kept": problem(
     "Failed members stay in pools, because their services answer",

@@ -69,7 +69,11 @@ function poolSymptoms({ members, others = [], survey = [] }: Facts): Symptom[] {
       };
     });
   const unknown = unknownBalancers(view, announcedBalancers(all)).map(
-    (note): Symptom => ({ id: "pools-unexamined", members: [note.member], evidence: describeNote(note) }),
+    (note): Symptom => ({
+      id: note.kind === "off" ? "balancer-down" : "pools-unexamined",
+      members: [note.member],
+      evidence: describeNote(note),
+    }),
   );
   return [...empty, ...unknown];
 }

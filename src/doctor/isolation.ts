@@ -11,6 +11,7 @@ const consequences: readonly FindingId[] = [
   "member-remembered",
   "instances-unfetched",
   "pools-unexamined",
+  "balancer-down",
   "out-of-service",
 ];
 /** A seed that refuses a connection can be reached. */

@@ -97,6 +97,8 @@ const cases: Record<string, Case> = {
   },
   "the end of the last balancer": {
     ...unknown,
+    headline: "failed: The pool of lb is down",
+    doctor: "problem balancer-down",
     answer: { absence: "left", problem: "", balancer: "off" },
     tags: announced,
     detailed: noRoute,

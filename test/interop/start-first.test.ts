@@ -239,6 +239,19 @@ describe.skipIf(requirePeer("haproxy") === undefined).concurrent("start-first", 
     },
   );
 
+  test("a deploy is not ok if a template without servers cannot be rendered", async (context) => {
+    const { client, deploy, folder, serf } = await startSite(context);
+    await client.deregister("shop", { id: "v1" });
+    const file = {
+      text: '{{#each (where alive service="shop")}}to {{endpont}};{{/each}}',
+      destination: `${folder}/site`,
+    };
+    await serf("plugin", "install", "template", "-as", "site", `templates=${JSON.stringify([file])}`);
+    await deploy("2", { waitHealthy: false });
+    const { ok, problem } = await client.deploy("shop", "2", { healthTimeoutMs: 1_000 });
+    context.expect([ok, problem]).toEqual([false, context.expect.stringMatching(/site on web-1 lacks .*endpont/)]);
+  });
+
   test("a fixed server in the operator's template only gives a warning", async (context) => {
     const { deploy, folder, front, serf, webs, write } = await startSite(context);
     const { stdout: builtIn } = await serf("plugin", "haproxy", "template");

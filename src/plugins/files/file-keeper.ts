@@ -148,12 +148,10 @@ export class FileKeeper {
     return [...this.problems.values()].join("; ");
   }
 
-  /** Does not wait for a write or a reload that is under way. */
-  readContents(): Promise<FileContents[]> {
+  /** Does not wait for a write or a reload that is under way. `guess` stands in for a rendering that fails. */
+  readContents(guess: () => string): Promise<FileContents[]> {
     const read = async ({ destination: path, render }: KeptFile): Promise<FileContents> => {
-      const wanted = await Promise.resolve()
-        .then(render)
-        .catch(() => "");
+      const wanted = await Promise.resolve().then(render).catch(guess);
       const written = await readOrEmpty(path);
       return { path, loaded: this.loaded.get(path) || written, written, wanted: Buffer.from(wanted).toString("utf8") };
     };

@@ -8,7 +8,7 @@ export interface FileContents {
   readonly loaded: string;
   /** The content on the disk, if that can be newer. A program that has restarted has this one. */
   readonly written?: string;
-  /** The content for today's members. Empty if it cannot be rendered. */
+  /** The content for today's members. */
   readonly wanted: string;
 }
 

@@ -1,10 +1,12 @@
 /** Keeps text files up to date from templates about the members. Other plugins can use it, see api.ts. */
 
 import { isAbsolute } from "node:path";
+import { formatEndpoint } from "../../base/address.ts";
 import { isServiceName } from "../../base/cluster/services.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { records } from "../../base/options/option-types.ts";
 import { option, type ResolvedOptions, resolveOptions, text, texts } from "../../base/options/options.ts";
+import { listServices } from "../../services/instances.ts";
 import { isEndpoint, surveyWord } from "../../services/readers/routes.ts";
 import { availableServices, keepSilentOption, SilentMembers } from "../../services/view/silent-members.ts";
 import { routesReport, withReachability } from "../balancer/routes.ts";
@@ -186,7 +188,13 @@ class Templates {
 
   async findRoutes(words: readonly string[], isDrain: boolean) {
     const endpoints = words.filter(isEndpoint);
-    const contents = endpoints.length > 0 ? await this.keeper.readContents() : [];
+    // A template that cannot be rendered would presumably list the instances of the services that it selects.
+    const guess = () =>
+      listServices(this.known.list())
+        .filter(({ service, serving }) => serving && this.services.has(service))
+        .map(formatEndpoint)
+        .join();
+    const contents = endpoints.length > 0 ? await this.keeper.readContents(guess) : [];
     const found = contents.flatMap((file) => fileRoutes(file, endpoints, isDrain));
     const files = isDrain ? found : await withReachability(found, this.context);
     const problem = this.keeper.problem || "another program reads its files";

@@ -29,6 +29,7 @@ import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts"
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { FormerCluster } from "./data-dir/former-cluster.ts";
+import { SavedBalancers } from "./data-dir/saved-balancers.ts";
 import type { Discovery } from "./discovery/mdns.ts";
 import { logJoined, logJoining } from "./discovery/retry-join.ts";
 import { withSeedCommands } from "./discovery/seed-commands.ts";
@@ -85,6 +86,7 @@ export class Agent extends ClusterNode implements ServedAgent {
   private readonly receivers = new Set<(event: SerfEvent) => void>();
   private rpc: RpcServer | undefined;
   private discovery: Discovery | undefined;
+  private savedBalancers: SavedBalancers | undefined;
   private formerCluster: FormerCluster | undefined;
   private releaseName: (() => Promise<void>) | undefined;
   private stopGauges: (() => void) | undefined;
@@ -160,8 +162,9 @@ export class Agent extends ClusterNode implements ServedAgent {
     }
     this.ownTags.start(this.catalog);
     this.programs.start(this.serf);
-    this.serf.start();
     const { dataDir, retryJoin } = this.config;
+    if (dataDir !== "") this.savedBalancers = new SavedBalancers(dataDir, this.serf, host);
+    this.serf.start();
     if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
     this.discovery?.start();
@@ -225,6 +228,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     const { prune = false } = typeof options === "boolean" ? { prune: options } : options;
     const how = prune ? " (prune)" : "";
     this.log("INFO", `Force leaving node${how}: ${name}`);
+    if (prune) this.savedBalancers?.forget(name);
     await this.warnOfFailure(`failed to remove node${how}`, this.removeMember(name, prune));
   }
 
@@ -319,7 +323,10 @@ export class Agent extends ClusterNode implements ServedAgent {
   /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. */
   async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]> {
     const answers = await askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
-    return probeAbsentBalancers(answers, this.serf, question.services);
+    const unlisted = this.savedBalancers?.unlisted ?? [];
+    for (const { name } of names === undefined ? unlisted : [])
+      answers.push({ member: name, absence: "left", problem: "" });
+    return probeAbsentBalancers(answers, this.serf, question.services, unlisted);
   }
 
   /** Returns the statistics for `serf info`. */
@@ -402,6 +409,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.ownTags.stop();
     const runsSaved = this.runs.stop();
     this.formerCluster?.stop();
+    this.savedBalancers?.flush();
     this.log("INFO", "requesting serf shutdown");
     // Reports the events that coalescing held back. Their scripts start, but the agent does not wait for them.
     this.serf.drain(() => this.serf.shutdown());

@@ -321,6 +321,7 @@ export class PluginAdmin {
       });
     });
     await instance.halt("removed");
+    instance.announceBalancer(undefined);
   }
 
   private findUnused(name: string): PluginInstance {

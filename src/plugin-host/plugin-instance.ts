@@ -61,6 +61,7 @@ export class PluginInstance {
 
   private readonly deps: InstanceDeps;
   private wanted = false;
+  private balancer: AnnouncedBalancer | undefined;
   private readonly backoff = new Backoff(retryMsMin, retryMsMax);
   private runningSinceMs: number | undefined;
   private cancelRetry: (() => void) | undefined;
@@ -109,7 +110,13 @@ export class PluginInstance {
     await this.session?.stop(undefined, ending);
     if (ending !== "removed") return;
     this.deps.removeServices();
-    this.deps.announceBalancer(undefined);
+    // The balancer of a disabled plugin stays announced if a probe can tell whether it runs.
+    if (!this.balancer?.frontend) this.announceBalancer(undefined);
+  }
+
+  announceBalancer(balancer: AnnouncedBalancer | undefined): void {
+    this.balancer = balancer;
+    this.deps.announceBalancer(balancer);
   }
 
   /** Restarts the plugin without counting a failure. */
@@ -175,7 +182,7 @@ export class PluginInstance {
     if (notice.kind === "kept") this.keptEndpoints = new Set(notice.endpoints);
     if (notice.kind === "serving") this.isServing = notice.serving !== "none";
     if (notice.kind === "serving" && notice.serving === "current" && this.wanted) this.setServed(this.config);
-    if (notice.kind === "balancer") this.deps.announceBalancer(notice.balancer);
+    if (notice.kind === "balancer") this.announceBalancer(notice.balancer);
     if (notice.kind === "status") this.status = escapeUnprintable(notice.text);
     if (notice.kind !== "problem") return;
     const problem = escapeUnprintable(notice.text ?? "");

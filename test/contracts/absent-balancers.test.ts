@@ -1,7 +1,9 @@
 /** What the cluster knows of a balancer whose agent is away, with real ports on loopback. */
 
 import { expect, onTestFinished, test } from "vitest";
+import { createAgent } from "../../src/agent/index.ts";
 import { probeAbsentBalancers } from "../../src/agent/services/absent-balancers.ts";
+import { findPluginReaders } from "../../src/agent/services/plugin-readers.ts";
 import { resolveOptions } from "../../src/base/options/options.ts";
 import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { announcementOf } from "../../src/plugins/balancer/routes.ts";
@@ -55,4 +57,47 @@ test.each([
 test("the tag gives way to the operator's tags, and to those of a restart", () => {
   const tags = { long: "x".repeat(470) };
   expect(withBalancers(tags, [{ frontend: ":80", services: [] }], 5)).toEqual(tags);
+});
+
+const question = { endpoints: [], services: ["shop"], draining: [] };
+
+test("a restarted agent still knows a balancer whose agent has ended, until that member is pruned", async () => {
+  const dataDir = await sandbox.folder();
+  const start = async (options: object) => {
+    const agent = await createAgent({ bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", ...options });
+    onTestFinished(() => agent.shutdown());
+    return agent;
+  };
+  let web = await start({ nodeName: "web", dataDir });
+  const restart = async () => {
+    await web.shutdown();
+    web = await start({ nodeName: "web", dataDir });
+    return (await web.askForRoutes(question)).filter(({ member }) => member === "lb");
+  };
+  const lb = await start({ nodeName: "lb" });
+  lb.announceBalancer("caddy", { frontend: "", services: ["shop"] });
+  await web.join([`127.0.0.1:${lb.bound.port}`]);
+  await lb.shutdown();
+  for (const _ of ["first", "second"]) expect(await restart()).toMatchObject([{ balancer: "runs", savedBy: "web" }]);
+  await web.forceLeave("lb", { prune: true });
+  expect(await restart()).toEqual([]);
+});
+
+test("a disabled plugin counts while its balancer runs, unless another plugin has that address", async () => {
+  const web = await WebServer.start("balancer");
+  onTestFinished(() => web.close());
+  const view = { instance: "haproxy", plugin: "haproxy", from: "", startedFor: [], state: "disabled" };
+  const statesWith = async (port: number, ...names: string[]) => {
+    const balancers = new Map(names.map((name) => [name, { frontend: `:${port}`, services: [] }]));
+    const plugins = { perform: async () => ({ plugins: [view] }) };
+    const ask = await findPluginReaders(
+      plugins as never,
+      { self: { address: "127.0.0.1", port }, balancers },
+      question,
+    );
+    return (await ask?.())?.map(({ state }) => state);
+  };
+  expect(await statesWith(web.port, "haproxy")).toEqual(["silent"]);
+  expect(await statesWith(web.port, "haproxy", "nginx")).toBeUndefined();
+  expect(await statesWith(await sandbox.port(), "haproxy")).toBeUndefined();
 });

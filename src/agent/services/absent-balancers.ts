@@ -2,6 +2,7 @@
 
 import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { probePort } from "../../host/network/probe-port.ts";
+import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
 import { type AnnouncedBalancer, mayHaveService, readBalancerTag } from "../../services/readers/balancer-tag.ts";
@@ -16,17 +17,18 @@ const deadMsMin = 15_000;
 /** By the record of a member, which each change of its status replaces: when its machine was last found dead. */
 const foundDeadMs = new WeakMap<Endpoint, number>();
 
-/** Adds `balancer` to the absent members that announce one. Never rejects. */
+/** Adds `balancer` to the absent members that announce one. Only this agent may know the `unlisted` ones. Never rejects. */
 export function probeAbsentBalancers(
   answers: readonly MemberRoutes[],
   cluster: Cluster,
   services: readonly string[],
+  unlisted: readonly Pick<SerfMember, "address" | "name" | "port" | "tags">[] = [],
 ): Promise<MemberRoutes[]> {
   const absent = new Set(answers.flatMap((answer) => ("absence" in answer ? answer.member : [])));
   const present = cluster.members().filter(({ name, status }) => status === "alive" && !absent.has(name));
   const managed = new Set(present.flatMap((one) => readBalancerTag(one.tags).map((it) => placeOf(it, one))));
   const judge = async (name: string): Promise<AbsentMember["balancer"]> => {
-    const member = cluster.member(name);
+    const member = cluster.member(name) ?? unlisted.find((one) => one.name === name);
     const announced = readBalancerTag(member?.tags ?? {});
     if (member === undefined || announced.length === 0) return undefined;
     const related = announced.filter((one) => mayHaveService(one, services) && !managed.has(placeOf(one, member)));
@@ -37,7 +39,9 @@ export function probeAbsentBalancers(
   return Promise.all(
     answers.map(async (answer) => {
       const balancer = "absence" in answer ? await judge(answer.member) : undefined;
-      return balancer === undefined ? answer : { ...answer, balancer };
+      if (balancer === undefined) return answer;
+      const isListed = cluster.member(answer.member) !== undefined;
+      return { ...answer, balancer, ...(!isListed && { savedBy: cluster.localMember.name }) };
     }),
   );
 }

@@ -22,7 +22,9 @@ interface OwnBalancers {
 /** See `OwnReaders.find`. */
 export async function findPluginReaders(plugins: AgentPlugins | undefined, own: OwnBalancers, question: RouteQuestion) {
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
-  const readers = listed?.plugins.filter(isReader) ?? [];
+  const readers: PluginInstanceView[] = [];
+  for (const one of listed?.plugins.filter(isReader) ?? [])
+    if (one.state !== "disabled" || (await hasLeftServers(own, one.instance, question))) readers.push(one);
   if (readers.length === 0) return undefined;
   const ask = async (one: PluginInstanceView): Promise<Reader> => ({
     ...(await askPlugin(plugins!, own, one, question)),
@@ -32,9 +34,19 @@ export async function findPluginReaders(plugins: AgentPlugins | undefined, own: 
 }
 
 /** A balancer starts the plugin `template` for itself, and that instance writes no file. */
-function isReader({ from, plugin, startedFor, state }: PluginInstanceView): boolean {
+function isReader({ from, plugin, startedFor }: PluginInstanceView): boolean {
   const isBuiltInReader = from === "" && readingPlugins.includes(plugin);
-  return isBuiltInReader && state !== "disabled" && startedFor.length === 0;
+  return isBuiltInReader && startedFor.length === 0;
+}
+
+/** Whether the balancer of a plugin that does not run still takes clients. Another plugin may have taken its address. */
+async function hasLeftServers({ balancers, self }: OwnBalancers, name: string, { services }: RouteQuestion) {
+  const announced = balancers.get(name);
+  if (announced === undefined || !mayHaveService(announced, services)) return false;
+  const { frontend } = announced;
+  const isReplaced =
+    frontend !== "" && [...balancers].some(([other, one]) => other !== name && one.frontend === frontend);
+  return !isReplaced && mayRun(announced, self, self);
 }
 
 /** A "silent" reader stops a deploy. So a plugin without an answer is only "blind" if it cannot lose requests. */
@@ -49,10 +61,13 @@ async function askPlugin(
   if (view.plugin === "dns") return without("blind", "clients keep its answers for their TTL");
   const announced = own.balancers.get(name);
   const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
-  if (view.state === "failed") {
-    const hasLeftServers = announced !== undefined && isRelated && (await mayRun(announced, own.self, own.self));
-    return without(hasLeftServers ? "silent" : "blind", `the plugin has failed: ${view.problem}`);
-  }
+  if (view.state === "disabled")
+    return without("silent", "the plugin is disabled, and its balancer runs. Enable the plugin, or remove it");
+  if (view.state === "failed")
+    return without(
+      (await hasLeftServers(own, name, question)) ? "silent" : "blind",
+      `the plugin has failed: ${view.problem}`,
+    );
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
   const limit = AbortSignal.timeout(readerAnswerMsMax);
   try {
@@ -68,6 +83,8 @@ function actionOf({ draining, endpoints, isSurvey, services }: RouteQuestion) {
   return { action: "routes", words: [...endpoints, ...(services.length === 0 ? draining : [])] };
 }
 
+/** The output of a program usually has the cause at its end. */
 function cut(text: string): string {
-  return text.slice(0, textLengthMax);
+  const half = textLengthMax / 2;
+  return text.length <= textLengthMax ? text : `${text.slice(0, half - 1)}…${text.slice(-half)}`;
 }

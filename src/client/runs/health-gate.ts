@@ -144,7 +144,7 @@ export class HealthGate {
       await this.askBalancers();
       const obstacle = whySiteFails(this.view!);
       if (obstacle !== undefined)
-        return { ...obstacle, reason: `the members have the version, but ${obstacle.reason}` };
+        return { ...obstacle, reason: `the members have the version, but clients may not get it: ${obstacle.reason}` };
       const empty = findEmptyPools(this.view!);
       if (empty.length > 0) this.deps.warnOfEmpty?.(empty);
       return undefined;

@@ -139,7 +139,7 @@ test.each<[string, Deploy, RegExp]>([
   [
     "repairs an instance beside a balancer without its agent, but is not ok",
     { cluster: [member(1, "down"), member(2)], before: [away("runs")] },
-    /the members have the version, but lb has left/,
+    /the members have the version, but .*lb has left/,
   ],
   [
     "repairs an instance that fails the balancer's check, beside a dead machine",

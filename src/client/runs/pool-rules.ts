@@ -99,7 +99,7 @@ export function describeNotes(notes: readonly ReaderNote[]): string {
 
 /** Returns the ways forward after a stop because of this reader. */
 export function adviseOn({ member, reader }: ReaderNote): string {
-  const accept = "To accept failed requests, use -drain 0";
+  const accept = "To skip these checks, which can take the site down, use -drain 0";
   if (member === "") return `Check the agent. ${accept}`;
   if (reader !== "" && reader !== programReader)
     return `Run "serf plugin logs ${reader}" on ${member}, and repair the cause. ${accept}`;

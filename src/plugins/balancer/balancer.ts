@@ -110,6 +110,7 @@ export class Balancer<O extends CommonOptions> {
     await Promise.race([this.turn, sleep(settleMsMax, undefined, { ref: false })]);
     await this.kind.program.process.stop();
     await this.kind.remove();
+    if (ending === "removed" && this.kind.program.process.isChild) this.context.pools!.announce(undefined);
     if (ending === "removed") await Promise.all([forgetRefusal(this.context), this.updater.setRetired(true)]);
     await this.known.stop(ending);
   }

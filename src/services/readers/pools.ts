@@ -161,8 +161,14 @@ export function withCause(reason: string, cause: string): string {
   return cause === "" ? reason : `${reason}: ${cause}`;
 }
 
-function judgeAbsence({ absence, balancer }: AbsentMember): Pick<UnknownReader, "kind" | "reason"> | undefined {
-  const reason = absenceReasons[absence];
+function judgeAbsence({
+  absence,
+  balancer,
+  savedBy,
+}: AbsentMember): Pick<UnknownReader, "kind" | "reason"> | undefined {
+  const reason = savedBy
+    ? `is missing since the restart of ${savedBy}, and can be pruned only there`
+    : absenceReasons[absence];
   if (balancer === "runs") return { kind: "stranded", reason: `${reason}, but its balancer keeps its old servers` };
   if (balancer === "off") return { kind: "off", reason: `${reason}, and its balancer takes no connections` };
   return absence === "left" ? undefined : { kind: "unasked", reason };

@@ -283,7 +283,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     await this.ownTags.update(set, remove, "plugin");
   }
 
-  /** @internal */
+  /** @internal Sets the part of the tag `serf.balancer` that belongs to one instance of a plugin. */
   announceBalancer(instance: string, balancer: AnnouncedBalancer | undefined): void {
     const { instances } = this.ownTags;
     if (balancer === undefined) instances.balancers.delete(instance);

@@ -130,7 +130,7 @@ export class PluginAdmin {
       const packagesFolder = files?.packagesFolder(name);
       files?.remove(name);
       await this.retire(instance);
-      this.host.instances.delete(name);
+      this.host.delete(name);
       await this.removeUnusedPackage(instance.config, packagesFolder);
     });
   }
@@ -146,7 +146,7 @@ export class PluginAdmin {
       for (const instance of [...this.host.instances.values()]) {
         if (instance.automatic || names.includes(instance.name)) continue;
         await this.retire(instance);
-        this.host.instances.delete(instance.name);
+        this.host.delete(instance.name);
       }
       for (const config of configs) await this.takeOver(config);
       for (const { name, problem } of broken) {
@@ -219,7 +219,7 @@ export class PluginAdmin {
       return instance;
     } catch (error) {
       await instance.halt();
-      this.host.instances.delete(config.name);
+      this.host.delete(config.name);
       this.host.options.services.set(config.name, []);
       throw error;
     }
@@ -321,7 +321,6 @@ export class PluginAdmin {
       });
     });
     await instance.halt("removed");
-    instance.announceBalancer(undefined);
   }
 
   private findUnused(name: string): PluginInstance {

@@ -64,6 +64,12 @@ export class PluginHost {
     return instance;
   }
 
+  /** Forgets an instance that has stopped, and its balancer. */
+  delete(name: string): void {
+    this.instances.get(name)?.announceBalancer(undefined);
+    this.instances.delete(name);
+  }
+
   /** Reports a signal that the agent's process received. */
   signal(signal: PluginSignal): void {
     this.eachSession((session) => session.happened({ kind: "signal", signal }));

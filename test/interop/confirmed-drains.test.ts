@@ -49,7 +49,7 @@ async function startSite(onFinished: Finish, plugin: string, optionsIn: (folder:
   const get = async (path: string) => (await fetch(`http://127.0.0.1:${front}${path}`)).text();
   const served = async () => [...new Set([await get("/"), await get("/"), await get("/"), await get("/")])].sort();
   await expect.poll(served).toEqual(["web-1", "web-2"]);
-  return { client, folder, get, open, served, hasRun: (name: string) => existsSync(`${folder}/${name}`) };
+  return { client, folder, get, open, serf, served, hasRun: (name: string) => existsSync(`${folder}/${name}`) };
 }
 
 describe.concurrent("confirmed drains", () => {
@@ -78,9 +78,9 @@ describe.concurrent("confirmed drains", () => {
     });
   }
 
-  const title = "a deploy stops before its script if nginx cannot take the instance out, and undoes the drain";
+  const title = "a deploy stops before its script if nginx cannot take the instance out, or if its plugin is disabled";
   test.skipIf(requirePeer("nginx") === undefined)(title, async ({ expect, onTestFinished }) => {
-    const { client, folder, hasRun, served } = await startSite(onTestFinished, "nginx", async (place) => {
+    const { client, folder, hasRun, serf, served } = await startSite(onTestFinished, "nginx", async (place) => {
       const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
       const http = `access_log off; ${paths.join(" ")} include *.site;`;
       await writeFile(`${place}/main`, `daemon off; pid nginx.pid; error_log error.log; events {} http { ${http} }`);
@@ -97,6 +97,12 @@ describe.concurrent("confirmed drains", () => {
     expect(results[0]!.reason).toMatch(/nginx on web-1 still routes to .*lisen.*"serf plugin logs nginx" on web-1/s);
     await expect.poll(async () => (await client.services("shop")).map(({ health }) => health)).toEqual(["up", "up"]);
     expect(await served()).toEqual(["web-1", "web-2"]);
+
+    await serf("plugin", "disable", "nginx");
+    const disabled = await client.deploy("shop", "2", { drainMs: 50, healthTimeoutMs: 1_000 });
+    expect([disabled.results[0]!.reason, hasRun("web-1")]).toEqual([expect.stringContaining("is disabled"), false]);
+    await serf("plugin", "remove", "nginx");
+    expect((await serf("members")).stdout).not.toContain("serf.balancer");
   });
 });
 

@@ -27,7 +27,7 @@ export async function watchSignals(sandbox: Pick<Sandbox, "onClose">, address: s
     /** "problem pool-empty" */
     async doctor() {
       const { findings }: Diagnosis = JSON.parse((await serf("doctor", "-format=json")).stdout);
-      const related = findings.filter(({ id }) => /pool|service|instance|weight/.test(id));
+      const related = findings.filter(({ id }) => /balancer|pool|service|instance|weight/.test(id));
       return related.map(({ id, severity }) => `${severity} ${id}`).join(", ");
     },
   };

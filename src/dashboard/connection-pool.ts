@@ -9,6 +9,9 @@ const idleMax = 4;
 export class ConnectionPool {
   private readonly connect: () => Promise<SerfClient>;
   private readonly idle = new Set<SerfClient>();
+  /** The idle connections, and those in use. */
+  private readonly all = new Set<SerfClient>();
+  private isClosed = false;
   private opening: Promise<void> | undefined;
 
   constructor(connect: () => Promise<SerfClient>) {
@@ -41,16 +44,25 @@ export class ConnectionPool {
     }
   }
 
-  /** Closes the idle connections. The others end with their signals. */
+  /** Also ends the calls under way, because a connection would keep the process alive. */
   close(): void {
-    for (const client of this.idle) client.close();
+    this.isClosed = true;
+    for (const client of this.all) client.close();
   }
 
   private async open(): Promise<void> {
     const client = await this.connect().catch((error) => {
       throw new Problem(503, `The agent does not answer: ${messageOf(error)}`, { "Retry-After": "2" });
     });
-    void client.ended.then(() => this.idle.delete(client));
+    if (this.isClosed) {
+      client.close();
+      throw new Problem(503, "The dashboard is stopping");
+    }
+    void client.ended.then(() => {
+      this.all.delete(client);
+      this.idle.delete(client);
+    });
+    this.all.add(client);
     this.idle.add(client);
   }
 }

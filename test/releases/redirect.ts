@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { appendFileSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "./builds.ts";
+import { isAtLeast, root } from "./builds.ts";
 
 /** Some tests import a public function from the file that declares it. */
 const publicFiles = {
@@ -24,6 +24,8 @@ const supportFiles = {
 /** A test compares the output of `serf plugin haproxy template` with this file. */
 const haproxyTemplate = "src/plugins/haproxy/default-template.ts";
 
+const commandLine = "src/cli/command-line.ts";
+
 /** The dashboard's routes and page are public. `dist` does not export them, so tests get today's sources. */
 const dashboardFiles = ["src/dashboard/index.ts", "src/dashboard/page/index.ts"];
 
@@ -37,7 +39,7 @@ export interface Redirection {
   isIntact(): boolean;
 }
 
-export function redirect(folder: string): Redirection {
+export function redirect(folder: string, version: string): Redirection {
   const dist = join(folder, "dist");
   cpSync(join(root, "dist"), dist, { recursive: true });
   cpSync(join(dist, "index.js"), join(folder, unwitnessedLibrary));
@@ -50,6 +52,8 @@ export function redirect(folder: string): Redirection {
   for (const [former, file] of Object.entries(supportFiles))
     for (const path of [former, file]) forward(path, join(root, file));
   for (const file of [haproxyTemplate, ...dashboardFiles, ...builtInPluginsOf(folder)]) forward(file, join(root, file));
+  // A test runs the command from this source, which needs a private function of the replaced client.
+  if (isAtLeast(version, "0.6.0")) forward(commandLine, join(root, commandLine));
 
   const log = join(folder, "witnessed");
   writeFileSync(log, "");

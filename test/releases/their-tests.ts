@@ -20,7 +20,7 @@ export function runTheirTests(release: Release, words: readonly string[]): reado
   const folder = realpathSync(unpack(release));
   try {
     mendRaces(folder, release.version);
-    const redirection = redirect(folder);
+    const redirection = redirect(folder, release.version);
     const missing = findMissingNames(buildRelease(release), folder);
     let results = runTests(folder, release, words);
     const missed = results?.filter(({ file, state }) => file === rollingUpgrade && state === "failed") ?? [];

@@ -11,8 +11,13 @@ const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster
 const unprivileged =
   "test/interop/{balancer-scripts,balancers,documentation,haproxy,haproxy-agent,runnable-pages}.test.ts";
 
-/** Its DNS clients wait 5 seconds for an agent's restart. Beside other files, the agent can wait longer for a processor. */
-const alone = "test/interop/pools.test.ts";
+/**
+ * These files run one at a time.
+ * - `deploy-faults` starts so many agents that tests beside it run out of time.
+ * - `nginx-routes` stops its nginx, and the plugin can then take that of another test for its own.
+ * - In `pools`, DNS clients wait 5 seconds for an agent's restart. On a busy machine, that takes longer.
+ */
+const alone = "test/interop/{deploy-faults,nginx-routes,pools}.test.ts";
 
 const fixedSeed = "test/support/runner/fixed-seed.ts";
 const noIo = "test/support/runner/no-io.ts";
@@ -61,7 +66,7 @@ const projects: Record<string, TestUserConfig> = {
     include: ["test/interop/**/*.test.ts"],
     exclude: [quickInterop, unprivileged, alone],
   },
-  "pools-slow": { ...realProcesses, include: [alone], sequence: { groupOrder: 2 } },
+  "pools-slow": { ...realProcesses, include: [alone], maxWorkers: 1, sequence: { groupOrder: 2 } },
   "interop-slow-unprivileged": { ...realProcesses, include: [unprivileged] },
 };
 

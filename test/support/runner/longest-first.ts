@@ -9,7 +9,6 @@ const longest = [
   "interop/balancer-refusals",
   "interop/production-guide",
   "interop/container-image",
-  "interop/deploy-faults",
   "interop/network-faults",
   "interop/clusters-meet",
   "interop/keys-while-down",

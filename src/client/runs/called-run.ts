@@ -82,10 +82,12 @@ export class CalledRun {
       report: (progress) => void this.report(progress),
     };
     this.balancers = new Balancers({
-      askForRoutes: (question, members) =>
-        untilAborted(this.stop.signal, () => toReaders.use((link) => askForRoutes(link, question, members))).catch(
-          () => undefined,
-        ),
+      askForRoutes: (question, members) => {
+        // After a stop, such as by a restart of the local agent, the scripts that have run still need their proof.
+        const { signal } = this.stop.signal.aborted ? this.left : this.stop;
+        const ask = () => toReaders.use((link) => askForRoutes(link, question, members));
+        return untilAborted(signal, ask).catch(() => undefined);
+      },
       services: order.deploy ? [order.deploy.Service] : [],
       plan: order.drain,
       notify: deps.notify,

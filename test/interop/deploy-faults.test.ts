@@ -1,10 +1,13 @@
 /** The short form of `npm test -- faults deploys`. */
 
+import { readFileSync } from "node:fs";
 import { describe, test } from "vitest";
 import { whyNoDeploys } from "../faults/available.ts";
 import { caseNamed } from "../faults/deploys/cases.ts";
+import { Site } from "../faults/deploys/site.ts";
 import { runCase } from "../faults/deploys/trial.ts";
 import { root } from "../releases/builds.ts";
+import { inSandbox } from "../support/sandbox.ts";
 
 /** Each value occurs at least once. The longest cases come first. */
 const names = [
@@ -28,4 +31,24 @@ describe.skipIf((await whyNoDeploys()) !== undefined)("a deploy behind real bala
       const { evidence, problems } = await runCase(caseNamed(name)!, root);
       expect(problems, evidence).toEqual([]);
     });
+
+  test.concurrent(
+    "stops at a Caddy without its admin API, and goes on once it is off",
+    { timeout: 600_000 },
+    ({ expect }) =>
+      inSandbox(async (sandbox) => {
+        const site = new Site(caseNamed("one,caddy,shared,start-first,none")!);
+        await site.start(sandbox, root);
+        const { caller } = site;
+        const caddy = site.balancers[0]!.program!;
+        const template = readFileSync(caller.server.outside("Caddyfile.hbs"), "utf8");
+        caller.server.write("Caddyfile.hbs", template.replace(/admin \S+/, "admin off"));
+        caller.reload();
+        await expect.poll(() => caddy.output, { timeout: 60_000 }).toContain("admin endpoint disabled");
+        const deploy = () => caller.serf("deploy", "-drain=1s", "-health-timeout=30s", "shop", "new");
+        await expect(deploy()).rejects.toThrow(/template on web-1 lacks/);
+        await caddy.kill();
+        expect(await deploy()).toMatch(/1 ok: web-1 .*the reload failed/);
+      }),
+  );
 });

@@ -5,8 +5,10 @@
 
 import { readFile, stat } from "node:fs/promises";
 import { isAbsolute } from "node:path";
+import { formatEndpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
 import { plural } from "../../base/text/plural.ts";
+import { listServices } from "../../services/instances.ts";
 import type { SilentMembers } from "../../services/view/silent-members.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext } from "../plugin.ts";
@@ -17,6 +19,7 @@ import { findOwner } from "./file-owner.ts";
 import { previewFile } from "./file-preview.ts";
 import type { FileContents } from "./file-routes.ts";
 import { OwedReloads } from "./owed-reloads.ts";
+import { isSwitchedOff } from "./switched-off.ts";
 
 /** A file and how to write it. An empty string counts as absent. */
 export interface KeptFile {
@@ -210,12 +213,8 @@ export class FileKeeper {
       const outcome = await this.replace(file, content);
       if (outcome.kind === "refused") return failed(outcome.problem);
       if (this.files.get(destination) === file) this.known.wrote(destination, ownPartOf(file, content));
-      if (await this.owed.has(destination)) {
-        const problem = await this.notifyReader(file);
-        if (problem !== undefined) return failed(problem, true);
-        await this.owed.set(destination, false);
-        this.loaded.delete(destination);
-      }
+      const problem = (await this.owed.has(destination)) ? await this.reload(file, content) : undefined;
+      if (problem !== undefined) return failed(problem, true);
       if (outcome.kind === "written") this.context.logger.info(`wrote ${destination}`);
       return outcome;
     } catch (error) {
@@ -256,6 +255,18 @@ export class FileKeeper {
     // If the file is new, its program can only start with the content that is written now.
     if (isOwed && !this.loaded.get(destination)) this.loaded.set(destination, await readOrEmpty(destination));
     return this.owed.set(destination, isOwed);
+  }
+
+  /** Returns the problem, or undefined. A program that is switched off will start with the written content. */
+  private async reload(file: KeptFile, content: string | Uint8Array): Promise<string | undefined> {
+    const problem = await this.notifyReader(file);
+    if (problem === undefined) await this.owed.set(file.destination, false);
+    else {
+      const instances = new Set(listServices(this.known.list()).map(formatEndpoint));
+      if (!(await isSwitchedOff(problem, Buffer.from(content).toString("utf8"), instances))) return problem;
+    }
+    this.loaded.delete(file.destination);
+    return problem;
   }
 
   /** Runs the reload command and sends the signal. Returns the problem, or undefined. */

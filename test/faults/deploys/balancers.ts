@@ -2,7 +2,8 @@
 
 import { readFileSync } from "node:fs";
 import { requirePeer } from "../../support/peers/peers.ts";
-import { type Witness, waitFor } from "../../support/wait-for.ts";
+import type { RunningProcess } from "../../support/system/processes.ts";
+import { waitFor } from "../../support/wait-for.ts";
 import type { Server } from "../pools/server.ts";
 import { startHaproxy, startNginx } from "../pools/site.ts";
 import type { BalancerPlan } from "./layout.ts";
@@ -11,7 +12,7 @@ export interface Balancer extends BalancerPlan {
   /** The address and port for clients. */
   readonly front: string;
   /** Undefined for a child of the agent. */
-  readonly program: Witness | undefined;
+  readonly program: RunningProcess | undefined;
   /** Puts the word "mistake" into a file of the operator, so that no reload succeeds. Returns a function that mends it. */
   spoil(): () => void;
 }

@@ -163,7 +163,7 @@ export class Agent extends ClusterNode implements ServedAgent {
     this.ownTags.start(this.catalog);
     this.programs.start(this.serf);
     const { dataDir, retryJoin } = this.config;
-    if (dataDir !== "") this.savedBalancers = new SavedBalancers(dataDir, this.serf, host);
+    if (dataDir !== "") this.savedBalancers = new SavedBalancers(this.config, this.serf, host);
     this.serf.start();
     if (dataDir !== "") this.formerCluster = new FormerCluster(dataDir, retryJoin, this.serf, this.host);
     if (this.discovery !== undefined) this.serf.joining.awaitDiscovery();
@@ -326,7 +326,9 @@ export class Agent extends ClusterNode implements ServedAgent {
     const unlisted = this.savedBalancers?.unlisted ?? [];
     for (const { name } of names === undefined ? unlisted : [])
       answers.push({ member: name, absence: "left", problem: "" });
-    return probeAbsentBalancers(answers, this.serf, question.services, unlisted);
+    const probed = await probeAbsentBalancers(answers, this.serf, question.services, unlisted);
+    for (const one of probed) if ("absence" in one && one.balancer === "off") this.savedBalancers?.noteOff(one.member);
+    return probed;
   }
 
   /** Returns the statistics for `serf info`. */

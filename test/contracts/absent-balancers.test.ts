@@ -61,13 +61,14 @@ test("the tag gives way to the operator's tags, and to those of a restart", () =
 
 const question = { endpoints: [], services: ["shop"], draining: [] };
 
+async function start(options: object) {
+  const agent = await createAgent({ bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", ...options });
+  onTestFinished(() => agent.shutdown());
+  return agent;
+}
+
 test("a restarted agent still knows a balancer whose agent has ended, until that member is pruned", async () => {
   const dataDir = await sandbox.folder();
-  const start = async (options: object) => {
-    const agent = await createAgent({ bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", ...options });
-    onTestFinished(() => agent.shutdown());
-    return agent;
-  };
   let web = await start({ nodeName: "web", dataDir });
   const restart = async () => {
     await web.shutdown();
@@ -81,6 +82,23 @@ test("a restarted agent still knows a balancer whose agent has ended, until that
   for (const _ of ["first", "second"]) expect(await restart()).toMatchObject([{ balancer: "runs", savedBy: "web" }]);
   await web.forceLeave("lb", { prune: true });
   expect(await restart()).toEqual([]);
+});
+
+test.each([
+  ["is reaped stays known", { reconnectTimeoutMs: 1, tombstoneTimeoutMs: 1 }, ["runs"]],
+  ["another member prunes is forgotten", {}, []],
+])("a balancer whose member %s", async (_, timeouts, expected) => {
+  const web = await start({ nodeName: "web", dataDir: await sandbox.folder(), ...timeouts });
+  const other = await start({ nodeName: "other" });
+  const lb = await start({ nodeName: "lb" });
+  lb.announceBalancer("caddy", { frontend: "", services: ["shop"] });
+  await lb.join([web, other].map(({ bound }) => `127.0.0.1:${bound.port}`));
+  await lb.leaveCluster();
+  if (expected.length === 0) await other.forceLeave("lb", { prune: true });
+  else web.serf.membership.reap({ failedMs: 1, leftMs: 1, intentMs: 1 });
+  await expect.poll(() => web.serf.member("lb")).toBeUndefined();
+  const answers = (await web.askForRoutes(question)).filter(({ member }) => member === "lb");
+  expect(answers).toMatchObject(expected.map((balancer) => ({ balancer })));
 });
 
 test("a disabled plugin counts while its balancer runs, unless another plugin has that address", async () => {

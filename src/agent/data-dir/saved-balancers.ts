@@ -1,6 +1,6 @@
 /**
- * The members with a balancer, as the data directory remembers them. Gossip does not tell a restarted agent of members
- * that have failed or left, but their balancers can still run.
+ * The members with a balancer, as the data directory remembers them. The member list loses one that has failed or left,
+ * after a day or at a restart of this agent, but its balancer can still run.
  */
 
 import { join } from "node:path";
@@ -13,8 +13,8 @@ import type { Serf } from "../../serf/serf.ts";
 import { readStateFile, writeStateFile } from "./state-file.ts";
 
 const membersMax = 256;
-/** As long as the other members list one that has left, by default. */
-const unlistedMsMax = 24 * 3600 * 1000;
+/** A balancer that is off for less time may only be rebooting. */
+const offMsMax = 24 * 3600 * 1000;
 /** The changes of a join go to the disk together. */
 const gatherMs = 100;
 
@@ -23,40 +23,69 @@ const memberSchema = v.object({
   address: v.pipe(v.string(), v.ip()),
   port: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(65_535)),
   tags: v.record(v.string(), v.string()),
-  /** Set while the member list lacks it. */
-  unlistedSinceMs: v.optional(v.number()),
+  /** Since when it has failed or left. */
+  goneSinceMs: v.optional(v.number()),
 });
 const schema = v.object({ version: v.literal(1), members: v.array(memberSchema) });
 
 type SavedMember = v.InferOutput<typeof memberSchema>;
 
+interface Settings {
+  readonly dataDir: string;
+  readonly reconnectTimeoutMs: number;
+  readonly tombstoneTimeoutMs: number;
+}
+
 export class SavedBalancers {
   private readonly path: string;
   private readonly host: Pick<Host, "clock" | "logger" | "timers">;
+  private readonly serf: Pick<Serf, "member">;
   private readonly members = new Map<string, SavedMember>();
   private gathering: Timer | undefined;
 
   /** Call it before the node joins. The agent can do without the file, so a damaged one does not stop it. */
-  constructor(dataDir: string, serf: Serf, host: SavedBalancers["host"]) {
+  constructor({ dataDir, reconnectTimeoutMs, tombstoneTimeoutMs }: Settings, serf: Serf, host: SavedBalancers["host"]) {
     this.path = join(dataDir, "balancers");
     this.host = host;
+    this.serf = serf;
     try {
       const saved = readStateFile(this.path, { what: "list of balancers", schema, hint: "" });
-      for (const one of saved?.members ?? []) this.set(one.name, { unlistedSinceMs: host.clock.wallMs(), ...one });
+      for (const one of saved?.members ?? []) this.set(one.name, { goneSinceMs: host.clock.wallMs(), ...one });
     } catch (error) {
       host.logger.log("WARN", `agent: ${messageOf(error)}`);
     }
+    // A member that vanishes before this time was pruned.
+    const reapMs = new Map<string, number>();
     serf.membership.onChange((name) => {
       const member = serf.member(name);
       const tag = member?.tags[balancerTag];
-      if (member === undefined || tag === undefined || name === serf.localMember.name) this.forget(name);
-      else this.set(name, { name, address: member.address, port: member.port, tags: { [balancerTag]: tag } });
+      const isReaped = member === undefined && host.clock.monotonicMs() >= (reapMs.get(name) ?? Infinity);
+      reapMs.delete(name);
+      if (isReaped) return;
+      if (member === undefined || tag === undefined || name === serf.localMember.name) return this.forget(name);
+      const { address, port, status } = member;
+      const isGone = status === "failed" || status === "left";
+      if (isGone)
+        reapMs.set(name, host.clock.monotonicMs() + (status === "left" ? tombstoneTimeoutMs : reconnectTimeoutMs));
+      this.set(name, {
+        name,
+        address,
+        port,
+        tags: { [balancerTag]: tag },
+        ...(isGone && { goneSinceMs: host.clock.wallMs() }),
+      });
     });
   }
 
-  /** Those that the member list lacks since a restart of this agent. */
+  /** Those that the member list lacks. */
   get unlisted(): SavedMember[] {
-    return this.current.filter(({ unlistedSinceMs }) => unlistedSinceMs !== undefined);
+    return [...this.members.values()].filter(({ name }) => this.serf.member(name) === undefined);
+  }
+
+  /** A probe has found that the member's balancer takes no connections. */
+  noteOff(name: string): void {
+    const { goneSinceMs = Infinity } = this.members.get(name) ?? {};
+    if (this.host.clock.wallMs() - goneSinceMs >= offMsMax) this.forget(name);
   }
 
   forget(name: string): void {
@@ -68,14 +97,9 @@ export class SavedBalancers {
     if (this.gathering === undefined) return;
     this.gathering.cancel();
     this.gathering = undefined;
-    const members = this.current.slice(-membersMax);
+    const members = [...this.members.values()].slice(-membersMax);
     const problem = writeStateFile(this.path, members.length > 0 ? { version: 1, members } : undefined);
     if (problem !== undefined) this.host.logger.log("WARN", `agent: Failed to save the list of balancers: ${problem}`);
-  }
-
-  private get current(): SavedMember[] {
-    const nowMs = this.host.clock.wallMs();
-    return [...this.members.values()].filter(({ unlistedSinceMs = nowMs }) => nowMs - unlistedSinceMs < unlistedMsMax);
   }
 
   private set(name: string, member: SavedMember): void {

@@ -166,9 +166,7 @@ function judgeAbsence({
   balancer,
   savedBy,
 }: AbsentMember): Pick<UnknownReader, "kind" | "reason"> | undefined {
-  const reason = savedBy
-    ? `is missing since the restart of ${savedBy}, and can be pruned only there`
-    : absenceReasons[absence];
+  const reason = savedBy ? `is no longer a member, and can be pruned only on ${savedBy}` : absenceReasons[absence];
   if (balancer === "runs") return { kind: "stranded", reason: `${reason}, but its balancer keeps its old servers` };
   if (balancer === "off") return { kind: "off", reason: `${reason}, and its balancer takes no connections` };
   return absence === "left" ? undefined : { kind: "unasked", reason };

@@ -121,7 +121,7 @@ export interface AbsentMember {
   readonly problem: string;
   /** Set if its tags announce a balancer. "unrelated": it lacks the services, or another member has taken its address. */
   readonly balancer?: "runs" | "off" | "unrelated";
-  /** The agent that knows the member only from before its own restart. A prune on another member does not reach it. */
+  /** The agent that knows the member only from its data directory. A prune on another member does not reach it. */
   readonly savedBy?: string;
 }
 

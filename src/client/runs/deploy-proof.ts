@@ -12,7 +12,16 @@ import {
   whyNotTaken,
   withCause,
 } from "../../services/readers/pools.ts";
-import { findStranded, isComplete, isPending, type Obstacle, obstacleOf, serversOf, takes } from "./pool-rules.ts";
+import {
+  describeNotes,
+  findStranded,
+  isComplete,
+  isPending,
+  type Obstacle,
+  obstacleOf,
+  serversOf,
+  takes,
+} from "./pool-rules.ts";
 
 /** The time that a pool gets to add an instance, if it may rightly leave it out. */
 const followMsMax = 5_000;
@@ -25,6 +34,7 @@ interface ProofDeps {
   /** See `Balancers.look`. */
   lookAtPools(instances: readonly ListedInstance[], owner?: string): Promise<PoolsView>;
   keepsServing?(node: string): boolean;
+  warn(text: string): void;
 }
 
 interface Unproved {
@@ -71,14 +81,25 @@ export class DeployProof {
       return mayLack ? { member, reader, reason: withCause(`lacks it in the pool ${name}`, problem) } : undefined;
     };
     const serving = instances.filter((one) => one.serving);
-    const { behind = [], pools = [] } = serving.length > 0 ? await lookAtPools(serving, node) : {};
+    const view = serving.length > 0 ? await lookAtPools(serving, node) : { behind: [], pools: [], unknown: [] };
     const formerMembers = [...open.formerPools.values()].map(({ member }) => member);
-    const unheard = behind
+    const silent = findStranded(view).filter(({ member }) => member === "" || formerMembers.includes(member));
+    const unheard = view.behind
       .filter(({ member }) => isWithin(followMsMax) || formerMembers.includes(member))
       .map((reader) => ({ ...reader, reason: "has not heard of that" }));
-    const obstacle = obstacleOf(unheard.length > 0 ? unheard : pools.flatMap((pool) => whyNotIn(pool) ?? []));
-    if (obstacle === undefined) this.unproved.delete(node);
-    return obstacle;
+    const obstacle =
+      obstacleOf([...silent, ...unheard]) ?? obstacleOf(view.pools.flatMap((pool) => whyNotIn(pool) ?? []));
+    if (obstacle !== undefined) return obstacle;
+    this.unproved.delete(node);
+    this.warnIfShutOut(node, view);
+    return undefined;
+  }
+
+  /** The pools lose nothing by such a member, but its `ok` says nothing about the version. */
+  private warnIfShutOut(node: string, { pools }: PoolsView): void {
+    const notes = pools.flatMap((pool) => whyNotTaken(pool, pool.servers) ?? []);
+    if (notes.length > 0 && !pools.some(({ servers }) => servers.some(getsRequests)))
+      this.deps.warn(`${node} has the version, but gets no requests: ${describeNotes(notes)}`);
   }
 }
 

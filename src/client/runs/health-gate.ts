@@ -42,7 +42,7 @@ export interface GateDeps extends Plan {
   deployed(): readonly string[];
   fall(node: string, reason: string): void;
   noteWait(reason: string): void;
-  /** A batch will leave a pool without an instance. */
+  /** A batch will leave a pool without an instance, or a deployed member gets no requests. */
   warn(text: string): void;
   /** These pools have no instance that takes requests at the end of a deploy. */
   warnOfEmpty?(pools: readonly string[]): void;

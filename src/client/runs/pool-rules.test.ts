@@ -161,6 +161,16 @@ test.each<[string, Deploy, RegExp]>([
     { before: [lb([up(1, { checkMs: 2_000 }), up(2)])], after: { 2: [lb([checking(1), up(2)])] } },
     /^failed/,
   ],
+  [
+    "does not take a balancer's silence for its consent",
+    { before: [both], after: { 0: [lb([], { state: "silent", pools: [] })], 3: [lb([down(1), up(2)])] } },
+    /^failed: its checks pass, but haproxy on lb cannot reach/,
+  ],
+  [
+    "names a member that got no requests before, and gets none now",
+    { before: [lb([down(1), up(2)])] },
+    /^web-1 has the version, but gets no requests: haproxy on lb cannot reach 10.0.0.1:80 . ended at 0$/,
+  ],
   ["lets the new version leave a pool", { before: [both], after: { 0: [lb([up(2)])] } }, /^ended at 5$/],
   [
     "names a pool that reaches nothing",

@@ -72,3 +72,31 @@ describe.skipIf(process.platform === "win32")("a failed member", () => {
     expect([named.ok, statuses(named), named.notes]).toEqual([false, "ok unreachable", undefined]);
   });
 });
+
+describe.skipIf(process.platform === "win32")("a repair", () => {
+  const broken = declare("shop", { check: { command: "false" } });
+  const options = { handler: "job", waitHealthy: false };
+
+  test("goes on beside a machine that has died, and is not marked as failed yet", async () => {
+    const member = { services: [shop], profile: "local" as const };
+    const { agents, client } = await start("true", [member, member]);
+    await agents[1]!.shutdown();
+    const report = await client.deploy("shop", "2", { ...options, drainMs: 0 });
+    expect([report.ok, statuses(report)]).toEqual([false, "ok unreachable"]);
+  });
+
+  test("does not wait for the minimum time of a drain", async () => {
+    const { client } = await start("true", [{ services: [broken] }, { services: [shop] }]);
+    await expect.poll(async () => (await client.services()).map(({ health }) => health)).toContain("down");
+    const started = new AbortController();
+    const onProgress = ({ kind }: { kind: string }) => void (kind === "started" && started.abort());
+    await client.deploy("shop", "2", {
+      ...options,
+      nodes: ["web-1"],
+      drainMs: 600_000,
+      onProgress,
+      signal: started.signal,
+    });
+    expect(started.signal.aborted).toBe(true);
+  });
+});

@@ -116,8 +116,11 @@ export class RunTarget {
     if (renewed.kind !== "renewed") return renewed;
     // A caller before 0.6.0 drains every target.
     if (this.startsFirst(order)) return { kind: "draining", lastedMs: order.DrainMs };
+    // Instances that are down have left their pools already, so their repair need not wait.
+    const replaced = order.Deploy ? this.deps.instances.of(order.Deploy.Service) : [];
+    const creditMs = replaced.length > 0 && replaced.every(({ verdict }) => verdict === "down") ? order.DrainMs : 0;
     try {
-      await drains.begin(order.ID, scopeOfRun(order.Deploy?.Service), runDrainLeaseMs(order.Targets));
+      await drains.begin(order.ID, scopeOfRun(order.Deploy?.Service), runDrainLeaseMs(order.Targets), creditMs);
     } catch (error) {
       drains.undo(order.ID);
       return this.reject(order, refused({ kind: "drain-failed", detail: messageOf(error) }));

@@ -23,6 +23,9 @@ import { type FoundTargets, select, sortNaturally } from "./targets.ts";
 import type { RunNotice, RunOptions, RunProgress, RunReport, RunResult } from "./types.ts";
 
 const watchCutoversMs = 250;
+/** The members need about this long to mark a dead machine as failed. */
+const failureMsMax = 15_000;
+const watchFailureMs = 500;
 
 export interface RunOrder {
   readonly name: string;
@@ -154,6 +157,7 @@ export class CalledRun {
       try: (node) => this.warnOfOutage(node, this.target(node).try()),
       reserve: (node) => this.warnOfOutage(node, this.target(node).reserve()),
       run: (node) => this.target(node).run(),
+      hasFailed: this.order.deploy && alive.length > 1 ? (node) => this.awaitFailure(node) : undefined,
       pause: async () => void (await wait(pauseMs, this.stop.signal)),
       whyStop: () => this.stop.signal.reason,
       settle,
@@ -165,6 +169,19 @@ export class CalledRun {
       last: waitRestart ? targets.self : undefined,
     });
     this.problem ||= problem;
+  }
+
+  /** A machine that has just died must not stop a deploy that would go on a few seconds later. */
+  private async awaitFailure(node: string): Promise<boolean> {
+    this.notify({ kind: "waiting", reason: `${node} does not answer, and may have failed` });
+    const endMs = performance.now() + failureMsMax;
+    do {
+      const failed = await this.side.use((link) =>
+        link.call("members-filtered", { Name: "", Status: "failed", Tags: {} }),
+      );
+      if (failed?.Members.some(({ Name }) => Name === node)) return true;
+    } while (performance.now() < endMs && (await wait(watchFailureMs, this.stop.signal)));
+    return false;
   }
 
   /** Passes on the answer to "try" or "reserve", which is the first that says how the target deploys. */
@@ -264,8 +281,9 @@ export class CalledRun {
   private describeMissed(): string {
     const { deploy, targets } = this.order;
     // After a deploy, a member without the service is not asked for its record.
-    const skipped = (deploy ? this.results : this.latecomers).filter(({ status }) => status === "skipped");
-    const missed = [...targets.failed, ...skipped.map(({ node }) => node)];
+    const isMissed = ({ status }: RunResult) => status === "skipped" || status === "unreachable";
+    const others = (deploy ? this.results : this.latecomers).filter(isMissed).map(({ node }) => node);
+    const missed = [...new Set([...targets.failed, ...others])];
     return missed.length > 0 ? `The run has missed ${missed.slice(0, 8).join(", ")}.` : "";
   }
 

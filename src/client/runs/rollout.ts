@@ -17,6 +17,8 @@ export interface RolloutSteps {
   /** Resolves to undefined if the target waits for its turn. */
   reserve(node: string): Promise<RunResult | undefined>;
   run(node: string): Promise<RunResult>;
+  /** For a target that could not be reserved: whether it turns out to have failed. It then stops no other target. */
+  readonly hasFailed?: ((node: string) => Promise<boolean>) | undefined;
   /** Waits between two batches. */
   pause(): Promise<void>;
   /** Returns the reason to start no more, if there is one. */
@@ -103,7 +105,9 @@ class Rollout {
     return forEachTarget([...this.open], async (node) => {
       if (this.steps.whyStop() !== undefined) return;
       const result = await this.steps[step](node);
-      if (result !== undefined) this.settle(result);
+      if (result === undefined) return;
+      const isDead = step === "reserve" && result.status === "unreachable" && (await this.steps.hasFailed?.(node));
+      this.settle(result, !isDead);
     });
   }
 
@@ -149,9 +153,9 @@ class Rollout {
     }
   }
 
-  private settle(result: RunResult): void {
+  private settle(result: RunResult, counts = true): void {
     this.open.delete(result.node);
-    if (result.status !== "ok" && result.status !== "skipped") this.failures += 1;
+    if (counts && result.status !== "ok" && result.status !== "skipped") this.failures += 1;
     this.steps.settle(result);
   }
 

@@ -84,16 +84,16 @@ export class Drains {
 
   /**
    * Resolves when the members have been told, or at once if the owner has a drain already. If it rejects because they
-   * may not know, the drain stays until `undo` or the end of its lease.
+   * may not know, the drain stays until `undo` or the end of its lease. It then counts as having lasted for `creditMs`.
    */
-  async begin(owner: Owner, scope: DrainScope, leaseMs: number): Promise<void> {
+  async begin(owner: Owner, scope: DrainScope, leaseMs: number, creditMs = 0): Promise<void> {
     if (this.has(owner)) return;
     const { announce, clock } = this.deps;
     const drain = this.add(owner, scope, "announcing");
     drain.lapsesMs = clock.monotonicMs() + leaseMs;
     await new Promise<void>((resolve, reject) => {
       announce((error) => {
-        if (error === undefined) drain.announcedMs = clock.monotonicMs();
+        if (error === undefined) drain.announcedMs = clock.monotonicMs() - creditMs;
         if (drain.state === "announcing" && this.drains.get(owner) === drain) this.lease(owner, drain);
         if (error === undefined) resolve();
         else reject(error);

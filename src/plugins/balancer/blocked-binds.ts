@@ -59,7 +59,7 @@ export function forgetRefusal(folder: NoteFolder): Promise<void> {
 }
 
 /** Whether the address refuses connections, which shows that no program listens there. */
-export async function isClosed({ address }: Bind): Promise<boolean> {
+export async function isClosed({ address }: Pick<Bind, "address">): Promise<boolean> {
   const place = placeOf(address);
   const isRefusal = (error: NodeJS.ErrnoException) => error.code === "ECONNREFUSED";
   return place !== undefined && opened(connect(place), "connect", connectMsMax, () => false).catch(isRefusal);

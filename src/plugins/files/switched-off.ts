@@ -1,7 +1,8 @@
 /** Tells a program that is switched off from one that runs with a stale file. Both make its reload fail. */
 
 import { networkInterfaces } from "node:os";
-import { probePort } from "../../host/network/probe-port.ts";
+import { formatEndpoint } from "../../base/address.ts";
+import { isClosed } from "../balancer/blocked-binds.ts";
 
 /** How a reload fails without its program: through an admin API, systemd, Docker, and a pid file. */
 const offMessages = [
@@ -14,7 +15,6 @@ const portPattern = /(?::|listen|port)[\s"=]{0,8}([1-9]\d{1,4})\b(?!\.)/gi;
 /** A file need not name these. */
 const webPorts = [80, 443];
 const portsMax = 64;
-const connectMsMax = 500;
 
 /**
  * The failure alone is no proof, because a program can run without its admin API, or outside its unit. So this machine
@@ -29,9 +29,9 @@ export async function isSwitchedOff(failure: string, content: string, instances:
   const ports = new Set([...webPorts, ...named.filter((port) => port <= 65_535)]);
   if (ports.size > portsMax) return false;
   const probes = ownAddresses().flatMap((address) =>
-    [...ports].map((port) => probePort({ address, port }, connectMsMax)),
+    [...ports].map((port) => isClosed({ address: formatEndpoint({ address, port }) })),
   );
-  return (await Promise.all(probes)).every((state) => state === "refused");
+  return (await Promise.all(probes)).every(Boolean);
 }
 
 /** Without link-local addresses, which need the name of their interface. */

@@ -35,6 +35,10 @@ export interface CutoverStanding {
   readonly node: string;
   readonly service: string;
   readonly healthMs: number;
+  /** The deploy has `-force`. Absent before 0.7.0. */
+  readonly isForced?: boolean;
+  /** No deploy of the service has succeeded on this member. Absent before 0.7.0. */
+  readonly isFirst?: boolean;
   readonly old: readonly ListedInstance[];
   readonly fresh: readonly ListedInstance[];
   /** The keys of those among both whose check fails. Their health may only show the drain. Absent before 0.7.0. */

@@ -1,8 +1,13 @@
 /** The guide's files and `serf compose-deploy` on real Docker. Each test has a service of its own. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { beforeAll, expect, test } from "vitest";
-import { sh } from "../engines/programs.ts";
+import { createServer } from "node:http";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { deployProject } from "../../src/cli/compose/deploy-project.ts";
+import { readProject } from "../../src/cli/compose/project.ts";
+import type { DeployScript } from "../../src/cli/run/in-deploy.ts";
+import type { CutoverResult } from "../../src/client/runs/cutover.ts";
+import { jsonFile, launch, sh, until } from "../engines/programs.ts";
 import { ask } from "../support/network/web.ts";
 import { build, deploy, image, inGuide, projects, startMachine, writeProject } from "./machine.ts";
 
@@ -21,6 +26,20 @@ const containers = async (name: string, format = "{{.Names}} {{.Image}}", flags 
     .replaceAll(`${image}:`, "")
     .split("\n");
 const versions = (name: string) => sh(`serf services ${name} | grep -o 'version=.*' | xargs`);
+
+const byHand = (name: string, words: string) => sh(`cd ${projects}/${name}; VERSION=1 docker compose ${words}`);
+
+/** Runs the script's steps without an agent, so that the test chooses the result of the cutover. */
+async function deployHere(
+  service: string,
+  version: string,
+  kind: CutoverResult["kind"],
+  standing: object = { plan: {} },
+) {
+  const cutover = () => ({ look: async () => standing, perform: async () => ({ kind, reason: kind }) });
+  const script = { service, signal: new AbortController().signal, say() {}, cutover } as unknown as DeployScript;
+  await deployProject(await readProject(`${projects}/${service}`, version, script, process.env));
+}
 
 let crashAgent: () => Promise<void>;
 
@@ -196,6 +215,7 @@ test("a deploy follows a renamed part, and fails for a worker that crashes or a 
   expect(await deploy("team 2")).toMatch(ok);
   expect(await containers("team")).toEqual(["team-db-1 1", "team-second-1 2", "team-worker-1 2"]);
   expect(await deploy("team 1")).toMatch(/no queue\n.*team-worker-1 has exited.*exit 1$/s);
+  expect(await deploy("team 1")).toMatch(/team-worker-1 has exited.*exit 1$/s);
   const networks = ["back"];
   writeProject("team", {
     services: { second: web("team", { networks }), db: { ...db, networks } },
@@ -213,6 +233,54 @@ test("a worker without a port is deployed by its HEALTHCHECK", async () => {
   for (const version of ["1", "2"]) expect(await deploy(`worker ${version}`)).toMatch(ok);
   expect(await deploy("-health-timeout=2s worker fails")).toMatch(/worker-job-3 is down.*exit 1$/s);
   expect([await containers("worker"), await versions("worker")]).toEqual([["worker-job-2 2"], "version=2"]);
+  writeProject("worker", { services: { job: web("worker", { healthcheck: { ...healthcheck, interval: "5m" } }) } });
+  expect(await deploy("-health-timeout=1s worker 1")).toMatch(/HEALTHCHECK of worker-job-3 has not passed.*exit 1$/s);
+});
+
+test("a cutover with an unknown result leaves the old and the new containers", async () => {
+  writeProject("unsure", { services: { unsure: { image: versioned } } });
+  await deployHere("unsure", "1", "done");
+  await expect(deployHere("unsure", "2", "unknown")).rejects.toThrow("The old and the new containers stay");
+  expect(await containers("unsure", "{{.Image}} {{.State}}")).toEqual(["1 running", "2 running"]);
+  expect(readFileSync(`${projects}/unsure/.env`, "utf8")).toBe("VERSION=1\n");
+});
+
+test("the unnamed volume of a stopped container outlasts a failed deploy", async () => {
+  writeProject("heir", { services: { heir: { image: versioned, volumes: ["/data"] } } });
+  await byHand("heir", "up --detach; docker exec heir-heir-1 sh -c 'echo kept >/data/file'; docker kill heir-heir-1");
+  await expect(deployHere("heir", "fails", "failed")).rejects.toThrow(/^failed$/);
+  await deployHere("heir", "2", "done");
+  expect(await byHand("heir", "exec -T heir cat /data/file")).toBe("kept");
+});
+
+test("in place, an earlier migration ends first, and a failed one leaves the old container", async () => {
+  const script = "[ $$RELEASE != 1 ] || sleep 3; echo $$RELEASE >>/data/log; [ $$RELEASE != fails ]";
+  const migrate = { image: versioned, volumes: [".:/data"], command: ["sh", "-c", script] };
+  const late = { image: versioned, depends_on: { migrate: { condition: "service_completed_successfully" } } };
+  writeProject("late", { services: { late, migrate } });
+  await byHand("late", "create; docker start late-late-1 late-migrate-1");
+  await expect(deployHere("late", "fails", "done", {})).rejects.toThrow("migrate");
+  expect(readFileSync(`${projects}/late/log`, "utf8")).toBe("1\nfails\n");
+  expect(await containers("late", undefined, "")).toEqual(["late-late-1 1"]);
+});
+
+test("a forced deploy fails for a refused login, but not for a local image or a registry that is away", async () => {
+  const name = "127.0.0.1:5001/locked";
+  const config = { version: "0.1", storage: { inmemory: {} }, http: { addr: "127.0.0.1:5001" } };
+  const registry = launch(`docker-registry serve ${jsonFile("locked", config)}`);
+  await until(`docker tag ${image}:1 ${name}:1; docker push ${name}:1`, /digest/, registry);
+  await registry.kill();
+  writeProject("locked", { services: { locked: { image: `${name}:1` } } });
+  const force = () => deployHere("locked", "1", "done", { isForced: true });
+  await force();
+  const refusing = createServer((_, response) =>
+    response.writeHead(401, { "WWW-Authenticate": 'Basic realm="r"' }).end(),
+  );
+  refusing.listen(5001, "127.0.0.1");
+  onTestFinished(() => void refusing.close());
+  await expect(force()).rejects.toThrow('"docker login 127.0.0.1:5001"');
+  await sh(`docker tag ${image}:2 ${name}:1`);
+  await force();
 });
 
 test("a renamed container keeps its maintenance, and a new one with its name has none", async () => {

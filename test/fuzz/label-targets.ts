@@ -21,11 +21,13 @@ export const labelTargets: Readonly<Record<string, FuzzTarget>> = {
   },
   "compose-env-file": {
     inputBytesMax: 4_096,
-    seeds: ["A=b\r\nexport VERSION = 1\r\n#VERSION=2", "DB_VERSION=9\n\n"].map(utf8Encode),
+    seeds: ["A=b\r\nexport VERSION = 1\r\n#VERSION=2", "DB_VERSION=9\n\n", "A='$VERSION\nVERSION=1' # b"].map(
+      utf8Encode,
+    ),
     decode(input) {
       const text = Buffer.from(input).toString("latin1");
       const changed = withVersion(text, "1.2");
-      assert(/VERSION[ \t]*[=:]1\.2\r?$/m.test(changed), "the file has the version");
+      assert(/VERSION[ \t]*[=:]1\.2( #.*)?$/m.test(changed), "the file has the version");
       assert(withVersion(changed, "1.2") === changed, "a repeat changes nothing");
       return changed.startsWith(text) ? undefined : changed;
     },

@@ -124,6 +124,8 @@ export class Cutover {
       node: serf.localMember.name,
       service,
       healthMs: record.plan.healthMs || runHealthTimeoutMsDefault,
+      isForced: record.deploy!.force,
+      isFirst: record.deploy!.former === "",
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),
       down: this.instances.filter(({ verdict }) => verdict === "down").map(instanceKey),

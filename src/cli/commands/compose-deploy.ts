@@ -3,6 +3,7 @@ import { text } from "node:stream/consumers";
 import { isServiceName, isVersion } from "../../base/cluster/services.ts";
 import { defineCommand, misused } from "../command.ts";
 import { deployProject } from "../compose/deploy-project.ts";
+import { readProject } from "../compose/project.ts";
 import { rpcOptions } from "../rpc-options.ts";
 import { inDeploy } from "../run/in-deploy.ts";
 
@@ -12,7 +13,7 @@ export const composeDeployCommand = defineCommand({
   synopsis: "As a deploy's script: deploy a Docker Compose project",
   description: [
     "Deploy the Compose project in DIRECTORY/SERVICE, as the whole script of the handler run:deploy.",
-    'It pulls the image, starts the containers with the variable VERSION, and saves that in .env. For a service in "start_first", the new containers start beside the old ones, which are removed after the cutover.',
+    'It pulls or builds the image, starts the containers with the variable VERSION, and saves that in .env. For a service in "start_first", the new containers start beside the old ones, which are removed after the cutover.',
   ],
   example: "compose-deploy /srv",
   options: rpcOptions,
@@ -23,7 +24,7 @@ export const composeDeployCommand = defineCommand({
       const version = (await text(process.stdin)).trim();
       if (!isServiceName(script.service) || !isVersion(version))
         throw new Error("standard input does not have the version. Let no other command of the script read it");
-      await deployProject(join(args[0]!, script.service), version, script, terminal.environment);
+      await deployProject(await readProject(join(args[0]!, script.service), version, script, terminal.environment));
       return 0;
     });
   },

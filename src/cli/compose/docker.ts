@@ -4,19 +4,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { addAbortSignal } from "node:stream";
 import { text } from "node:stream/consumers";
+import { type Container, readContainers } from "./container.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export interface Container {
-  readonly id: string;
-  readonly name: string;
-  /** The service in the Compose file. */
-  readonly part: string;
-  readonly isStopped: boolean;
-  readonly networks: readonly string[];
-  /** Only those that name services. */
-  readonly labels: Readonly<Record<string, string>>;
-}
+const listAttemptsMax = 3;
 
 export class Docker {
   private readonly folder: string;
@@ -54,26 +46,19 @@ export class Docker {
     return { stdout, stderr };
   }
 
-  /** Returns the containers of a project, without those of `docker compose run`. */
-  async list(project: string): Promise<Container[]> {
-    const filters = [`project=${project}`, "oneoff=False"].map((one) => `--filter=label=com.docker.compose.${one}`);
-    const format =
-      '{{.ID}}\t{{.Networks}}\t{{.Names}}\t{{.Label "com.docker.compose.service"}}\t{{.State}}\t{{json .Labels}}';
-    const { stdout } = await this.read(["ps", "--all", "--no-trunc", ...filters, "--format", format]);
-    return stdout.split("\n").flatMap((line) => {
-      const [id = "", networks = "", names = "", part, state = "", labels = ""] = line.split("\t");
-      if (part === undefined) return [];
-      const found = [...labels.matchAll(/[",](serf\.service(?:\.[^=,]*)?)=([^,"]*)/g)];
-      return {
-        // Links add names such as "other/alias".
-        name: names.split(",").find((name) => !name.includes("/")) ?? names,
-        id,
-        networks: networks.split(","),
-        part,
-        isStopped: ["created", "exited", "dead"].includes(state),
-        labels: Object.fromEntries(found.map(([, key, value]) => [key, value])),
-      };
-    });
+  /** Returns the containers of one project or of all, without those of `docker compose run`. */
+  async list(project?: string): Promise<Container[]> {
+    const labels = [project ? `project=${project}` : "project", "oneoff=False"];
+    const filters = labels.map((one) => `--filter=label=com.docker.compose.${one}`);
+    for (let attempt = 1; ; attempt++) {
+      const ids = (await this.read(["ps", "--all", "--quiet", ...filters])).stdout.split("\n").filter(Boolean);
+      try {
+        return ids.length === 0 ? [] : readContainers((await this.read(["container", "inspect", ...ids])).stdout);
+      } catch (error) {
+        // A container can be removed between the two commands.
+        if (attempt === listAttemptsMax) throw error;
+      }
+    }
   }
 
   /** Returns those of the containers that `docker compose up` with these arguments would stop. */
@@ -83,23 +68,12 @@ export class Docker {
     return containers.filter(({ name }) => names.includes(name));
   }
 
-  /** Returns how the first of these new containers has ended, also if Docker has started it again. */
-  async findExit(containers: readonly Container[], { countsSuccess }: { readonly countsSuccess: boolean }) {
-    for (const container of containers) {
-      const format = "--format={{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}";
-      const [status, code, restarts] = (await this.read(["inspect", format, container.id])).stdout.trim().split(" ");
-      const hasEnded = (status === "exited" || status === "restarting") && (countsSuccess || code !== "0");
-      // A restart clears the exit code.
-      if (hasEnded || (status === "running" && restarts !== "0"))
-        return { container, reason: `${container.name} has exited${hasEnded ? ` with code ${code}` : ""}` };
-    }
-    return undefined;
-  }
-
-  /** Resolves to undefined if this machine lacks the image. */
-  async findImage(image: string): Promise<string | undefined> {
-    const found = await this.read(["image", "inspect", "--format={{.Id}}", image]).catch(() => undefined);
-    return found?.stdout.trim();
+  /** Resolves to undefined if this machine lacks the image. Each digest has the form REPOSITORY@HASH. */
+  async findImage(image: string): Promise<{ id: string; digests: string[] } | undefined> {
+    const format = "--format={{.Id}}{{range .RepoDigests}} {{.}}{{end}}";
+    const found = await this.read(["image", "inspect", format, image]).catch(() => undefined);
+    const [id, ...digests] = found?.stdout.trim().split(" ") ?? [];
+    return id ? { id, digests } : undefined;
   }
 
   private get options() {

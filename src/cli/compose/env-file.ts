@@ -1,23 +1,36 @@
 /** The variable VERSION in the file `.env` of a Compose project. */
 
-import { accessSync, constants, readFileSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describeFileFailure } from "../../host/files/file-failure.ts";
-import { replaceFile } from "../../host/files/replace-file.ts";
+import { followLinks } from "../../host/files/follow-links.ts";
+import { removeFile, replaceFile, withFile } from "../../host/files/replace-file.ts";
 
-const versionLine = /^((?:\xef\xbb\xbf)?[ \t]*(?:export[ \t]+)?VERSION[ \t]*[=:])[^\r\n]*/gm;
+/** A value in quotes can have several lines. Any other ends before a comment. */
+const assignment =
+  /^((?:\xef\xbb\xbf)?[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:])(?:[ \t]*"(?:\\[\s\S]|[^"\\])*"|[ \t]*'(?:\\[\s\S]|[^'\\])*')?(?:(?! #).)*/gm;
+
+function namesIn(text: string): string[] {
+  return [...text.matchAll(assignment)].map(([, , name]) => name!);
+}
 
 /** Keeps all other bytes. `text` has one character for each byte. */
 export function withVersion(text: string, version: string): string {
-  if (text.search(versionLine) >= 0) return text.replace(versionLine, (_, start: string) => start + version);
+  if (namesIn(text).includes("VERSION"))
+    return text.replace(assignment, (whole, start: string, name) => (name === "VERSION" ? start + version : whole));
   const lineEnd = text.includes("\r\n") ? "\r\n" : "\n";
-  return `${text}${text === "" || text.endsWith("\n") ? "" : lineEnd}VERSION=${version}${lineEnd}`;
+  const line = `VERSION=${version}${lineEnd}`;
+  // A line sees only the variables above it.
+  if (/\$\{?VERSION\b/.test(text)) return text.replace(/^(\xef\xbb\xbf)?/, (mark) => mark + line);
+  return `${text}${text === "" || text.endsWith("\n") ? "" : lineEnd}${line}`;
 }
 
 export class EnvFile {
-  private readonly path: string;
+  readonly path: string;
+  /** The variables that the file had before the deploy. */
+  readonly names: readonly string[];
 
-  /** Throws if the file could not be replaced. */
+  /** Throws if the file could not be written, or only by taking it from its owner. */
   constructor(folder: string) {
     this.path = join(folder, ".env");
     try {
@@ -25,6 +38,12 @@ export class EnvFile {
     } catch (error) {
       throw new Error(`cannot save the version: ${describeFileFailure(error)}. Let the agent's user write ${folder}`);
     }
+    const owner = statSync(this.path, { throwIfNoEntry: false })?.uid ?? 0;
+    if (owner !== 0 && owner !== process.geteuid?.() && !isWritable(this.path))
+      throw new Error(
+        `cannot save the version: the agent's user cannot write ${this.path}. Run "chgrp ${process.getegid?.()}" and "chmod g+rw" on it`,
+      );
+    this.names = namesIn(this.read());
   }
 
   saveVersion(version: string): Promise<void> {
@@ -33,17 +52,18 @@ export class EnvFile {
 
   /** The file has the version only while `work` runs. */
   async whileVersion(version: string, work: () => Promise<void>): Promise<void> {
-    const before = this.read();
+    const before = existsSync(this.path) ? this.read() : undefined;
     await this.saveVersion(version);
-    await work().finally(() => this.write(before));
+    await work().finally(() => (before === undefined ? removeFile(followLinks(this.path)) : this.write(before)));
   }
 
   private read(): string {
     return statSync(this.path, { throwIfNoEntry: false }) ? readFileSync(this.path, "latin1") : "";
   }
 
-  /** The file can have secrets, so it keeps its mode and, as far as this user may, its owner and group. */
+  /** The file can have secrets, so it keeps its mode and, as far as this user may, its group. */
   private async write(text: string): Promise<void> {
+    if (isWritable(this.path)) return overwrite(this.path, text);
     const before = statSync(this.path, { throwIfNoEntry: false });
     await replaceFile(this.path, {
       content: Buffer.from(text, "latin1"),
@@ -51,13 +71,30 @@ export class EnvFile {
       temporaryFor: (target) => `${target}.tmp`,
       async prepare(handle) {
         if (before === undefined) return;
-        const keepGroup = () => handle.chown(-1, before.gid);
-        await handle
-          .chown(before.uid, before.gid)
-          .catch(keepGroup)
-          .catch(() => undefined);
+        await handle.chown(-1, before.gid).catch(() => undefined);
         await handle.chmod(before.mode & 0o777);
       },
     });
+  }
+}
+
+/** A new file would lose the owner and the access list. Empty lines keep the content valid after each step. */
+function overwrite(path: string, text: string): Promise<void> {
+  return withFile(path, "r+", 0, async (handle) => {
+    const { size } = await handle.stat();
+    // On a full disk, this fails before any variable has changed.
+    for (let end = size; end < text.length; end++) await handle.write("\n", end);
+    await handle.writeFile(text.padEnd(size, "\n"), "latin1");
+    await handle.truncate(text.length);
+    await handle.sync();
+  });
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
   }
 }

@@ -76,8 +76,8 @@ export class CalledCutover {
   }
 
   /** Rejects if the agent does not run this deploy. */
-  async startsFirst(): Promise<boolean> {
-    return (await this.take("look")).plan !== undefined;
+  look(): Promise<CutoverStanding> {
+    return this.take("look");
   }
 
   /** In a deploy that replaces its instances in place, it only waits for their checks. Never rejects. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { planDeploy, readConfig, whyOnlyOne } from "./project.ts";
+import { configOf, running } from "../../../test/support/fakes/compose.ts";
+import { planDeploy, whyOnlyOne } from "./plan.ts";
 
-const configOf = (services: object) => readConfig(JSON.stringify({ name: "shop", services }));
 const file = (version: string) =>
   configOf({
     web: {
@@ -16,21 +16,12 @@ const file = (version: string) =>
     worker: { image: `worker:${version}` },
     admin: { image: `admin:${version}` },
   });
-const running = (part: string, labels = {}) => ({
-  id: part,
-  networks: [],
-  name: `shop-${part}-1`,
-  part,
-  isStopped: false,
-  labels,
-});
-
 test("a plan leaves a running database and another service alone, also if the version is in their image's name", () => {
   const containers = [
     running("web"),
     running("db"),
     running("worker"),
-    running("admin", { "serf.service": "admin:80" }),
+    running("admin", { labels: { "serf.service": "admin:80" } }),
   ];
   expect(planDeploy("shop", file("16"), file("160"), containers)).toEqual({
     own: new Map([["web", 3]]),
@@ -41,7 +32,9 @@ test("a plan leaves a running database and another service alone, also if the ve
     strangers: ["admin"],
     old: [containers[0]],
     ignoresVersion: false,
-    pulled: ["migrate", "worker"],
+    versioned: ["web", "migrate", "worker"],
+    needed: ["migrate", "db"],
+    missing: [],
   });
 });
 
@@ -49,6 +42,27 @@ test("without a label, the part with the service's name is deployed, and without
   const config = configOf({ shop: { image: "shop:latest" }, worker: { image: "shop:latest" } });
   expect(planDeploy("shop", config, config, [running("worker")])).toMatchObject({ followers: ["worker"] });
   expect(() => planDeploy("blog", config, config, [])).toThrow("no service with the label serf.service: blog");
+});
+
+test("a worker's migration runs first, unless it needs the new service", () => {
+  const done = { condition: "service_completed_successfully" };
+  const config = configOf({
+    shop: { image: "shop" },
+    worker: { image: "shop", depends_on: { queues: done, warm: done } },
+    queues: { image: "tools" },
+    warm: { image: "tools", depends_on: { shop: {} } },
+  });
+  expect(planDeploy("shop", config, config, []).migrations).toEqual(["queues"]);
+});
+
+test("a worker that is built from the service's folder follows, and a database does not", () => {
+  const built = (dockerfile: string) => ({ build: { context: "/srv/shop", dockerfile } });
+  const config = configOf({
+    shop: { ...built("web"), depends_on: { db: {} } },
+    worker: built("worker"),
+    db: built("db"),
+  });
+  expect(planDeploy("shop", config, config, [running("worker"), running("db")]).versioned).toEqual(["shop", "worker"]);
 });
 
 test.each([

@@ -1,0 +1,133 @@
+/** Compares what runs with what will run. Pure. */
+
+import { posix } from "node:path";
+import type { Container, Mount } from "./container.ts";
+import { type Config, isFixedPort, type Part, type Plan } from "./plan.ts";
+
+export interface Comparison {
+  readonly config: Config;
+  readonly plan: Plan;
+  /** As they were before the deploy. */
+  readonly containers: readonly Container[];
+}
+
+interface Dependent {
+  readonly container: Container;
+  readonly needs: "recreate" | "restart" | "reload";
+}
+
+/** These proxies ask for the address of a name only when they start. */
+const resolvesOnce = /(^|[\s/])(nginx(-unprivileged)?|openresty|haproxy|varnishd?|httpd-foreground)($|[\s:@])/;
+const resolvesAgain = /caddy|traefik/;
+const runs = (program: RegExp, { command, image }: Container) => program.test([image, ...command].join(" "));
+
+/** Returns the volume or the path that the file mounts at `target`. */
+export function sourceOf(config: Config, part: string, target: string): string | undefined {
+  const { source, type } =
+    config.services[part]?.volumes.find((one) => posix.resolve("/", one.target) === target) ?? {};
+  if (!source) return undefined;
+  return type === "volume" ? (config.volumes[source]?.name ?? source) : posix.resolve("/", source);
+}
+
+/** Returns the writable mounts whose source the file does not name. */
+export function unnamedMounts(config: Config, { mounts, part }: Container): Mount[] {
+  return mounts.filter(
+    ({ read_only, target, type }) => (type === "volume" || !read_only) && !sourceOf(config, part, target),
+  );
+}
+
+/** Returns, for one successor each, the mounts that Compose would pass on. `sample` is a successor without any. */
+export function findInheritances(config: Config, containers: readonly Container[], sample: Container): Mount[][] {
+  const others = containers.filter(({ id }) => id !== sample.id);
+  // A volume that another container has comes from `volumes_from`.
+  const empty = unnamedMounts(config, sample).filter((one) => one.type === "volume" && !isMounted(one, others));
+  const all = others
+    .filter(({ part }) => part === sample.part)
+    .sort((a, b) => Number(a.isStopped) - Number(b.isStopped))
+    .map(({ mounts }) => empty.flatMap(({ target }) => mounts.filter((one) => one.target === target)))
+    .filter((mounts) => mounts.length > 0);
+  // After an interrupted deploy, a container and its successor have the same volumes.
+  const overlap = (a: Mount[], b: Mount[]) => a.some((one) => one.type === "volume" && isMounted(one, [{ mounts: b }]));
+  return all.filter((mounts, index) => !all.slice(0, index).some((earlier) => overlap(mounts, earlier)));
+}
+
+/** Returns the mounts that a new container has from its predecessor. */
+export function inheritedBy(added: Container, { config, containers }: Comparison): Mount[] {
+  const former = containers.filter(({ part }) => part === added.part);
+  return unnamedMounts(config, added).filter((mount) => isMounted(mount, former));
+}
+
+export function isMounted({ source }: Mount, containers: readonly Pick<Container, "mounts">[]): boolean {
+  return containers.some(({ mounts }) => mounts.some((one) => one.source === source));
+}
+
+/** Names the ports and the data that the old containers have, and the new ones will lack. */
+export function describeLosses({ config, plan }: Comparison): string[] {
+  const published = Object.values(config.services).flatMap(({ ports }) => ports.map((one) => String(one.published)));
+  return plan.old.flatMap(({ hostPorts, mounts, name, part }) => [
+    ...[...new Set(hostPorts)]
+      .filter((port) => isFixedPort(port) && !published.includes(port))
+      .map((port) => `the host port ${port} closes with ${name}. If clients use it, let a balancer listen there`),
+    ...mounts.flatMap(({ read_only, source, target }) => {
+      const next = sourceOf(config, part, target) ?? source;
+      return read_only || next === source
+        ? []
+        : `${part} gets ${next} at ${target}. Its former data stays in ${source}`;
+    }),
+  ]);
+}
+
+/** Returns the parts that get the version and answer the requests, while the label is on a proxy before them. */
+export function findBehindProxy({ config, containers, plan }: Comparison): string[] {
+  const isProxy = plan.old.some((one) => runs(resolvesOnce, one) || runs(resolvesAgain, one));
+  const shared = [...plan.own.keys()].flatMap((own) => sharedBy(config.services[own]!));
+  const ownImages = [...plan.own.keys()].map((own) => config.services[own]!.image);
+  return plan.followers.filter((name) => {
+    if (!containers.some(({ isStopped, part }) => part === name && !isStopped)) return false;
+    if (shared.includes(name)) return true;
+    if (ownImages.includes(config.services[name]!.image)) return false;
+    return plan.needed.includes(name) ? isProxy || plan.ignoresVersion : isProxy && plan.ignoresVersion;
+  });
+}
+
+/** Returns the containers of these parts that have stayed, but hold on to a container that is gone. */
+export function findDependents(before: Comparison, now: readonly Container[], parts: readonly string[]) {
+  const { config, containers, plan } = before;
+  const gone = containers.filter(({ id }) => !now.some((one) => one.id === id));
+  const keepsAddress = ({ addresses, part }: Container) =>
+    now.some((one) => one.part === part && String(one.addresses) === String(addresses));
+  const moved = gone.filter((one) => !plan.migrations.includes(one.part) && !keepsAddress(one));
+  const stayed = containers.filter((one) => !one.isStopped && !gone.includes(one) && parts.includes(one.part));
+  return stayed.flatMap((container): Dependent[] => {
+    const part = config.services[container.part]!;
+    if (gone.some((one) => sharedBy(part).includes(one.part))) return [{ container, needs: "recreate" }];
+    if (gone.some((one) => part.depends_on[one.part]?.restart)) return [{ container, needs: "restart" }];
+    return moved.some((server) => mayKeepAddress(before, container, server)) ? [{ container, needs: "reload" }] : [];
+  });
+}
+
+/** The file does not say which parts are proxies. One with `extra_hosts` is taken to ask the balancer on the host. */
+function mayKeepAddress({ config, plan }: Comparison, proxy: Container, server: Container): boolean {
+  const { depends_on, extra_hosts, ports } = config.services[proxy.part]!;
+  const isEntrance = ports.length > 0 && ![...plan.strangers, ...plan.needed].includes(proxy.part);
+  if (server.part in depends_on) return runs(resolvesOnce, proxy) || (isEntrance && !runs(resolvesAgain, proxy));
+  const isNeighbour = server.networks.some((name) => proxy.networks.includes(name));
+  return runs(resolvesOnce, proxy) && isEntrance && isNeighbour && !extra_hosts;
+}
+
+/** Returns the parts whose namespaces or volumes this one uses. */
+function sharedBy({ ipc, network_mode, pid, volumes_from }: Part): string[] {
+  const owners = [ipc, network_mode, pid].flatMap((mode) => /^service:(.+)/.exec(String(mode))?.[1] ?? []);
+  return [...owners, ...volumes_from.map((entry) => entry.split(":")[0]!)];
+}
+
+/** Returns a container that stays, but is not in a network in which the new containers would look for it. */
+export function findCutOff({ config: { networks, services }, containers, plan }: Comparison) {
+  const namesOf = (part: string) => Object.keys(services[part]!.networks).flatMap((key) => networks[key]?.name ?? []);
+  const used = [...plan.own.keys()].flatMap(namesOf);
+  return containers.find(({ isStopped, networks: has, part }) => {
+    const shared =
+      isStopped || !plan.untouched.includes(part) ? [] : namesOf(part).filter((name) => used.includes(name));
+    return shared.length > 0 && !shared.some((name) => has.includes(name));
+  });
+}

@@ -1,0 +1,80 @@
+/** A container of Compose, as `docker inspect` describes it. Pure. */
+
+import * as v from "valibot";
+
+const text = v.nullish(v.string(), "");
+const list = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
+const inspectedSchema = v.object({
+  Id: v.string(),
+  Name: v.string(),
+  Created: text,
+  Image: text,
+  Path: text,
+  Args: list(v.string()),
+  RestartCount: v.nullish(v.number(), 0),
+  State: v.object({ Status: text, ExitCode: v.number(), Health: v.nullish(v.object({ Status: text }), {}) }),
+  Config: v.object({ Image: text, Env: list(v.string()), Labels: v.record(v.string(), v.string()) }),
+  HostConfig: v.object({ PortBindings: v.nullish(v.record(v.string(), list(v.object({ HostPort: text }))), {}) }),
+  Mounts: list(v.object({ Type: text, Name: text, Source: text, Destination: text, RW: v.boolean() })),
+  NetworkSettings: v.object({ Networks: v.nullish(v.record(v.string(), v.object({ IPAddress: text })), {}) }),
+});
+
+export type Container = Readonly<ReturnType<typeof describe>>;
+/** It has the form of an entry of `volumes` in a Compose file. */
+export type Mount = Container["mounts"][number];
+
+/** Returns the oldest first. */
+export function readContainers(json: string): Container[] {
+  const containers = v.parse(v.array(inspectedSchema), JSON.parse(json)).map(describe);
+  return containers.sort((a, b) => a.createdMs - b.createdMs);
+}
+
+function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
+  const { Config, HostConfig, Mounts, NetworkSettings, State } = inspected;
+  const label = (key: string) => Config.Labels[`com.docker.compose.${key}`] ?? "";
+  return {
+    id: inspected.Id,
+    name: inspected.Name.replace(/^\//, ""),
+    project: label("project"),
+    /** The service in the Compose file. */
+    part: label("service"),
+    folder: label("project.working_dir"),
+    files: label("project.config_files").split(",").filter(Boolean),
+    envFiles: label("project.environment_file").split(",").filter(Boolean),
+    labels: Config.Labels,
+    createdMs: Date.parse(inspected.Created),
+    image: Config.Image,
+    imageId: inspected.Image,
+    command: [inspected.Path, ...inspected.Args],
+    environment: Config.Env,
+    status: State.Status,
+    isStopped: ["created", "exited", "dead"].includes(State.Status),
+    exitCode: State.ExitCode,
+    restarts: inspected.RestartCount,
+    health: State.Health.Status,
+    networks: Object.keys(NetworkSettings.Networks),
+    addresses: Object.values(NetworkSettings.Networks).map(({ IPAddress }) => IPAddress),
+    /** As they were asked for, so a port that Docker chooses is "". */
+    hostPorts: Object.values(HostConfig.PortBindings).flatMap((all) => all.map(({ HostPort }) => HostPort)),
+    mounts: Mounts.filter(({ Type }) => Type === "volume" || Type === "bind").map((one) => ({
+      type: one.Type,
+      source: one.Name || one.Source,
+      target: one.Destination,
+      read_only: !one.RW,
+    })),
+  };
+}
+
+/** Returns how the container has ended, also if Docker has started it again. */
+export function describeExit(container: Container, { countsSuccess = false, formerRestarts = 0 }): string | undefined {
+  const { exitCode, name, restarts, status } = container;
+  if ((status === "exited" || status === "restarting") && (countsSuccess || exitCode !== 0))
+    return `${name} has exited with code ${exitCode}`;
+  // A restart clears the exit code.
+  return status === "running" && restarts > formerRestarts ? `${name} has exited` : undefined;
+}
+
+/** Returns the name of an image without its tag and digest, as Docker prints it. */
+export function repositoryOf(image: string): string {
+  return image.replace(/(:[^/@]*)?(@.*)?$/, "").replace(/^docker\.io\/(library\/)?/, "");
+}

@@ -1,0 +1,69 @@
+/** The other parts of a project, once the service has the new version. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { findBehindProxy } from "./changes.ts";
+import { type Container, describeExit } from "./container.ts";
+import type { Project } from "./project.ts";
+import { awaitParts, isNew, listParts, noteInherited, renewDependents, showLog } from "./steps.ts";
+
+/** A container without a check must run for this time. */
+const followerMs = 2_000;
+
+export async function updateFollowers(project: Project): Promise<void> {
+  const { config, docker, plan } = project;
+  // A proxy must not wait for the workers.
+  const renewed = await renewDependents(project, plan.untouched);
+  const done = [...plan.missing, ...findBehindProxy(project)];
+  const rest = plan.followers.filter((part) => !done.includes(part));
+  if (rest.length > 0) {
+    const containers = await docker.list(config.name);
+    await docker.show("compose", "up", "--detach", "--no-deps", ...rest);
+    renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
+  }
+  const started = await listParts(project, [...plan.followers, ...renewed]);
+  noteInherited(project, started);
+  await judge(
+    project,
+    started.filter((one) => isNew(project, one) || [...plan.versioned, ...renewed].includes(one.part)),
+  );
+}
+
+async function judge(project: Project, started: readonly Container[]): Promise<void> {
+  const { config, plan, script, standing } = project;
+  if (started.length === 0) return;
+  const endMs = performance.now() + standing.healthMs;
+  // A worker often has the HEALTHCHECK of the web server's image, which it cannot pass.
+  const healthOf = ({ health, isStopped, part }: Container) =>
+    !isStopped && plan.versioned.includes(part) && config.services[part]!["healthcheck"] ? health : "";
+  const whyFailed = (one: Container) => {
+    const first = isNew(project, one) ? undefined : started.find(({ id }) => id === one.id);
+    const formerRestarts = first?.restarts ?? 0;
+    // Docker counts a restart before it happens, so the count can be the same at both looks.
+    const earlyExit = first && describeExit(first, { formerRestarts });
+    if (earlyExit) return earlyExit;
+    return (
+      describeExit(one, { formerRestarts }) ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`)
+    );
+  };
+  const whyPending = (one: Container) =>
+    healthOf(one) === "starting" && !whyFailed(one) && `the HEALTHCHECK of ${one.name} has not passed yet`;
+  await sleep(followerMs);
+  const parts = started.map(({ part }) => part);
+  for (const one of await awaitParts(project, parts, (each) => performance.now() < endMs && whyPending(each))) {
+    if (whyPending(one)) script.say(`Warning: ${whyPending(one)}.`);
+    if (!whyFailed(one)) continue;
+    await showLog(project, one);
+    throw new Error(`${whyFailed(one)}. ${script.service} already serves the new version`);
+  }
+}
+
+export async function noteOutdated({ containers, docker, plan, script }: Project): Promise<void> {
+  if (plan.untouched.length === 0) return;
+  const outdated = await docker.findStopped(containers, "--no-deps", ...plan.untouched).catch(() => []);
+  for (const part of new Set(outdated.map((one) => one.part))) {
+    const remedy = plan.strangers.includes(part) ? "Deploy its service" : `Run "docker compose up -d ${part}"`;
+    script.say(
+      `${part} keeps running, although the Compose file or its variables have changed. ${remedy} to replace it.`,
+    );
+  }
+}

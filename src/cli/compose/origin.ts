@@ -1,0 +1,103 @@
+/** Refuses a project that was started with a name, files or variables that the deploy would not use. */
+
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { relative, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { sourceOf } from "./changes.ts";
+import { type Container, repositoryOf } from "./container.ts";
+import { builtImageOf, servicesOf } from "./plan.ts";
+import { configOf, type Project } from "./project.ts";
+
+const defaultFile = /^(docker-)?compose(\.override)?\.ya?ml$/;
+const overrides = ["compose", "docker-compose"].flatMap((name) => [`${name}.override.yaml`, `${name}.override.yml`]);
+const realPathOf = (path: string) => (existsSync(path) ? realpathSync(path) : undefined);
+
+export async function refuseOtherOrigin(project: Project): Promise<void> {
+  const { containers, plan, standing } = project;
+  if (containers.every(({ isStopped }) => isStopped)) await refuseOtherName(project);
+  const newest = plan.old.at(-1) ?? containers.findLast(({ part }) => plan.own.has(part));
+  if (newest === undefined) return;
+  await refuseOtherFiles(project, newest);
+  // After the first deploy, such a difference comes from an edit.
+  if (!standing.isFirst) return;
+  refuseCopy(project);
+  await refuseUnsetVariables(project);
+}
+
+/** Under a second name, the project would get empty volumes, or a second database on the same files. */
+async function refuseOtherName({ config, containers, docker, envFile, folder, isSet, plan, script }: Project) {
+  if (isSet("COMPOSE_PROJECT_NAME")) return;
+  const others = (await docker.list()).filter(
+    ({ isStopped, project }) => project !== config.name && (!isStopped || containers.length === 0),
+  );
+  const sharesData = ({ mounts, part }: Container) =>
+    !plan.own.has(part) && mounts.some((one) => !one.read_only && one.source === sourceOf(config, part, one.target));
+  const twin = others.find((one) => {
+    const services = servicesOf({ labels: {} }, one);
+    if (!plan.own.has(one.part) || (services.length > 0 && !services.includes(script.service))) return false;
+    if (realPathOf(one.folder) === folder) return true;
+    const images = [repositoryOf(config.services[one.part]!.image), builtImageOf(one.project, one.part)];
+    if (!images.includes(repositoryOf(one.image))) return false;
+    return !existsSync(one.folder) || others.some((other) => other.project === one.project && sharesData(other));
+  });
+  if (twin === undefined) return;
+  const link = existsSync(twin.folder) ? "" : `, and keep its paths valid with "ln -s ${folder} ${twin.folder}"`;
+  throw new Error(
+    `${twin.name} was started in ${twin.folder} as the project ${twin.project}, and the deploy would start a second one. Add COMPOSE_PROJECT_NAME=${twin.project} to ${envFile.path}${link}. If you want both projects, set it to ${config.name}`,
+  );
+}
+
+async function refuseOtherFiles({ config, docker, envFile, folder, isSet, plan }: Project, old: Container) {
+  const present = (paths: readonly string[]) =>
+    paths.map((path) => relative(old.folder, path)).filter((path) => existsSync(resolve(folder, path)));
+  const changesResult = async (flag: string, paths: readonly string[]) => {
+    const former = await configOf(docker, "--profile=*", ...paths.map((path) => `${flag}=${path}`)).catch(() => config);
+    const differs = (now: unknown, then: unknown) => then !== undefined && !isDeepStrictEqual(now, then);
+    return (
+      plan.versioned.some((name) => differs(config.services[name], former.services[name])) ||
+      Object.keys(config.volumes).some((name) => differs(config.volumes[name], former.volumes[name]))
+    );
+  };
+  const [files, envFiles] = [present(old.files), present(old.envFiles)];
+  // An override that is newer than the container is an edit.
+  const wasLeftOut = (name: string) =>
+    !files.includes(name) &&
+    (statSync(resolve(folder, name), { throwIfNoEntry: false })?.ctimeMs ?? Infinity) < old.createdMs;
+  const wereChosen = files.some((name) => !defaultFile.test(name)) || overrides.some(wasLeftOut);
+  if (wereChosen && !isSet("COMPOSE_FILE") && (await changesResult("--file", files)))
+    throw new Error(
+      `${old.name} was started with other Compose files than the deploy would use. Add COMPOSE_FILE=${files.join(":")} to ${envFile.path}`,
+    );
+  if (envFiles.some((name) => name !== ".env") && (await changesResult("--env-file", envFiles)))
+    throw new Error(
+      `${old.name} was started with --env-file ${envFiles.join(", ")}, but a deploy reads only ${envFile.path}. Give that file the same variables`,
+    );
+}
+
+function refuseCopy({ config, containers, folder, plan }: Project): void {
+  for (const old of containers.filter(({ part }) => plan.versioned.includes(part))) {
+    if (realPathOf(old.folder) === folder) continue;
+    for (const { read_only, source, target } of old.mounts) {
+      const next = sourceOf(config, old.part, target);
+      if (read_only || next !== resolve(folder, relative(old.folder, source))) continue;
+      if (existsSync(source) && !existsSync(next))
+        throw new Error(
+          `${old.name} has its data in ${source}, but would get the empty ${next}. Replace ${folder} with a link: "ln -s ${old.folder} ${folder}"`,
+        );
+    }
+  }
+}
+
+async function refuseUnsetVariables({ config, containers, docker, envFile, plan }: Project): Promise<void> {
+  for (const variable of config.unset) {
+    const ifSet = await configOf(docker.with({ [variable]: "1" })).catch(() => config);
+    for (const { environment, name, part } of containers.filter((one) => plan.versioned.includes(one.part))) {
+      const isLost = Object.entries(config.services[part]!.environment).some(
+        ([key, value]) =>
+          value !== (ifSet.services[part]?.environment[key] ?? value) &&
+          environment.some((line) => line.startsWith(`${key}=`) && line !== `${key}=${value?.replaceAll("$$", "$")}`),
+      );
+      if (isLost) throw new Error(`${variable} is not set, but ${name} was started with it. Add it to ${envFile.path}`);
+    }
+  }
+}

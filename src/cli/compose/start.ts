@@ -1,0 +1,122 @@
+/** Starts the new containers of the service, after their missing dependencies and the migrations. */
+
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { findBehindProxy, findInheritances, unnamedMounts } from "./changes.ts";
+import { describeExit, type Mount } from "./container.ts";
+import type { Project } from "./project.ts";
+import { awaitParts, isNew, noteInherited, remove, renewDependents } from "./steps.ts";
+
+type Counts = readonly (readonly [part: string, count: number])[];
+
+export async function startBeside(project: Project): Promise<void> {
+  const { containers, docker, passesEnvFile, plan } = project;
+  const counts: Counts = [...plan.own].map(([name, count]) => [name, countOf(plan.old, name) + count]);
+  await createDependencies(project);
+  await withVersion(project, async () => {
+    for (const part of plan.own.keys()) await createHeirs(project, part);
+    // Compose would start a stopped container again, in its old version.
+    await remove(
+      project,
+      containers.filter(({ isStopped, part }) => isStopped && plan.own.has(part)),
+    );
+    if (passesEnvFile) await docker.show("compose", ...creating(counts));
+  });
+  await migrateAndStart(project, counts);
+}
+
+/** `oldStay` says that the old containers can run during the migrations. */
+export async function startInPlace(project: Project, oldStay: boolean): Promise<void> {
+  const { containers, docker, plan } = project;
+  const own = [...plan.own.keys()];
+  const replaced = [...own, ...findBehindProxy(project)];
+  const recreate = (parts: readonly string[]) =>
+    withVersion(project, () => docker.show("compose", "up", "--no-start", "--no-deps", ...parts));
+  const hasFirstStep = oldStay && plan.needed.length + plan.migrations.length > 0;
+  const serving = own.filter(
+    (name) => hasFirstStep && plan.old.some((one) => one.part === name && one.status === "running"),
+  );
+  const idle = own.filter((name) => !serving.includes(name));
+  await createDependencies(project);
+  if (idle.length > 0) await recreate(idle);
+  await migrateAndStart(
+    project,
+    [...plan.own].map(([name, count]) => [name, idle.includes(name) ? count : countOf(containers, name)]),
+  );
+  const rest = replaced.filter((name) => !idle.includes(name));
+  if (rest.length === 0) return;
+  await recreate(rest);
+  await docker.show("compose", "up", "--detach", "--no-deps", "--no-recreate", ...rest);
+  await renewDependents(project, own);
+}
+
+/** Gives the version to the migrations, and to the dependencies that do not run. */
+async function createDependencies(project: Project): Promise<void> {
+  const { docker, plan } = project;
+  // Compose would take the migration of a cancelled deploy for this version's, or stop it halfway.
+  await awaitParts(
+    project,
+    plan.migrations,
+    ({ name, status }) => status === "running" && `${name} still runs from an earlier start. If it hangs, stop it`,
+  );
+  const parts = [...plan.migrations, ...plan.missing];
+  if (parts.length > 0)
+    await withVersion(project, () => docker.show("compose", "up", "--no-start", "--no-deps", ...parts));
+}
+
+/** Starts all that does not run, in the order of `depends_on`. It replaces nothing. */
+async function migrateAndStart(project: Project, counts: Counts): Promise<void> {
+  const { config, docker, plan } = project;
+  await docker.show("compose", "up", "--detach", "--no-recreate", ...scaled(counts), ...plan.migrations);
+  // Compose has not waited for a migration that only a worker needs.
+  const ended = await awaitParts(project, plan.migrations, ({ isStopped, name }) => !isStopped && `${name} still runs`);
+  noteInherited(project, ended);
+  for (const one of ended) {
+    const exit = describeExit(one, {});
+    if (exit && Object.values(config.services).some(({ depends_on }) => depends_on[one.part]?.required))
+      throw new Error(exit);
+  }
+}
+
+/** Creates the containers that inherit unnamed volumes. Compose passes these on only when it replaces a container. */
+async function createHeirs(project: Project, part: string): Promise<void> {
+  const { config, containers, docker, plan } = project;
+  const former = containers.filter((one) => one.part === part);
+  if (former.every((one) => unnamedMounts(config, one).length === 0)) return;
+  const create = (count: number, files: readonly string[] = []) => {
+    const flags = [`--project-name=${config.name}`, ...files.map((file) => `--file=${file}`)];
+    return docker.read(["compose", ...flags, ...creating([[part, former.length + count]]), "--no-deps"]);
+  };
+  // A container that never starts shows the volumes of the new image, and the files that Compose reads.
+  await create(1);
+  const all = await docker.list(config.name);
+  const sample = all.find((one) => one.part === part && isNew(project, one))!;
+  await docker.read(["rm", "--volumes", sample.id]);
+  const folder = await mkdtemp(join(tmpdir(), "serf-ts-"));
+  try {
+    const file = join(folder, "volumes.json");
+    for (const [index, mounts] of findInheritances(config, all, sample).slice(0, plan.own.get(part)).entries()) {
+      await writeFile(file, overrideFor(part, mounts));
+      await create(index + 1, [...sample.files, file]);
+    }
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+function overrideFor(part: string, mounts: readonly Mount[]): string {
+  const volumes = mounts.filter(({ type }) => type === "volume").map(({ source }) => [source, { external: true }]);
+  const override = { services: { [part]: { volumes: mounts } }, volumes: Object.fromEntries(volumes) };
+  return JSON.stringify(override).replaceAll("$", () => "$$");
+}
+
+/** Containers that get `.env` by `env_file` would otherwise see the former version, and the next `up` would replace them. */
+function withVersion({ envFile, passesEnvFile, version }: Project, create: () => Promise<void>): Promise<void> {
+  return passesEnvFile ? envFile.whileVersion(version, create) : create();
+}
+
+const creating = (counts: Counts) => ["up", "--no-start", "--no-recreate", ...scaled(counts)];
+const scaled = (counts: Counts) => counts.flatMap(([part, count]) => [`--scale=${part}=${count}`, part]);
+const countOf = (containers: Project["plan"]["old"], name: string) =>
+  containers.filter(({ part }) => part === name).length;

@@ -1,0 +1,84 @@
+/** What several steps of a deploy do with the containers of a project. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../base/errors.ts";
+import { findDependents, inheritedBy } from "./changes.ts";
+import type { Container } from "./container.ts";
+import type { Project } from "./project.ts";
+
+const logLines = 20;
+const pollMs = 250;
+
+export async function listParts({ config, docker }: Project, parts: readonly string[]): Promise<Container[]> {
+  return parts.length === 0 ? [] : (await docker.list(config.name)).filter(({ part }) => parts.includes(part));
+}
+
+/** Resolves to the containers of these parts, when `whyWait` has a reason for none of them. */
+export async function awaitParts(
+  project: Project,
+  parts: readonly string[],
+  whyWait: (one: Container) => string | false,
+) {
+  const { say, signal } = project.script;
+  for (let noted = ""; !signal.aborted; await sleep(pollMs)) {
+    const containers = await listParts(project, parts);
+    const reason = containers.map(whyWait).find(Boolean);
+    if (!reason) return containers;
+    if (reason !== noted) say(`Waiting: ${reason}`);
+    noted = reason;
+  }
+  throw new Error(messageOf(signal.reason));
+}
+
+export function isNew({ containers }: Project, { id }: Container): boolean {
+  return !containers.some((one) => one.id === id);
+}
+
+export function noteInherited(project: Project, containers: readonly Container[]): void {
+  for (const added of containers.filter((one) => isNew(project, one)))
+    for (const { source, target } of inheritedBy(added, project))
+      project.script.say(`${added.name} keeps the volume ${source} at ${target}`);
+}
+
+/** Resolves to those of the parts that it has restarted or replaced. */
+export async function renewDependents(project: Project, parts: readonly string[]): Promise<string[]> {
+  const { config, docker, script } = project;
+  if (parts.length === 0) return [];
+  const dependents = findDependents(project, await docker.list(config.name), parts);
+  const [recreated, restarted] = [new Set<string>(), new Set<string>()];
+  for (const { container, needs } of dependents) {
+    // A reload loses no request. It fails in a container without nginx.
+    const reload = () => docker.read(["exec", container.id, "nginx", "-s", "reload"]).catch(() => undefined);
+    if (needs === "reload" && (await reload())) script.say(`Reloaded nginx in ${container.name}`);
+    else (needs === "recreate" ? recreated : restarted).add(container.part);
+  }
+  if (recreated.size > 0) await docker.show("compose", "up", "--detach", "--no-deps", "--force-recreate", ...recreated);
+  if (restarted.size > 0) await docker.show("compose", "restart", "--no-deps", ...restarted);
+  return [...recreated, ...restarted];
+}
+
+/** Each container gets its hooks, its stop signal and its time. Compose can stop only all containers of a part. */
+export async function stop({ config, docker, script }: Project, containers: readonly Container[]): Promise<void> {
+  const stopOne = async ({ name, part }: Container) => {
+    for (const { command, environment, privileged, user, working_dir } of config.services[part]?.pre_stop ?? []) {
+      const variables = Object.entries(environment).map(([key, value]) => `--env=${key}=${value ?? ""}`);
+      const flags = [`--user=${user}`, `--workdir=${working_dir}`, `--privileged=${privileged ?? false}`, ...variables];
+      const words = [...flags, name, ...command].map((word) => word.replaceAll("$$", "$"));
+      await docker.show("exec", ...words).catch(() => script.say(`Warning: pre_stop of ${name} has failed.`));
+    }
+    await docker.read(["stop", name]);
+  };
+  await Promise.all(containers.filter(({ isStopped }) => !isStopped).map(stopOne));
+}
+
+/** Volumes stay. */
+export async function remove({ docker }: Project, containers: readonly Container[]): Promise<void> {
+  if (containers.length > 0) await docker.read(["rm", "--force", ...containers.map(({ id }) => id)]);
+}
+
+export async function showLog({ docker, script }: Project, { name }: Container): Promise<void> {
+  const log = await docker.read(["logs", `--tail=${logLines}`, name]).catch(() => undefined);
+  const lines = `${log?.stdout ?? ""}${log?.stderr ?? ""}`.split(/\r?\n/).filter(Boolean);
+  if (lines.length > 0) script.say(`The log of ${name} ends with:`);
+  for (const line of lines) script.say(`  ${line}`);
+}

@@ -1,0 +1,18 @@
+/** Compose files and containers for the tests of the pure rules of `serf compose-deploy`. */
+
+import { type Container, readContainers } from "../../../src/cli/compose/container.ts";
+import { readConfig } from "../../../src/cli/compose/plan.ts";
+
+export const configOf = (services: object) => readConfig(JSON.stringify({ name: "shop", services }));
+
+export function running(part: string, more: Partial<Container> = {}): Container {
+  const inspected = {
+    Id: part,
+    Name: `/shop-${part}-1`,
+    State: { Status: "running", ExitCode: 0 },
+    Config: { Labels: { "com.docker.compose.service": part } },
+    HostConfig: {},
+    NetworkSettings: { Networks: { default: { IPAddress: "172.18.0.2" } } },
+  };
+  return { ...readContainers(JSON.stringify([inspected]))[0]!, ...more };
+}

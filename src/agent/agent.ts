@@ -24,6 +24,7 @@ import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
 import type { AttachedPrograms } from "../services/programs/attached-programs.ts";
 import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
+import { announcedBalancers } from "../services/readers/outages.ts";
 import { askForRoutes, serveRoutes } from "../services/readers/route-channel.ts";
 import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
@@ -320,13 +321,15 @@ export class Agent extends ClusterNode implements ServedAgent {
     };
   }
 
-  /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. */
+  /** @internal Asks members what they do with some endpoints. Without `names`, it asks all. A survey includes saved balancers. */
   async askForRoutes(question: RouteQuestion, names?: readonly string[]): Promise<readonly MemberRoutes[]> {
     const answers = await askForRoutes({ serf: this.serf, timers: this.host.timers }, question, names);
     const unlisted = this.savedBalancers?.unlisted ?? [];
-    for (const { name } of names === undefined ? unlisted : [])
-      answers.push({ member: name, absence: "left", problem: "" });
+    const ofSurvey = question.isSurvey ? announcedBalancers(unlisted) : [];
+    for (const member of names === undefined ? unlisted.map(({ name }) => name) : ofSurvey)
+      if (!names?.includes(member)) answers.push({ member, absence: "left", problem: "" });
     const probed = await probeAbsentBalancers(answers, this.serf, question.services, unlisted);
+    if (question.isSurvey) return probed;
     for (const one of probed) if ("absence" in one && one.balancer === "off") this.savedBalancers?.noteOff(one.member);
     return probed;
   }

@@ -57,7 +57,8 @@ export class PoolWatch {
     const members = names.length > 0 ? [...this.watch.members].map((one) => this.watch.lists.complete(one)) : [];
     const instances = members.flatMap(servicesOf);
     const question = { ...questionAbout(instances.filter(({ serving }) => serving)), isSurvey: true };
-    const view = viewPools(await this.ask(question, names), instances);
+    // The agent adds the balancers that only its data directory remembers.
+    const view = viewPools(await this.ask(question, names.length > 0 ? names : [this.watch.selfName]), instances);
     this.pools = balancerPools(view);
     this.unknown = unknownBalancers(view, names);
     this.isSurveying = false;

@@ -78,8 +78,8 @@ async function askBalancers(
   const question = questionAbout(members.flatMap(servicesOf).filter(({ serving }) => serving));
   const routes = await client.routes(question, asked);
   const withReaders = routes.flatMap((one) => ("readers" in one && one.readers.length > 0 ? one.member : []));
-  const surveyed = [...new Set([...withReaders, ...announcedBalancers(members)])];
-  return { routes, survey: surveyed.length > 0 ? await client.routes({ ...question, isSurvey: true }, surveyed) : [] };
+  const surveyed = [...new Set([agent, ...withReaders, ...announcedBalancers(members)])];
+  return { routes, survey: await client.routes({ ...question, isSurvey: true }, surveyed) };
 }
 
 async function listPlugins(client: SerfClient): Promise<Facts["plugins"]> {

@@ -136,3 +136,23 @@ test.each(Object.entries(cases))("commands, dashboard and metrics agree about %s
   expect(printError.mock.calls.join("\n")).toMatch(wanted.maint ?? /^$/);
   expect(JSON.stringify(history(0))).not.toContain("serf.balancer");
 });
+
+test("the end of the last balancer still shows after a restart of the dashboard's agent", async () => {
+  const sandbox = new Sandbox();
+  onTestFinished(() => sandbox.close());
+  const start = async (options: object) => {
+    const agent = await createAgent({ bind: "127.0.0.1:0", rpcAddress: "127.0.0.1:0", ...options });
+    sandbox.onClose(() => agent.shutdown());
+    return agent;
+  };
+  const web = { nodeName: "web", dataDir: await sandbox.folder() };
+  const former = await start(web);
+  const lb = await start({ nodeName: "lb" });
+  lb.announceBalancer("front", { frontend: `:${await sandbox.port()}`, services: ["shop"] });
+  await former.join([`127.0.0.1:${lb.bound.port}`]);
+  await lb.leaveCluster();
+  await former.shutdown();
+  const { doctor, headline } = await watchSignals(sandbox, (await start(web)).rpcAddress);
+  expect(await doctor()).toBe("problem balancer-down");
+  await expect.poll(headline, { timeout: 20_000 }).toBe("failed: The pool of lb is down");
+});

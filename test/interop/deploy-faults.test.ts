@@ -48,7 +48,10 @@ describe.skipIf((await whyNoDeploys()) !== undefined)("a deploy behind real bala
         const deploy = () => caller.serf("deploy", "-drain=1s", "-health-timeout=30s", "shop", "new");
         await expect(deploy()).rejects.toThrow(/template on web-1 lacks/);
         await caddy.kill();
-        expect(await deploy()).toMatch(/1 ok: web-1 .*the reload failed/);
+        expect(await deploy()).toMatch(/1 ok: web-1 .*Its program is switched off/);
+        const repeat = caller.startCommand("deploy", "shop", "new");
+        expect(await repeat.exited).toBe(0);
+        expect(repeat.output).toContain("Warning: no instance takes requests in the file");
       }),
   );
 });

@@ -62,7 +62,7 @@ async function askPlugin(
   const announced = own.balancers.get(name);
   const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
   if (view.state === "disabled")
-    return without("silent", "the plugin is disabled, and its balancer runs. Enable the plugin, or remove it");
+    return without("silent", "the plugin is disabled, and its balancer runs. Enable the plugin, or stop the balancer");
   if (view.state === "failed")
     return without(
       (await hasLeftServers(own, name, question)) ? "silent" : "blind",

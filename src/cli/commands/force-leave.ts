@@ -32,8 +32,11 @@ export const forceLeaveCommand = defineCommand({
     return withAgent(options, terminal, "Error force leaving", async (client) => {
       const members = await client.members();
       await client.forceLeave(name, { prune: options.prune });
-      if (members.every((member) => member.name !== name))
+      if (members.every((member) => member.name !== name)) {
         terminal.printError(`No member named ${JSON.stringify(name)}.`);
+        if (options.prune)
+          terminal.printError("If this agent still knew a balancer of that name, it has forgotten it now.");
+      }
       await warnIfNotJoined(client, terminal);
       return 0;
     });

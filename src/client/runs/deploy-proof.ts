@@ -118,8 +118,11 @@ export function whySiteFails(view: PoolsView): Obstacle | undefined {
 }
 
 /** Names the pools of the service that have no instance which takes requests. */
-export function findEmptyPools({ pools }: PoolsView): string[] {
+export function findEmptyPools({ pools, unknown }: PoolsView): string[] {
   const isOfService = ({ kind, servers, service }: Pool) =>
     kind !== "program" && (service !== "" || servers.length > 0);
-  return pools.filter((pool) => isOfService(pool) && isEmpty(pool)).map(describePool);
+  const off = unknown
+    .filter(({ kind }) => kind === "off")
+    .map(({ member }) => `the balancer of ${member}, which is off`);
+  return [...pools.filter((pool) => isOfService(pool) && isEmpty(pool)).map(describePool), ...off];
 }

@@ -135,7 +135,11 @@ test.each<[string, Deploy, RegExp]>([
     /^no script/,
   ],
   ["stops at a balancer without its agent", { before: [away("runs")] }, /^no script.*-prune lb.*-drain 0$/],
-  ["goes on if that balancer is off", { before: [away("off")] }, atOnce],
+  [
+    "goes on if that balancer is off",
+    { before: [away("off")] },
+    /^empty: the balancer of lb, which is off . ended at 0$/,
+  ],
   [
     "repairs an instance beside a balancer without its agent, but is not ok",
     { cluster: [member(1, "down"), member(2)], before: [away("runs")] },

@@ -80,6 +80,8 @@ export class FileKeeper {
   private readonly owed: OwedReloads;
   /** For each file whose reload is owed: the content that its program still has. */
   private readonly loaded = new Map<string, string>();
+  /** @internal The files whose program was switched off at their last reload. */
+  readonly switchedOff = new Set<string>();
   /** The last action on each file. Actions on one file run one after another. */
   private readonly turns = new Map<string, Promise<unknown>>();
   private readonly askForAll: () => void;
@@ -260,13 +262,15 @@ export class FileKeeper {
   /** Returns the problem, or undefined. A program that is switched off will start with the written content. */
   private async reload(file: KeptFile, content: string | Uint8Array): Promise<string | undefined> {
     const problem = await this.notifyReader(file);
-    if (problem === undefined) await this.owed.set(file.destination, false);
-    else {
-      const instances = new Set(listServices(this.known.list()).map(formatEndpoint));
-      if (!(await isSwitchedOff(problem, Buffer.from(content).toString("utf8"), instances))) return problem;
-    }
-    this.loaded.delete(file.destination);
-    return problem;
+    const { destination } = file;
+    const instances = () => new Set(listServices(this.known.list()).map(formatEndpoint));
+    const isOff =
+      problem !== undefined && (await isSwitchedOff(problem, Buffer.from(content).toString("utf8"), instances()));
+    if (isOff) this.switchedOff.add(destination);
+    else this.switchedOff.delete(destination);
+    if (problem === undefined) await this.owed.set(destination, false);
+    if (problem === undefined || isOff) this.loaded.delete(destination);
+    return isOff ? `${problem}. Its program is switched off` : problem;
   }
 
   /** Runs the reload command and sends the signal. Returns the problem, or undefined. */

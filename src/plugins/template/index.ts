@@ -198,7 +198,8 @@ class Templates {
     const found = contents.flatMap((file) => fileRoutes(file, endpoints, isDrain));
     const files = isDrain ? found : await withReachability(found, this.context);
     const problem = this.keeper.problem || "another program reads its files";
-    return routesReport({ state: "blind", problem, routes: [], files });
+    const isStopped = files.length > 0 && files.every(({ pool }) => this.keeper.switchedOff.has(pool));
+    return routesReport({ state: "blind", problem, routes: [], files, ...(isStopped && { isStopped }) });
   }
 
   private toKept(file: TemplateFile): KeptFile {

@@ -13,7 +13,7 @@ export function questionAbout(instances: readonly ListedInstance[]): RouteQuesti
 }
 
 /** Returns the names of the members whose tags show a balancer. A template has the tag too, but no address in it. */
-export function announcedBalancers(members: readonly ServiceProvider[]): string[] {
+export function announcedBalancers(members: readonly Pick<ServiceProvider, "name" | "tags">[]): string[] {
   return members.flatMap(({ name, tags }) => (readBalancerTag(tags).some(({ frontend }) => frontend) ? name : []));
 }
 
@@ -29,8 +29,8 @@ export function balancerPools({ pools }: PoolsView): Pool[] {
  */
 export function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownReader[] {
   const pools = balancerPools(view);
-  return view.unknown.filter(({ isBalancer, kind, member, reader }) => {
-    if (reader === "") return expected.includes(member) && (kind !== "off" || pools.length === 0);
+  return view.unknown.filter(({ isBalancer, isSaved, kind, member, reader }) => {
+    if (reader === "") return (isSaved || expected.includes(member)) && (kind !== "off" || pools.length === 0);
     return isBalancer && !pools.some((pool) => pool.member === member && pool.reader === reader);
   });
 }

@@ -71,6 +71,8 @@ export interface UnknownReader extends ReaderNote {
   readonly kind: "stranded" | "off" | "blind" | "unasked";
   /** The reader is known to be HAProxy or nginx. */
   readonly isBalancer?: boolean;
+  /** Only the agent's data directory knows the member. */
+  readonly isSaved?: boolean;
 }
 
 export interface PoolsView {
@@ -96,7 +98,7 @@ export function viewPools(answers: readonly MemberRoutes[], instances: readonly 
     const { member } = answer;
     if ("absence" in answer) {
       const found = judgeAbsence(answer);
-      if (found !== undefined) view.unknown.push({ member, reader: "", ...found });
+      if (found !== undefined) view.unknown.push({ member, reader: "", ...found, isSaved: "savedBy" in answer });
       continue;
     }
     for (const one of answer.readers) {
@@ -166,7 +168,9 @@ function judgeAbsence({
   balancer,
   savedBy,
 }: AbsentMember): Pick<UnknownReader, "kind" | "reason"> | undefined {
-  const reason = savedBy ? `is no longer a member, and can be pruned only on ${savedBy}` : absenceReasons[absence];
+  const reason = savedBy
+    ? `is no longer a member (prune it on each agent that remembers it, such as ${savedBy})`
+    : absenceReasons[absence];
   if (balancer === "runs") return { kind: "stranded", reason: `${reason}, but its balancer keeps its old servers` };
   if (balancer === "off") return { kind: "off", reason: `${reason}, and its balancer takes no connections` };
   return absence === "left" ? undefined : { kind: "unasked", reason };

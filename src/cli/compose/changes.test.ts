@@ -50,6 +50,7 @@ test.each([
   [{ image: "nginx:1", ports }, "reload", ""],
   [{ image: "nginx:1", ports, extra_hosts: ["host=host-gateway"] }, "", ""],
   [{ image: "postgres", ports }, "", ""],
+  [{ image: "front", links: ["shop:upstream"] }, "recreate", "recreate"],
   [{ image: "tunnel", network_mode: "service:shop" }, "recreate", "recreate"],
 ])("the part %j needs %j if the service gets a new address, and %j if not", (other, ...expected) => {
   const stays = running("other", { image: other.image });

@@ -61,6 +61,14 @@ export function isMounted({ source }: Mount, containers: readonly Pick<Container
   return containers.some(({ mounts }) => mounts.some((one) => one.source === source));
 }
 
+/** Returns the variables of the file that have another value in the container. Compose prints each $ twice. */
+export function findChangedVariables(config: Config, { environment, part }: Container): string[] {
+  return Object.entries(config.services[part]?.environment ?? {}).flatMap(([key, value]) => {
+    const former = environment.find((line) => line.startsWith(`${key}=`));
+    return former === undefined || former === `${key}=${value?.replaceAll("$$", "$")}` ? [] : key;
+  });
+}
+
 /** Names the ports and the data that the old containers have, and the new ones will lack. */
 export function describeLosses({ config, plan }: Comparison): string[] {
   const published = Object.values(config.services).flatMap(({ ports }) => ports.map((one) => String(one.published)));
@@ -100,7 +108,8 @@ export function findDependents(before: Comparison, now: readonly Container[], pa
   const stayed = containers.filter((one) => !one.isStopped && !gone.includes(one) && parts.includes(one.part));
   return stayed.flatMap((container): Dependent[] => {
     const part = config.services[container.part]!;
-    if (gone.some((one) => sharedBy(part).includes(one.part))) return [{ container, needs: "recreate" }];
+    const bound = [...sharedBy(part), ...part.links.map((link) => link.split(":")[0])];
+    if (gone.some((one) => bound.includes(one.part))) return [{ container, needs: "recreate" }];
     if (gone.some((one) => part.depends_on[one.part]?.restart)) return [{ container, needs: "restart" }];
     return moved.some((server) => mayKeepAddress(before, container, server)) ? [{ container, needs: "reload" }] : [];
   });

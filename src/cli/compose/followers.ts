@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { findBehindProxy } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
+import { only } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { awaitParts, isNew, listParts, noteInherited, renewDependents, showLog } from "./steps.ts";
 
@@ -17,7 +18,7 @@ export async function updateFollowers(project: Project): Promise<void> {
   const rest = plan.followers.filter((part) => !done.includes(part));
   if (rest.length > 0) {
     const containers = await docker.list(config.name);
-    await docker.show("compose", "up", "--detach", "--no-deps", ...rest);
+    await docker.show("compose", "up", "--detach", ...only(config, rest));
     renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
   }
   const started = await listParts(project, [...plan.followers, ...renewed]);

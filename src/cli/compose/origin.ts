@@ -3,9 +3,9 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { sourceOf } from "./changes.ts";
+import { findChangedVariables, sourceOf } from "./changes.ts";
 import { type Container, repositoryOf } from "./container.ts";
-import { builtImageOf, servicesOf } from "./plan.ts";
+import { builtImageOf, type Config, servicesOf } from "./plan.ts";
 import { configOf, type Project } from "./project.ts";
 
 const defaultFile = /^(docker-)?compose(\.override)?\.ya?ml$/;
@@ -22,6 +22,7 @@ export async function refuseOtherOrigin(project: Project): Promise<void> {
   if (!standing.isFirst) return;
   refuseCopy(project);
   await refuseUnsetVariables(project);
+  warnOfVariables(project, newest);
 }
 
 /** Under a second name, the project would get empty volumes, or a second database on the same files. */
@@ -82,7 +83,7 @@ function refuseCopy({ config, containers, folder, plan }: Project): void {
       if (read_only || next !== resolve(folder, relative(old.folder, source))) continue;
       if (existsSync(source) && !existsSync(next))
         throw new Error(
-          `${old.name} has its data in ${source}, but would get the empty ${next}. Replace ${folder} with a link: "ln -s ${old.folder} ${folder}"`,
+          `${old.name} has its data in ${source}, but would get the empty ${next}. Write the full path in the Compose file. If ${folder} is only a copy, link the original with "ln -s" instead`,
         );
     }
   }
@@ -90,14 +91,25 @@ function refuseCopy({ config, containers, folder, plan }: Project): void {
 
 async function refuseUnsetVariables({ config, containers, docker, envFile, plan }: Project): Promise<void> {
   for (const variable of config.unset) {
-    const ifSet = await configOf(docker.with({ [variable]: "1" })).catch(() => config);
-    for (const { environment, name, part } of containers.filter((one) => plan.versioned.includes(one.part))) {
-      const isLost = Object.entries(config.services[part]!.environment).some(
-        ([key, value]) =>
-          value !== (ifSet.services[part]?.environment[key] ?? value) &&
-          environment.some((line) => line.startsWith(`${key}=`) && line !== `${key}=${value?.replaceAll("$$", "$")}`),
-      );
-      if (isLost) throw new Error(`${variable} is not set, but ${name} was started with it. Add it to ${envFile.path}`);
+    const ifSet = await configOf(docker.with({ [variable]: "1" }), "--profile=*").catch(() => config);
+    for (const old of containers.filter(({ part }) => plan.versioned.includes(part))) {
+      if (findChangedVariables(config, old).some((key) => differsIn(config, ifSet, old.part, key)))
+        throw new Error(`${variable} is not set, but ${old.name} was started with it. Add it to ${envFile.path}`);
     }
   }
+}
+
+/** A variable of the operator's shell that has a default in the file looks like an edit. */
+function warnOfVariables({ config, envFile, other, script }: Project, old: Container): void {
+  const keys = findChangedVariables(config, old).filter(
+    (key) => !envFile.names.includes(key) && !differsIn(config, other, old.part, key),
+  );
+  if (keys.length > 0)
+    script.say(
+      `Warning: ${old.part} gets other values for ${keys.join(", ")}. If your shell has set them, add them to ${envFile.path}.`,
+    );
+}
+
+function differsIn(a: Config, b: Config, part: string, key: string): boolean {
+  return a.services[part]?.environment[key] !== b.services[part]?.environment[key];
 }

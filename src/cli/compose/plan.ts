@@ -11,17 +11,14 @@ const optional = <S extends v.GenericSchema>(schema: S) => v.nullish(v.record(v.
 const list = <S extends v.GenericSchema>(schema: S) => v.nullish(v.array(schema), []);
 const text = v.nullish(v.string(), "");
 const flag = v.nullish(v.boolean());
-const variables = optional(v.nullish(v.string()));
 const named = optional(v.nullish(v.object({ name: v.nullish(v.string()) })));
 const partSchema = v.looseObject({
   image: text,
   build: v.nullish(v.looseObject({ context: text, dockerfile: text })),
-  environment: variables,
+  environment: optional(v.nullish(v.string())),
   volumes: list(v.looseObject({ type: text, source: text, target: text })),
   volumes_from: list(v.string()),
-  pre_stop: list(
-    v.object({ command: list(v.string()), user: text, working_dir: text, privileged: flag, environment: variables }),
-  ),
+  links: list(v.string()),
   labels: optional(v.string()),
   scale: v.nullish(v.number()),
   deploy: v.nullish(v.looseObject({ replicas: v.nullish(v.number()) })),
@@ -179,6 +176,11 @@ export function findNeeded({ services }: Config, parts: readonly string[]): stri
   for (const name of found)
     for (const dependency of Object.keys(services[name]?.depends_on ?? {})) found.add(dependency);
   return [...found].filter((name) => name in services && !parts.includes(name));
+}
+
+/** Returns the arguments by which `up` takes only these parts. They get variables from their providers, so those come too. */
+export function only(config: Config, parts: readonly string[]): string[] {
+  return ["--no-deps", ...parts, ...findNeeded(config, parts).filter((name) => config.services[name]!["provider"])];
 }
 
 function findMigrations(config: Config, parts: readonly string[]): string[] {

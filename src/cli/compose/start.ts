@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findBehindProxy, findInheritances, unnamedMounts } from "./changes.ts";
 import { describeExit, type Mount } from "./container.ts";
+import { only } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { awaitParts, isNew, noteInherited, remove, renewDependents } from "./steps.ts";
 
@@ -28,11 +29,11 @@ export async function startBeside(project: Project): Promise<void> {
 
 /** `oldStay` says that the old containers can run during the migrations. */
 export async function startInPlace(project: Project, oldStay: boolean): Promise<void> {
-  const { containers, docker, plan } = project;
+  const { config, containers, docker, plan } = project;
   const own = [...plan.own.keys()];
   const replaced = [...own, ...findBehindProxy(project)];
   const recreate = (parts: readonly string[]) =>
-    withVersion(project, () => docker.show("compose", "up", "--no-start", "--no-deps", ...parts));
+    withVersion(project, () => docker.show("compose", "up", "--no-start", ...only(config, parts)));
   const hasFirstStep = oldStay && plan.needed.length + plan.migrations.length > 0;
   const serving = own.filter(
     (name) => hasFirstStep && plan.old.some((one) => one.part === name && one.status === "running"),
@@ -53,7 +54,7 @@ export async function startInPlace(project: Project, oldStay: boolean): Promise<
 
 /** Gives the version to the migrations, and to the dependencies that do not run. */
 async function createDependencies(project: Project): Promise<void> {
-  const { docker, plan } = project;
+  const { config, docker, plan } = project;
   // Compose would take the migration of a cancelled deploy for this version's, or stop it halfway.
   await awaitParts(
     project,
@@ -62,7 +63,7 @@ async function createDependencies(project: Project): Promise<void> {
   );
   const parts = [...plan.migrations, ...plan.missing];
   if (parts.length > 0)
-    await withVersion(project, () => docker.show("compose", "up", "--no-start", "--no-deps", ...parts));
+    await withVersion(project, () => docker.show("compose", "up", "--no-start", ...only(config, parts)));
 }
 
 /** Starts all that does not run, in the order of `depends_on`. It replaces nothing. */
@@ -86,7 +87,7 @@ async function createHeirs(project: Project, part: string): Promise<void> {
   if (former.every((one) => unnamedMounts(config, one).length === 0)) return;
   const create = (count: number, files: readonly string[] = []) => {
     const flags = [`--project-name=${config.name}`, ...files.map((file) => `--file=${file}`)];
-    return docker.read(["compose", ...flags, ...creating([[part, former.length + count]]), "--no-deps"]);
+    return docker.read(["compose", ...flags, ...creating([[part, former.length + count]]), ...only(config, [part])]);
   };
   // A container that never starts shows the volumes of the new image, and the files that Compose reads.
   await create(1);

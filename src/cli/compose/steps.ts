@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { findDependents, inheritedBy } from "./changes.ts";
 import type { Container } from "./container.ts";
+import { only } from "./plan.ts";
 import type { Project } from "./project.ts";
 
 const logLines = 20;
@@ -52,23 +53,16 @@ export async function renewDependents(project: Project, parts: readonly string[]
     if (needs === "reload" && (await reload())) script.say(`Reloaded nginx in ${container.name}`);
     else (needs === "recreate" ? recreated : restarted).add(container.part);
   }
-  if (recreated.size > 0) await docker.show("compose", "up", "--detach", "--no-deps", "--force-recreate", ...recreated);
+  if (recreated.size > 0)
+    await docker.show("compose", "up", "--detach", "--force-recreate", ...only(config, [...recreated]));
   if (restarted.size > 0) await docker.show("compose", "restart", "--no-deps", ...restarted);
   return [...recreated, ...restarted];
 }
 
-/** Each container gets its hooks, its stop signal and its time. Compose can stop only all containers of a part. */
-export async function stop({ config, docker, script }: Project, containers: readonly Container[]): Promise<void> {
-  const stopOne = async ({ name, part }: Container) => {
-    for (const { command, environment, privileged, user, working_dir } of config.services[part]?.pre_stop ?? []) {
-      const variables = Object.entries(environment).map(([key, value]) => `--env=${key}=${value ?? ""}`);
-      const flags = [`--user=${user}`, `--workdir=${working_dir}`, `--privileged=${privileged ?? false}`, ...variables];
-      const words = [...flags, name, ...command].map((word) => word.replaceAll("$$", "$"));
-      await docker.show("exec", ...words).catch(() => script.say(`Warning: pre_stop of ${name} has failed.`));
-    }
-    await docker.read(["stop", name]);
-  };
-  await Promise.all(containers.filter(({ isStopped }) => !isStopped).map(stopOne));
+/** Each container gets its stop signal and its time. */
+export async function stop({ docker }: Project, containers: readonly Container[]): Promise<void> {
+  const running = containers.filter(({ isStopped }) => !isStopped);
+  if (running.length > 0) await docker.read(["stop", ...running.map(({ name }) => name)]);
 }
 
 /** Volumes stay. */

@@ -283,6 +283,28 @@ test("a forced deploy fails for a refused login, but not for a local image or a 
   await force();
 });
 
+test("a failed version is built again, and a former one is not", async () => {
+  writeProject("built", { services: { built: { image: `${image}:built-\${VERSION}`, build: "." } } });
+  const edit = (code: string) => writeFileSync(`${projects}/built/Dockerfile`, `FROM ${image}:1\nLABEL code=${code}`);
+  edit("broken");
+  await expect(deployHere("built", "1", "failed")).rejects.toThrow(/^failed$/);
+  for (const code of ["mended", "later"]) {
+    edit(code);
+    await deployHere("built", "1", "done");
+    expect(await containers("built", '{{.Label "code"}}')).toEqual(["mended"]);
+  }
+});
+
+test("a dependent that has the version already is restarted", async () => {
+  const front = { image: versioned, depends_on: { same: { condition: "service_started", restart: true } } };
+  writeProject("same", { services: { same: { image: versioned }, front } });
+  await byHand("same", "up --detach");
+  const started = () => sh("docker inspect --format '{{.State.StartedAt}}' same-front-1");
+  const before = await started();
+  await deployHere("same", "1", "done");
+  expect(await started()).not.toBe(before);
+});
+
 test("a renamed container keeps its maintenance, and a new one with its name has none", async () => {
   const run = `docker run --detach --name named-a -p 8000 -l serf.service=named:8000/health ${image}:1`;
   const shown = () => sh("serf plugin docker list >/dev/null; serf services named | awk '{ print $4, $5 }' | xargs");

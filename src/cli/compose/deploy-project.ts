@@ -14,7 +14,7 @@ import { refuseOtherOrigin } from "./origin.ts";
 import { whyOnlyOne } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { startBeside, startInPlace } from "./start.ts";
-import { isNew, listParts, noteInherited, remove, showLog, stop } from "./steps.ts";
+import { isNew, listParts, noteInherited, remove, renewDependents, showLog, stop } from "./steps.ts";
 
 const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy again';
 
@@ -140,6 +140,9 @@ async function fail(project: Project, images: Images, { kind, reason }: Exclude<
         added.filter((one) => !heirs.includes(one)),
       ),
     ]);
+  } else {
+    // The new containers stay, so a repeat would not know that their dependents have lost the old ones.
+    await renewDependents(project, plan.untouched).catch(() => undefined);
   }
   await images.restoreTags();
   throw new Error(reason);

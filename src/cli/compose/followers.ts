@@ -20,6 +20,8 @@ export async function updateFollowers(project: Project): Promise<void> {
     const containers = await docker.list(config.name);
     await docker.show("compose", "up", "--detach", ...only(config, rest));
     renewed.push(...(await renewDependents({ ...project, containers }, plan.untouched)));
+    // Compose leaves a follower that has the version already.
+    renewed.push(...(await renewDependents(project, rest)));
   }
   const started = await listParts(project, [...plan.followers, ...renewed]);
   noteInherited(project, started);

@@ -9,6 +9,7 @@ import type { Project } from "./project.ts";
 
 const refusedLogin =
   /unauthorized|authentication required|authorization failed|no basic auth|access denied|denied:|403 Forbidden/i;
+const unreachable = /dial tcp|timeout|deadline exceeded/i;
 
 export class Images {
   private readonly project: Project;
@@ -52,10 +53,12 @@ export class Images {
     // A build would give today's code the tag of the version that the operator goes back to.
     const isBuilt = image !== other.services[part]?.image && !standing.isForced && pull_policy !== "build";
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
-    if (!former) this.undoing.push(["rmi", "--force", "--no-prune", image]);
-    if (!former || (hasSource && !isBuilt)) return "build";
+    const isOnlyAway = hasSource && unreachable.test(failure) && (await this.runsFromRegistry(part));
+    // A build that fails its deploy gets another tag, so that the repeat builds again.
+    if (!former) this.undoing.push(["tag", image, `${repositoryOf(image)}:serf-failed`], ["rmi", image]);
+    if (!former || (hasSource && !isBuilt && !isOnlyAway)) return "build";
     script.say(
-      `Going on with this machine's ${image}, because ${failure}${hasSource ? ". To build it again, add -force" : ""}`,
+      `Going on with this machine's ${image}, because ${failure}${hasSource && !isOnlyAway ? ". To build it again, add -force" : ""}`,
     );
     return "present";
   }

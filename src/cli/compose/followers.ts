@@ -61,8 +61,10 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
 }
 
 export async function noteOutdated({ containers, docker, plan, script }: Project): Promise<void> {
-  if (plan.untouched.length === 0) return;
-  const outdated = await docker.findStopped(containers, "--no-deps", ...plan.untouched).catch(() => []);
+  let outdated = containers.filter(({ part }) => plan.untouched.includes(part));
+  // To an older Compose, a part with `depends_on` has changed unless it was created with the same flag.
+  for (const flags of [["--no-deps"], []])
+    if (outdated.length > 0) outdated = await docker.findStopped(outdated, ...flags, ...plan.untouched).catch(() => []);
   for (const part of new Set(outdated.map((one) => one.part))) {
     const remedy = plan.strangers.includes(part) ? "Deploy its service" : `Run "docker compose up -d ${part}"`;
     script.say(

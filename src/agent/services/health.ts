@@ -39,6 +39,8 @@ interface CheckedAgent {
 }
 
 const pollMs = 100;
+/** A look at one service asks no plugin. */
+const pollServiceMs = 20;
 /** Programs and the plugin `check` are asked again after this time if a check has not passed yet, so that a long interval delays no run. */
 const askAgainMs = 5_000;
 const pluginAnswerMsMax = 2_000;
@@ -93,7 +95,7 @@ export class AgentHealth {
       const count = checks.length + (service === undefined ? 0 : this.instances.countCheckedByPlugins(service));
       if (problem === "" || signal.aborted || serf.state !== "alive")
         return { passed: problem === "", checks: count, problem };
-      await sleep(pollMs);
+      await sleep(service === undefined ? pollMs : pollServiceMs);
     }
   }
 

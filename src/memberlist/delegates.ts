@@ -78,6 +78,8 @@ export interface Delegates {
   readonly members?: MemberDelegate;
   /** @internal Whether a member has announced its death, which is then no sign of flapping. */
   readonly isRestarting?: (name: string) => boolean;
+  /** @internal Whether the member with this meta is a program under the agent at its address. */
+  readonly isProgram?: (meta: Uint8Array) => boolean;
   readonly conflict?: ConflictDelegate;
   readonly merge?: MergeDelegate;
   readonly alive?: AliveDelegate;

@@ -26,6 +26,7 @@ import type { SerfMember, Tags } from "./members/member.ts";
 import { NameConflicts } from "./members/name-conflicts.ts";
 import { checkNodeName, nodeNameDelegates } from "./members/node-names.ts";
 import { SerfMembership } from "./members/serf-membership.ts";
+import { hasProgramTag } from "./members/tags.ts";
 import { encodeSerfMessage } from "./messages.ts";
 import { memberlistOptionsOf, type SerfOptions, serfOptions } from "./options.ts";
 import type { ExchangedState } from "./push-pull-state.ts";
@@ -369,6 +370,7 @@ export class Serf {
       userData,
       members: membership,
       isRestarting: (name) => isRestarting(membership.member(name) ?? { tags: {} }),
+      isProgram: hasProgramTag,
       conflict: new NameConflicts(options.nodeName, host, resolve),
       ping: acks,
       pinged: (sender, isByName) => this.joining.handlePing(sender, isByName),

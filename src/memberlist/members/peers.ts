@@ -11,6 +11,7 @@ export class Peers {
   private readonly options: MemberlistOptions;
   private readonly table: MemberTable;
   private readonly order: ProbeOrder;
+  private readonly sideOrder: ProbeOrder;
   private readonly clock: Clock;
   private readonly random: Random;
 
@@ -18,6 +19,7 @@ export class Peers {
     this.options = options;
     this.table = table;
     this.order = new ProbeOrder(random);
+    this.sideOrder = new ProbeOrder(random);
     this.clock = clock;
     this.random = random;
   }
@@ -36,6 +38,17 @@ export class Peers {
         forgetLongDead();
         return this.ids();
       },
+    );
+    return id === undefined ? undefined : table.view(table.rowOfId(id));
+  }
+
+  /** The next living member of a second round, which has only those that suit. */
+  nextAmong(suits: (member: Member) => boolean): Member | undefined {
+    const { table } = this;
+    const isTarget = (row: number) => row >= 0 && this.isProbed(row) && suits(table.view(row));
+    const id = this.sideOrder.next(
+      (candidate) => isTarget(table.rowOfId(candidate)),
+      () => this.ids(),
     );
     return id === undefined ? undefined : table.view(table.rowOfId(id));
   }

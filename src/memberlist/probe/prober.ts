@@ -9,6 +9,7 @@ import type { Channel } from "../channels/channel.ts";
 import type { CrashDetector } from "../crash/crash-detector.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
+import { isGone } from "../members/transitions.ts";
 import type { TcpFallback } from "../paths/tcp-fallback.ts";
 import { isRefused, StreamConversation, type StreamOutcome } from "../sync/stream-client.ts";
 import { encodeIndirectPing, encodePing } from "./pings.ts";
@@ -45,8 +46,8 @@ interface Probe {
  * ping timeout, it asks a few other members to ping that one, and sends a ping over a stream. `decideProbe` judges the
  * evidence.
  *
- * One probe runs at a time. An unhealthy node's probe may take longer than an interval, and is followed by the next one
- * at once.
+ * One probe of the round runs at a time. An unhealthy node's probe may take longer than an interval, and is followed by
+ * the next one at once. Further probes run beside it only in a cluster with programs, and do not change the health.
  *
  * Bad health only extends the limit of the whole probe, for the relays and the stream. A longer ping timeout would not
  * bring a lost packet back. In an overload, acks are late and not lost, so both times grow.
@@ -54,6 +55,9 @@ interface Probe {
 export class Prober {
   private readonly deps: ProberDeps;
   private readonly ticker: Ticker;
+  /** By the name of the target. */
+  private readonly running = new Map<string, Probe>();
+  /** The probe of the round. */
   private current: Probe | undefined;
   private turnMissed = false;
 
@@ -73,7 +77,7 @@ export class Prober {
 
   stop(): void {
     this.ticker.stop();
-    if (this.current !== undefined) this.release(this.current);
+    for (const probe of this.running.values()) this.release(probe);
     this.current = undefined;
   }
 
@@ -86,7 +90,7 @@ export class Prober {
   }
 
   private handleTurn(): void {
-    const { crashes, membership, peers, strain } = this.deps;
+    const { crashes, machines, membership, peers, strain } = this.deps;
     crashes.review();
     strain.report(this.deps);
     if (this.current !== undefined) {
@@ -94,10 +98,28 @@ export class Prober {
       return;
     }
     const target = peers.nextToProbe(() => membership.forgetLongDead());
-    if (target !== undefined) this.probe(target);
+    if (target === undefined) return;
+    this.current = this.probe(target);
+    if (!machines.isProgram(target) || machines.isProgram(membership.self)) return;
+    // Agents probe each other as often as without programs.
+    const agent = peers.nextAmong((one) => !machines.isProgram(one));
+    if (agent !== undefined) this.probe(agent);
   }
 
-  private probe(target: Member): void {
+  /** A silent program leads to its agent, and a silent agent to all its programs. A round would take a turn for each. */
+  private probeMachineOf(silent: Member): void {
+    const { machines, membership, strain } = this.deps;
+    if (strain.isOverload || silent.address === membership.self.address) return;
+    const { agents, programs } = machines.at(silent.address);
+    const agent = agents.find(({ state }) => !isGone(state));
+    if (machines.isProgram(silent) && agent !== undefined) this.probe(agent);
+    else if (!machines.isProgram(membership.self))
+      for (const program of programs) if (program.state === "alive") this.probe(program);
+  }
+
+  private probe(target: Member): Probe {
+    const underWay = this.running.get(target.name);
+    if (underWay !== undefined) return underWay;
     const { options, acks, awareness, clock, metrics, timers } = this.deps;
     const { slowdown } = this.deps.strain;
     const limitMs = Math.max(awareness.scale(1), slowdown) * options.probeIntervalMs;
@@ -121,8 +143,9 @@ export class Prober {
       pingTimer: timers.after(slowdown * options.probeTimeoutMs, () => this.handlePingTimeout(probe)),
       fallback: undefined,
     };
-    this.current = probe;
+    this.running.set(target.name, probe);
     this.sendPing(probe);
+    return probe;
   }
 
   /** A suspect gets the suspicion in the same packet, so that it can refute at once (Lifeguard's buddy system). */
@@ -203,34 +226,38 @@ export class Prober {
   }
 
   private learn(probe: Probe, item: Evidence): void {
-    if (probe !== this.current) return;
+    if (probe !== this.running.get(probe.target.name)) return;
     probe.evidence.push(item);
     const verdict = decideProbe(probe.evidence, probe.nacksExpected);
     if (verdict.kind !== "open") this.conclude(probe, verdict);
   }
 
   private conclude(probe: Probe, verdict: Exclude<ProbeVerdict, { kind: "open" }>): void {
-    const { awareness, clock, logger, metrics, options, packets, tcpFallback } = this.deps;
+    const { awareness, clock, logger, machines, metrics, options, packets, tcpFallback } = this.deps;
     // A probe says nothing about a stream that was opened after its ping.
     const stream = packets.streamTo(probe.target, probe.target.name) ?? probe.stream;
     if (probe.pingTimer === undefined && !probe.isPingAnswered && stream === probe.stream)
       tcpFallback.noteMissedAck(probe.target, verdict.kind === "alive");
     const stillOpen = probe.fallback?.isOpen === true;
     this.release(probe);
-    this.current = undefined;
+    const isOfRound = probe === this.current;
+    if (isOfRound) this.current = undefined;
     metrics.sample("memberlist.probeNode", clock.monotonicMs() - probe.startedMs);
     const { incarnation, name } = probe.target;
     if (verdict.kind === "suspect") {
       if (stillOpen) this.logFallbackFailure(`timeout ${probe.limitMs}ms`);
       logger.log("INFO", `memberlist: Suspect ${name} has failed, no acks received`);
       this.deps.membership.receiveSuspect({ kind: "suspect", incarnation, node: name, from: options.nodeName });
+      if (isOfRound || !machines.isProgram(probe.target)) this.probeMachineOf(probe.target);
     } else if (verdict.by === "stream" && !tcpFallback.covers(probe.target)) {
       mark("only the ping over TCP is answered");
       const advice = "other probes failed, network may be misconfigured";
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }
-    // After the suspicion, which spreads as the health before this probe allows. Any failed member worsens it.
-    awareness.applyDelta(verdict.healthDelta);
+    if (!isOfRound) return;
+    // After the suspicion, which spreads as the health before this probe allows. Any failed agent worsens it.
+    // Programs do not: they fail by the dozen, together with the relays.
+    if (verdict.kind === "alive" || !machines.isProgram(probe.target)) awareness.applyDelta(verdict.healthDelta);
     if (this.turnMissed) {
       this.turnMissed = false;
       this.handleTurn();
@@ -238,6 +265,7 @@ export class Prober {
   }
 
   private release(probe: Probe): void {
+    this.running.delete(probe.target.name);
     probe.pingTimer?.cancel();
     probe.pingTimer = undefined;
     probe.fallback?.abandon();

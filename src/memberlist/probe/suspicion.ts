@@ -34,12 +34,14 @@ export class Suspicion {
   private readonly accusersByName = new Map<string, number>();
   private timer: Timer;
   private running = true;
+  private totalMs: number;
 
   constructor(options: SuspicionOptions) {
     this.options = options;
     this.startedMs = options.clock.monotonicMs();
     this.accusersByName.set(options.from, this.startedMs);
-    this.timer = this.startTimer(options.wanted < 1 ? options.minMs : options.maxMs);
+    this.totalMs = options.wanted < 1 ? options.minMs : options.maxMs;
+    this.timer = this.startTimer(this.totalMs);
   }
 
   get confirmations(): number {
@@ -56,12 +58,16 @@ export class Suspicion {
   confirm(from: string): boolean {
     const { clock, wanted, minMs, maxMs } = this.options;
     if (!this.running || this.confirmations >= wanted || this.accusersByName.has(from)) return false;
-    const nowMs = clock.monotonicMs();
-    this.accusersByName.set(from, nowMs);
-    const totalMs = confirmedTimeoutMs(this.confirmations, wanted, minMs, maxMs);
-    this.timer.cancel();
-    this.timer = this.startTimer(Math.max(0, this.startedMs + totalMs - nowMs));
+    this.accusersByName.set(from, clock.monotonicMs());
+    this.shorten(confirmedTimeoutMs(this.confirmations, wanted, minMs, maxMs));
     return true;
+  }
+
+  /** Limits the whole time of the suspicion, by default to its minimum. */
+  shorten(totalMs = this.options.minMs): void {
+    this.totalMs = Math.min(this.totalMs, totalMs);
+    this.timer.cancel();
+    this.timer = this.startTimer(Math.max(0, this.startedMs + this.totalMs - this.options.clock.monotonicMs()));
   }
 
   /** The member refuted, or another node declared it dead. */

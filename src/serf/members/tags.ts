@@ -1,4 +1,5 @@
 import { utf8Decode, utf8Encode } from "../../base/bytes.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { SerfError } from "../../base/errors.ts";
 import { isRejected, type Rejected } from "../../base/rejected.ts";
 import { looseText, map } from "../../wire/schema.ts";
@@ -32,6 +33,17 @@ export function decodeTags(meta: Uint8Array): { readonly tags: Tags } | Rejected
   const decoded = tagMap.decode(meta, 1);
   // Object.fromEntries also accepts a tag named __proto__.
   return isRejected(decoded) ? decoded : { tags: Object.fromEntries(decoded) };
+}
+
+const programMetas = new WeakMap<Uint8Array, boolean>();
+
+/** Decodes each meta once, because every suspicion asks about all members of a machine. */
+export function hasProgramTag(meta: Uint8Array): boolean {
+  if (!programMetas.has(meta)) {
+    const decoded = decodeTags(meta);
+    programMetas.set(meta, !isRejected(decoded) && isProgram(decoded));
+  }
+  return programMetas.get(meta)!;
 }
 
 function roleOf(tags: Tags): string {

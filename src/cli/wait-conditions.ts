@@ -11,23 +11,26 @@ export interface WaitConditions {
   readonly joined: boolean;
   readonly members: number;
   readonly name: string;
+  readonly noPrograms?: boolean;
   readonly tags: readonly string[];
   readonly service?: string;
 }
 
 /** Asks the agent, and returns a line for each condition that does not hold. */
 export async function findMissing(client: SerfClient, conditions: WaitConditions): Promise<readonly string[]> {
-  const { joined, members, name, service = "", tags } = conditions;
+  const { joined, members, name, noPrograms = false, service = "", tags } = conditions;
   const filters = [name && `name ${name}`, ...tags, service && `an available service ${service}`].filter(Boolean);
   const wanted = Math.max(members, Math.min(1, filters.length));
   const missing: string[] = [];
   if (wanted > 0) {
-    const found = await findMembers(client, { name, status: "alive", instances: service !== "" }, separateTags(tags));
+    const filter = { name, noPrograms, status: "alive", instances: service !== "" };
+    const found = await findMembers(client, filter, separateTags(tags));
     const serves = (member: AgentMember) =>
       servicesOf(member).some((one) => one.service === service && isAvailable(one));
     const { length } = service === "" ? found : found.filter(serves);
     const which = filters.length === 0 ? "" : ` with ${filters.join(" and ")}`;
-    if (length < wanted) missing.push(`${length} of ${wanted} members${which} are alive`);
+    const note = noPrograms ? ", not counting programs" : "";
+    if (length < wanted) missing.push(`${length} of ${wanted} members${which} are alive${note}`);
   }
   // After the list, so that a join which has filled the list shows here too.
   const stats = await client.stats();

@@ -91,13 +91,13 @@ function isPresent(member: AgentMember): boolean {
   return member.status === "alive" || (member.status === "failed" && !isProgram(member));
 }
 
-/** The agent comes first, then suspects, then random live members. Failed ones are reported even without a test. */
+/** The agent comes first, then suspects, then random live agents. Failed ones and programs need a test least. */
 function chooseSample(members: readonly AgentMember[], agent: string, options: DiagnoseOptions): string[] {
   const { sampleSize = sampleSizeDefault } = options;
-  const rankOf = ({ name, status, suspicion }: AgentMember) =>
-    [name === agent, suspicion !== undefined, status === "alive", true].indexOf(true) + Math.random();
+  const rankOf = ({ name, status, suspicion, tags }: AgentMember) =>
+    isProgram({ tags }) ? 4 : [name === agent, suspicion !== undefined, status === "alive", true].indexOf(true);
   return members
-    .map((member) => ({ name: member.name, rank: rankOf(member) }))
+    .map((member) => ({ name: member.name, rank: rankOf(member) + Math.random() }))
     .sort((a, b) => a.rank - b.rank)
     .slice(0, sampleSize || undefined)
     .map(({ name }) => name);

@@ -1,4 +1,5 @@
 import { type KeyOperation, type KeyReport, KeysError } from "../../base/cluster/key-report.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import { byName } from "../../base/go/by-name.ts";
 import { boolean, text } from "../../base/options/options.ts";
@@ -119,7 +120,7 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
     const report = await client.requestKeys(operation, key);
     terminal.print(`==> ${done}`);
     if (operation === "list") printKeys(report, terminal);
-    printUnsaved(report, terminal);
+    await printUnsaved(client, report, terminal);
     return 0;
   } catch (error) {
     const messages = error instanceof KeysError ? error.report.messages : [];
@@ -128,15 +129,21 @@ async function perform(client: SerfClient, operation: KeyOperation, key: string,
       terminal.print(columnize(failures.map(([node, message]) => `failed: | ${node} | ${message}`)));
     terminal.print("");
     terminal.print(`${failing}: ${messageOf(error)}`);
-    if (error instanceof KeysError) printUnsaved(error.report, terminal);
+    if (error instanceof KeysError) await printUnsaved(client, error.report, terminal);
     return 1;
   }
 }
 
-function printUnsaved({ unsaved }: KeyReport, terminal: Terminal): void {
+async function printUnsaved(client: SerfClient, { unsaved }: KeyReport, terminal: Terminal): Promise<void> {
   if (unsaved === undefined) return;
-  const names = unsaved.join(", ");
-  terminal.printError(`Warning: A restart undoes this change on: ${names}. Set data_dir or keyring_file there.`);
+  const members = await client.members().catch(() => []);
+  const programNames = new Set(members.filter(isProgram).map(({ name }) => name));
+  const agents = unsaved.filter((name) => !programNames.has(name)).join(", ");
+  const programs = unsaved.filter((name) => programNames.has(name)).join(", ");
+  const warning = "Warning: A restart undoes this change";
+  if (agents !== "") terminal.printError(`${warning} on: ${agents}. Set data_dir or keyring_file there.`);
+  if (programs !== "")
+    terminal.printError(`${warning} in these programs: ${programs}. Update their memberlist.keys for the next start.`);
 }
 
 /**

@@ -1,4 +1,5 @@
 import { formatEndpoint } from "../../base/address.ts";
+import { isProgram } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import { byName } from "../../base/go/by-name.ts";
 import { boolean, text, texts } from "../../base/options/options.ts";
@@ -55,6 +56,12 @@ export const membersCommand = defineCommand({
       flag: "tag",
       valueName: "key=regexp",
     },
+    noPrograms: {
+      type: boolean(),
+      default: false,
+      doc: "Leave out programs that run under an agent.",
+      flag: "no-programs",
+    },
     role: {
       type: text(),
       default: "",
@@ -65,7 +72,7 @@ export const membersCommand = defineCommand({
     ...rpcOptions,
   },
   async run({ options }, terminal) {
-    const { name, status, role } = options;
+    const { name, noPrograms, status, role } = options;
     if (role !== "") terminal.print("Deprecation warning: 'Role' has been replaced with 'Tags'");
     let tagFilters: readonly Readonly<Record<string, string>>[];
     try {
@@ -74,7 +81,7 @@ export const membersCommand = defineCommand({
       return fail(`Error: ${messageOf(error)}`, terminal);
     }
     return withAgent(options, terminal, "Error retrieving members", async (client) => {
-      const members = await findMembers(client, { name, status }, tagFilters);
+      const members = await findMembers(client, { name, noPrograms, status }, tagFilters);
       // Print to stderr, because stdout matches HashiCorp Serf.
       if (members.length === 0) terminal.printError(noMatchText(status));
       const { screen } = terminal;
@@ -94,7 +101,7 @@ export const membersCommand = defineCommand({
  */
 export async function findMembers(
   client: SerfClient,
-  filter: MemberFilter,
+  { noPrograms, ...filter }: MemberFilter & { readonly noPrograms?: boolean },
   [tags = {}, ...others]: readonly Readonly<Record<string, string>>[],
 ): Promise<readonly AgentMember[]> {
   let members = await client.members({ ...filter, tags });
@@ -102,7 +109,7 @@ export async function findMembers(
     const names = new Set((await client.members({ ...filter, tags: more })).map(({ name }) => name));
     members = members.filter(({ name }) => names.has(name));
   }
-  return members;
+  return noPrograms ? members.filter((one) => !isProgram(one)) : members;
 }
 
 function noMatchText(status: string): string {

@@ -47,6 +47,12 @@ export const waitCommand = defineCommand({
       doc: "Wait for at least this number of alive members, including the agent.",
       flag: "members",
     },
+    noPrograms: {
+      type: boolean(),
+      default: false,
+      doc: "Do not count programs that run under an agent. Use it to count machines.",
+      flag: "no-programs",
+    },
     name: {
       type: text(),
       default: "",

@@ -16,6 +16,16 @@ const endpoints = (members: PluginMember[], given?: Partial<PoolChoice>) =>
   serversOf(members, pool(given)).servers.map(({ name, endpoint, weight }) => `${name} ${endpoint} ${weight}`);
 
 describe("serversOf", () => {
+  test("a pool by tag has a machine once, and each program that has its own port", () => {
+    const tags = { "serf.program": "", role: "api" };
+    const programs = [member("a", { ...tags, check: "down" }), member("b", tags), member("c", tags)];
+    const own = member("own", { ...tags, port: "81" });
+    expect(endpoints([...programs, own, member("web")])).toEqual(["own 10.0.0.1:81 1", "web 10.0.0.1:80 1"]);
+    expect(endpoints([...programs, member("web", { check: "down" })])).toEqual([]);
+    expect(endpoints([...programs, member("web")], { tag: "role=api" })).toEqual(["b 10.0.0.1:80 1"]);
+    expect(endpoints([...programs, member("web", {}, { status: "failed" })])).toEqual(["b 10.0.0.1:80 1"]);
+  });
+
   test("a pool contains the alive members with matching tags, sorted by name", () => {
     const members = [
       member("b", { role: "web" }),

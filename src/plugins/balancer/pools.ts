@@ -10,6 +10,7 @@ import { integer, type OptionType, option, type ResolvedOptions, text, texts } f
 import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
 import { memberTest, serviceOption } from "../members/member-choice.ts";
+import { oncePerMachine } from "../members/once-per-machine.ts";
 import type { PluginMember } from "../plugin.ts";
 import { isSite, siteOptions } from "./site-options.ts";
 import { sitesProblem } from "./sites.ts";
@@ -85,8 +86,10 @@ export function serversOf(members: readonly PluginMember[], pool: PoolChoice): P
   const fits = memberTest({ tag: pool.tag });
   const servers = new Map<string, PoolServer>();
   const problems: string[] = [];
-  for (const member of members) {
-    if (member.status !== "alive" || !isServing(member)) continue;
+  const alive = members.filter(({ status }) => status === "alive");
+  const candidates = pool.service === "" ? oncePerMachine(alive.filter(fits), pool.portTag) : alive;
+  for (const member of candidates) {
+    if (!isServing(member)) continue;
     if (member.outdated && pool.service !== "")
       problems.push(`cannot fetch the instances of ${member.name}: ${member.outdated}`);
     for (const server of serversOfMember(member, pool, fits, problems)) {
@@ -191,7 +194,7 @@ function serversOfMember(
   const weight = typeof tagged === "number" ? tagged : pool.weight;
   const name = serverName(member.name);
   const servers: PoolServer[] = [];
-  if (pool.service === "" && fits(member)) {
+  if (pool.service === "") {
     const [address, port] = [member.address, readTag(member, pool.portTag, 1, portMax) ?? pool.port];
     if (port === "wrong") problems.push(`${member.name} is left out: its tag ${pool.portTag} is no port`);
     else if (!isOutOfService(member, { address, port }))

@@ -10,6 +10,7 @@ import { previewAction } from "../files/file-preview.ts";
 import { OmissionWarnings } from "../files/omission-warnings.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import { memberTest, serviceOption, statusOption, tagOption } from "../members/member-choice.ts";
+import { oncePerMachine } from "../members/once-per-machine.ts";
 import { definePlugin, type PluginContext, type PluginMember } from "../plugin.ts";
 import { nagiosFile } from "./nagios.ts";
 import { prometheusFile } from "./prometheus.ts";
@@ -112,7 +113,7 @@ class Listing {
   }
 
   forPrometheus(): string {
-    const { content, refused } = prometheusFile(this.members(), this.context.options);
+    const { content, refused } = prometheusFile(this.members(this.context.options.portTag), this.context.options);
     this.prometheusWarnings.update(refused);
     return content;
   }
@@ -131,9 +132,9 @@ class Listing {
     return content;
   }
 
-  private members(): readonly PluginMember[] {
+  private members(portTag?: string): readonly PluginMember[] {
     const { service } = this.context.options;
-    if (service === "") return this.known.list().filter(this.counts);
+    if (service === "") return oncePerMachine(this.known.list().filter(this.counts), portTag);
     return this.known.list().flatMap((member) => {
       const instances = announcedBy(member).filter(
         (one) => one.service !== service || this.counts(withTagsOf(one, member)),

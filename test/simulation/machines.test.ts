@@ -13,7 +13,12 @@ test.each([[[0, 50]], [[0, 0, 50]], [[0, 1, 8]], [[0, 2, 30]], [[0, 50, 0]], [[0
   },
 );
 
-test("that holds beside members that know nothing of machines", () => {
+test("a machine that is slow but accepts connections keeps most of its programs", () => {
+  const cluster = new MachineCluster([0, 2, 20], 1);
+  expect(falseFailuresAfter(cluster, disturbances["a machine pauses for 10 s"])).toBeLessThan(10);
+});
+
+test("a power loss is found as fast beside members that know nothing of machines", () => {
   const cluster = new MachineCluster([0, 0, 10, 30], 1, (machine) => machine > 0);
   expect(cluster.timePowerLoss()).toBeLessThan(15_000);
 });

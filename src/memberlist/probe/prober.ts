@@ -248,16 +248,19 @@ export class Prober {
       if (stillOpen) this.logFallbackFailure(`timeout ${probe.limitMs}ms`);
       logger.log("INFO", `memberlist: Suspect ${name} has failed, no acks received`);
       this.deps.membership.receiveSuspect({ kind: "suspect", incarnation, node: name, from: options.nodeName });
-      if (isOfRound || !machines.isProgram(probe.target)) this.probeMachineOf(probe.target);
     } else if (verdict.by === "stream" && !tcpFallback.covers(probe.target)) {
       mark("only the ping over TCP is answered");
       const advice = "other probes failed, network may be misconfigured";
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }
+    // A machine that accepts the stream has power, and its processes are only slow.
+    const mayBeOff = verdict.kind === "suspect" && !stillOpen;
+    const isProgram = machines.isProgram(probe.target);
+    if (mayBeOff && (isOfRound || !isProgram)) this.probeMachineOf(probe.target);
     if (!isOfRound) return;
-    // After the suspicion, which spreads as the health before this probe allows. Any failed agent worsens it.
-    // Programs do not: they fail by the dozen, together with the relays.
-    if (verdict.kind === "alive" || !machines.isProgram(probe.target)) awareness.applyDelta(verdict.healthDelta);
+    // After the suspicion, which spreads as the health before this probe allows. Any failed member worsens it.
+    // The programs of a dead machine do not: they fail by the dozen, together with the relays.
+    if (!(mayBeOff && isProgram)) awareness.applyDelta(verdict.healthDelta);
     if (this.turnMissed) {
       this.turnMissed = false;
       this.handleTurn();

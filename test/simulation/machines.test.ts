@@ -1,6 +1,6 @@
 /** Machines with programs under their agents. `npm run experiment -- machines` has more layouts and seeds. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MachineCluster } from "./machine-cluster.ts";
 import { disturbances, falseFailuresAfter } from "./machine-faults.ts";
 
@@ -24,12 +24,10 @@ test("a power loss is found as fast beside members that know nothing of machines
 });
 
 test("an agent probes another agent in every turn, however many programs there are", () => {
-  const { network, reader, victim } = new MachineCluster([30, 0], 1);
-  const { host, serf } = victim[0]!;
-  host.losePower();
-  network.run(2_100);
-  const suspect = reader.serf.memberlist.suspects().find(({ name }) => name === serf.options.nodeName);
-  expect(suspect?.accusers.map(({ name }) => name)).toContain(reader.serf.options.nodeName);
+  const { network, reader, victim } = new MachineCluster([30, 0], 2);
+  const completed = vi.spyOn(reader.serf.memberlist["deps"].delegates.ping!, "pingCompleted");
+  network.run(5_000);
+  expect(completed.mock.calls.filter(([{ address }]) => address === victim[0]!.host.address)).toHaveLength(5);
 });
 
 test.each(["crash", "pause"] as const)(

@@ -34,4 +34,8 @@ jobs:
           persist-credentials: false
       - name: Give the clone to the container's user, so that git reads it
         run: chown -R root:root .
+      - name: Install micromamba, which downloads Compose
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: .ci/run

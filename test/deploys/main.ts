@@ -1,32 +1,45 @@
 /**
- * `npm test -- deploys [COUNT]`: deploys on real Docker and systemd, in namespaces without a route out. COUNT is the number
- * of deploys under load, by default 100. Further arguments go to the test runner.
+ * `npm test -- deploys [COUNT | comparison | adoption]`: deploys on real Docker and systemd, in namespaces without a route
+ * out. COUNT is the number of deploys under load, by default 100. A word runs the tests of that folder instead. Further
+ * arguments go to the test runner.
+ *
+ * SERF_TS_COMPOSE chooses a version of Compose from conda-forge, and SERF_TS_COMMAND another build of the command.
  */
 
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { requirePeer } from "../support/peers/peers.ts";
+import { basename, join, resolve } from "node:path";
+import { cacheFolder, requirePeer } from "../support/peers/peers.ts";
 
 const root = join(import.meta.dirname, "../..");
-const [count = "100", ...rest] = process.argv.slice(2);
+const [choice = "100", ...rest] = process.argv.slice(2);
+const { SERF_TS_COMMAND: command, SERF_TS_COMPOSE: composeVersion } = process.env;
+const isRoot = process.geteuid?.() === 0;
 const run = (program: string, args: readonly string[], env = process.env) =>
   spawnSync(program, args, { env, stdio: "inherit" }).status ?? 1;
 
-if (process.geteuid?.() !== 0) skip("they need root");
-if (!requirePeer("haproxy") || !requirePeer("nginx") || !requirePeer("podman"))
+if (!isRoot) skip("they need root");
+if (!(["haproxy", "nginx", "podman", "catatonit"] as const).every(requirePeer))
   skip("they need scripts/install-peers.sh");
-if (run("sh", [join(import.meta.dirname, "fetch-docker.sh")]) !== 0) skip("Docker or Compose cannot be downloaded");
-if (run(process.execPath, [join(root, "scripts/build.mjs")]) !== 0) process.exit(1);
+if (run("sh", [join(import.meta.dirname, "fetch-docker.sh")]) !== 0)
+  skip("Docker or Compose cannot be downloaded with apt and micromamba");
+const docker = join(cacheFolder, "docker");
+const compose = composeVersion ? fetchCompose(composeVersion) : join(docker, "cli-plugins/docker-compose");
+if (!command && run(process.execPath, [join(root, "scripts/build.mjs")]) !== 0) process.exit(1);
 
 // The name is short, because the path of HAProxy's socket below it has a limit of 90 bytes.
 const folder = mkdtempSync(join(tmpdir(), "d-"));
-const docker = join(root, "out/cache/docker");
+mkdirSync(join(folder, ".docker/cli-plugins"), { recursive: true });
+symlinkSync(compose, join(folder, ".docker/cli-plugins/docker-compose"));
 const env = {
   PATH: `${docker}:${process.env["PATH"]}:/usr/sbin:/sbin`,
-  DOCKER_CONFIG: docker,
-  DEPLOYS: count,
+  DOCKER_CONFIG: join(folder, ".docker"),
+  DOCKER_CGROUP: `serf-ts-${basename(folder)}`,
+  DEPLOYS: choice,
+  DEPLOY_TESTS: join("test/deploys", /^\d+$/.test(choice) ? "" : choice, "*.test.ts"),
+  SERF_TS_COMMAND: resolve(command || join(root, "dist/serf.cjs")),
+  SERF_TS_COMPOSE: composeVersion,
   NO_COLOR: "1",
 };
 const vitest = [process.execPath, join(root, "node_modules/vitest/vitest.mjs"), "run"];
@@ -36,7 +49,14 @@ const config = `--config=${join(import.meta.dirname, "vitest.config.ts")}`;
 process.exitCode = run(join(root, "test/engines/isolate"), [folder, ...vitest, config, ...rest], env);
 rmSync(folder, { recursive: true });
 
+function fetchCompose(version: string): string {
+  if (run("sh", [join(root, "test/support/peers/conda-program.sh"), "docker-compose", version]) !== 0) process.exit(1);
+  return join(cacheFolder, `peers/docker-compose-${version}`);
+}
+
+/** CI may skip these tests only if it is not root. */
 function skip(why: string): never {
-  console.log(`SKIPPED: the deploys on Docker, because ${why}`);
-  process.exit(0);
+  const isRequired = isRoot && process.env["SERF_TS_REQUIRE_PEERS"] === "1";
+  console.log(`${isRequired ? "FAILED" : "SKIPPED"}: the deploys on Docker, because ${why}`);
+  process.exit(isRequired ? 1 : 0);
 }

@@ -2,8 +2,9 @@ import { defineConfig } from "vitest/config";
 
 export default defineConfig({
   test: {
-    include: ["test/deploys/*.test.ts"],
+    include: [process.env["DEPLOY_TESTS"]!],
     fileParallelism: false,
+    maxConcurrency: 2,
     reporters: "verbose",
     testTimeout: 120_000,
     hookTimeout: 120_000,

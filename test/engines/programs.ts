@@ -54,8 +54,9 @@ export function jsonFile(name: string, content: object): string {
 /** `inside` is a command that runs the daemon in other namespaces. `host` is the value for DOCKER_HOST. */
 export async function startDocker(name: string, flags: string, inside = "") {
   const host = `unix:///run/${name}.sock`;
+  const group = process.env["DOCKER_CGROUP"] ?? "serf-ts-engines";
   const daemon = launch(`${inside} dockerd ${flags} --host ${host} --data-root ${tmpdir()}/docker-${name}
-    --exec-root /run/${name} --pidfile /run/${name}.pid --cgroup-parent /serf-ts-engines`);
+    --exec-root /run/${name} --pidfile /run/${name}.pid --cgroup-parent /${group}`);
   await until(`docker --host ${host} version`, /Server/, daemon);
   return { daemon, host };
 }

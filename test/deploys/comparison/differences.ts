@@ -1,0 +1,147 @@
+/** Where a deploy may end elsewhere than Compose. Each entry quotes the words of DEPLOY.md that list it. */
+
+import type { Mode } from "./case.ts";
+import type { CaseName } from "./cases/index.ts";
+
+interface Listed {
+  readonly cases: readonly CaseName[];
+  /** By default, both modes. */
+  readonly mode?: Mode;
+  readonly guide: string;
+}
+
+interface Difference extends Listed {
+  /** Matches the lines that the comparison reports. */
+  readonly lines: RegExp;
+  /** This version of Compose, and later ones, must not show the difference. */
+  readonly before?: string;
+}
+
+interface Refusal extends Listed {
+  readonly message: RegExp;
+  /** A script that does what the message says. The deploy must then end where Compose does. */
+  readonly remedy?: string;
+}
+
+const replacedByUp = (cases: readonly CaseName[], services: string): Difference => ({
+  cases,
+  before: "5",
+  lines: new RegExp(`^up: (${services}) fate is "new"`),
+  guide: "An older Compose also replaces those with `depends_on`",
+});
+
+export const differences: readonly Difference[] = [
+  {
+    cases: [
+      "secrets",
+      "volumes",
+      "edited-volumes",
+      "replicas",
+      "stopped",
+      "volumes-from",
+      "default-files",
+      "named-in-env",
+      "file-flag",
+      "name-flag",
+      "linked-folder",
+      "compatibility",
+    ],
+    mode: "first",
+    lines: /^up: (web|backup) fate is "(new|kept \| new \| new)"/,
+    guide: "containers that have inherited a volume",
+  },
+  {
+    cases: ["neighbours"],
+    lines: /^deploy: db (fate is "kept"|Config.User is "1")/,
+    guide: "If they run, they are not pulled, built or replaced",
+  },
+  {
+    cases: ["env-files"],
+    lines: /^deploy: db (fate is "kept"|\$VERSION is "1"|\$BUILD is "build-1")/,
+    guide: "A version that comes only by `env_file: .env` does not count",
+  },
+  {
+    cases: ["neighbours"],
+    lines: /^deploy: admin (fate is "kept"|\$RELEASE is "1"|Config.Image is "\S+:1")/,
+    guide: "If they run, they keep their version",
+  },
+  {
+    cases: ["neighbours", "env-files"],
+    lines: /^up: (db|admin) fate is "new"/,
+    guide: "It can replace the services that were left alone",
+  },
+  {
+    cases: ["shell"],
+    lines: /^(deploy: web \$STAGE is "development"|up: web fate is "new")/,
+    guide: "They are not seen, so the file's defaults apply",
+  },
+  {
+    cases: ["dependents", "networks"],
+    before: "5",
+    lines: /^deploy: ((proxy|monitor) fate is "restarted"|bystander fate is "kept"), not "new"/,
+    guide: "If they run, they are not pulled, built or replaced",
+  },
+  {
+    cases: ["migrations"],
+    before: "5",
+    lines: /^deploy: prepare fate is "new"/,
+    guide: "A migration can get a new container",
+  },
+  // Links and shared namespaces or volumes imply depends_on.
+  replacedByUp(
+    ["volumes", "stopped", "build", "moved-tag", "backend", "edited-services", "neighbours", "tunnel", "env-files"],
+    "web",
+  ),
+  replacedByUp(["volumes-from", "networks"], "web|backup|proxy"),
+  replacedByUp(["migrations"], "web|worker|migrate|prepare"),
+  replacedByUp(["jobs"], "web|worker|job"),
+  { ...replacedByUp(["jobs"], "web"), lines: /^up: journal\/stopped is "1\\n2\\n"/ },
+  replacedByUp(["sidecars"], "net|ipc|pid"),
+];
+
+const startedOtherwise = "The project runs with other files, variables or another name";
+
+/** The copy that is deployed in place shows that this remedy works. */
+const inPlaceOnly = (cases: readonly CaseName[], cause: string, guide: string): Refusal => ({
+  cases,
+  mode: "first",
+  message: new RegExp(`Error: .*${cause}.* out of start_first`),
+  guide,
+});
+
+const lacksInEnv = (name: CaseName, line: string): Refusal => ({
+  cases: [name],
+  message: new RegExp(`Add ${line.replace("@name", "\\S+")} to \\S+/\\.env`),
+  remedy: `echo ${line} >>.env`,
+  guide: startedOtherwise,
+});
+
+export const refusals: readonly Refusal[] = [
+  inPlaceOnly(["fixed"], "container_name", "A fixed host port, IP address"),
+  inPlaceOnly(["fixed-mac"], "mac_address", "`mac_address`"),
+  inPlaceOnly(["tunnel", "host-network"], "network_mode", "a shared `network_mode`"),
+  inPlaceOnly(["pre-start"], "pre_start", "`pre_start`"),
+  inPlaceOnly(["labelled-proxy"], "Move the label", "a label on a proxy before the version"),
+  {
+    cases: ["edited-network"],
+    mode: "first",
+    message: /network.*Run "docker compose up -d"/,
+    remedy: "docker compose up -d",
+    guide: "A deploy refuses a changed network",
+  },
+  lacksInEnv("file-flag", "COMPOSE_FILE=compose.yaml:compose.prod.yaml"),
+  lacksInEnv("no-override", "COMPOSE_FILE=compose.yaml"),
+  lacksInEnv("name-flag", "COMPOSE_PROJECT_NAME=@name-live"),
+  {
+    cases: ["env-flag"],
+    message: /prod\.env.*\/\.env/,
+    remedy: "cp prod.env .env; ln -sf .env prod.env",
+    guide: startedOtherwise,
+  },
+  {
+    cases: ["directory-flag"],
+    message: /has its data in \S+\/live\/data/,
+    remedy: 'sed -i "s#\\./data#$PWD/live/data#" compose.yaml',
+    guide: "has its data in",
+  },
+];

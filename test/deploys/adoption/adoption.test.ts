@@ -1,0 +1,114 @@
+/** Runs the steps of DEPLOY.md for a project that already runs, as they are printed. Only the registry has another name. */
+
+import { appendFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { afterEach, beforeAll, expect, test } from "vitest";
+import { sh } from "../../engines/programs.ts";
+import { ask } from "../../support/network/web.ts";
+import { deploy, guide, image } from "../machine.ts";
+import { registry, startServer } from "./server.ts";
+
+const folder = "/opt/my-site";
+const owner = 2001;
+const ok = /^1 ok: web-1\nexit 0$/m;
+
+const steps = blocksOf("Adopt a project that already runs", ["link", "variables", "login", "service", "deploy"]);
+const ownNginx = blocksOf("With an nginx of its own", ["proxyPass", "hosts", "replace"]);
+const { goBack } = blocksOf("Go back after a migration", ["goBack"]);
+const { prune } = blocksOf("Remove old images", ["prune"]);
+
+const run = (script: string) => sh(`cd ${folder}; exec </dev/null\n${script}`);
+const startOf = (service: string) => sh(`docker inspect --format '{{.State.StartedAt}}' my-site-${service}-1`);
+const expectSite = (version: string) => expect.poll(() => ask(80, "/health"), { timeout: 30_000 }).toBe(`${version}\n`);
+
+beforeAll(startServer);
+
+afterEach(async () => {
+  await sh(`docker ps --all --quiet | xargs -r docker rm --force; rm -rf ${folder} /srv/shop
+    sudo -H -u serf docker logout ${registry}`);
+});
+
+test("an nginx of the project keeps the public port, and later deploys fail none of its requests", async () => {
+  const proxyPass = "proxy_pass http://shop:8000;";
+  const dependency = "    depends_on: [shop]\n";
+  await startAndPrepare("[]", {
+    "nginx.conf": `daemon off; user root; events {} http { server { listen 80; location / { ${proxyPass} } } }`,
+    "compose.prod.yaml": `services:
+  nginx:
+    image: nginx
+    ports: ["80:80"]
+    volumes: ["./nginx.conf:/nginx.conf"]
+${dependency}`,
+  });
+  await run(steps.login);
+  await run(steps.deploy.split("&&")[0]!);
+  await expectSite("1.1");
+  edit("nginx.conf", proxyPass, ownNginx.proxyPass);
+  edit("compose.prod.yaml", dependency, ownNginx.hosts);
+  await run(ownNginx.replace);
+  await expectSite("1.1");
+
+  const started = await startOf("nginx");
+  const answers: Promise<string>[] = [];
+  const load = setInterval(() => answers.push(ask(80, "/cgi-bin/slow").catch(String)), 100);
+  expect(await deploy("shop 1.2").finally(() => clearInterval(load))).toMatch(ok);
+  expect([new Set(await Promise.all(answers)), await startOf("nginx")]).toEqual([new Set(["slow"]), started]);
+  await expectSite("1.2");
+}, 300_000);
+
+test("a project keeps its port, settings and data, and goes back after a migration and a prune", async () => {
+  await sh(`docker rmi --force ${registry}/shop:1.2`);
+  await startAndPrepare('["80:8000"]', {
+    "compose.prod.yaml": `services:
+  shop:
+    environment: { MODE: production }
+    volumes: [/uploads]
+    depends_on: { migrate: { condition: service_completed_successfully } }
+  migrate: { image: "${registry}/shop:\${VERSION:-1.1}", command: ./migrate, volumes: ["./db:/db"] }
+  db: { image: "${image}:db", volumes: ["./db:/db"] }`,
+  });
+  await sh("docker exec my-site-shop-1 sh -c 'echo photo >/uploads/file'");
+  const database = await startOf("db");
+  expect(await deploy("shop 1.2")).toMatch(/no basic auth credentials.*exit 1$/s);
+  await run(steps.login);
+  await run(steps.deploy);
+  await expectSite("1.1");
+  expect(await deploy("shop 1.2")).toMatch(ok);
+
+  const tags = () => sh(`docker images --format '{{.Tag}}' ${registry}/shop | sort | xargs`);
+  expect(await tags()).toBe("1.1 1.2");
+  await run(prune);
+  expect(await tags()).toBe("1.2");
+
+  expect(await deploy("shop 1.1")).toMatch(/unknown schema.*exit 1$/s);
+  await expectSite("1.2");
+  await run(goBack);
+  await expectSite("1.1");
+  expect(await run("docker compose exec -T shop sh -c 'echo $MODE $(cat /uploads/file)'")).toBe("production photo");
+  expect(await sh("docker ps --filter name=db --format '{{.Names}}'")).toBe("my-site-db-1");
+  expect([await startOf("db"), statSync(`${folder}/.env`).uid]).toEqual([database, owner]);
+}, 300_000);
+
+/** Starts the project without serf-ts, and takes the steps that change its folder. */
+async function startAndPrepare(ports: string, files: Readonly<Record<string, string>>): Promise<void> {
+  const service = `  shop: { image: "${registry}/shop:1.1", ports: ${ports} }\n`;
+  mkdirSync(folder);
+  for (const [name, text] of Object.entries({ "compose.yaml": `services:\n${service}`, ".env": "", ...files }))
+    writeFileSync(`${folder}/${name}`, text);
+  await run(`chown -R ${owner}:${owner} .; chmod 600 .env; docker compose -f compose.yaml -f compose.prod.yaml up -d`);
+  await expectSite("1.1");
+  await sh(steps.link);
+  appendFileSync(`${folder}/.env`, steps.variables);
+  edit("compose.yaml", service, steps.service);
+}
+
+function edit(name: string, from: string, to: string): void {
+  writeFileSync(`${folder}/${name}`, readFileSync(`${folder}/${name}`, "utf8").replace(from, to));
+}
+
+/** Gives a name to each block of code below a heading. Throws if the guide has more or fewer. */
+function blocksOf<Name extends string>(heading: string, names: readonly Name[]): Record<Name, string> {
+  const section = guide.split(/^##+ /m).find((text) => text.startsWith(`${heading}\n`)) ?? "";
+  const blocks = [...section.replaceAll("registry.example", registry).matchAll(/^```\w+\n(.*?)^```/gms)];
+  if (blocks.length !== names.length) throw new Error(`"${heading}" has ${blocks.length} blocks, not ${names.length}`);
+  return Object.fromEntries(names.map((name, at) => [name, blocks[at]![1]!])) as Record<Name, string>;
+}

@@ -76,7 +76,12 @@ export const differences: readonly Difference[] = [
     guide: "They are not seen, so the file's defaults apply",
   },
   {
-    cases: ["dependents", "networks"],
+    cases: ["networks"],
+    lines: /^deploy: proxy fate is "new", not "restarted"/,
+    guide: "One with `links` is replaced",
+  },
+  {
+    cases: ["dependents"],
     before: "5",
     lines: /^deploy: ((proxy|monitor) fate is "restarted"|bystander fate is "kept"), not "new"/,
     guide: "If they run, they are not pulled, built or replaced",

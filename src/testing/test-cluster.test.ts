@@ -176,3 +176,14 @@ describe("time in a test cluster", () => {
 async function turnsUntil(condition: () => boolean): Promise<void> {
   for (let turns = 0; turns < 1000 || !condition(); turns++) await new Promise((resolve) => setImmediate(resolve));
 }
+
+test("a node with the option agent joins the test cluster, also after a start that has failed", async () => {
+  const cluster = await createTestCluster({ nodes: 1 });
+  await expect(cluster.createSerf({ tags: { long: "x".repeat(600) } })).rejects.toThrow();
+  const program = await cluster.createSerf({ agent: true, services: [{ name: "api" }] });
+  program.serve("greet", () => "Hello");
+  const api = cluster.nodes[0].service("api");
+  await api.ready();
+  expect(String(await api.call("greet"))).toBe("Hello");
+  await cluster.close();
+});

@@ -67,6 +67,8 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
   readonly network: SimulatedNetwork;
   private readonly pace: Pace;
   private readonly hosts = new Map<SerfNode, SimulatedHost>();
+  /** A start that fails has used its address too. */
+  private startCount = 0;
 
   constructor(network: SimulatedNetwork, pace: Pace, nodes: readonly CreateSerfOptions[]) {
     this.network = network;
@@ -76,8 +78,8 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
 
   /**
    * Replaces `createSerf` of serf-ts in code that creates its own node: the node runs in this cluster's network. `bind`
-   * and `host` have no effect. The node joins the cluster only with the option `join`, as in `{ join: cluster.addresses
-   * }`.
+   * and `host` have no effect. The node joins the cluster only with the option `agent`, or with `join`, as in `{ join:
+   * cluster.addresses }`. The cluster has no agents, so a node with `agent` announces its instances itself.
    */
   readonly createSerf = async (options: CreateSerfOptions = {}): Promise<SerfNode> => this.start(options);
 
@@ -142,8 +144,18 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
   }
 
   private start(options: CreateSerfOptions): SerfNode {
-    const { bind: _bind, host: _host, join, logger, metrics, memberlist = {}, ...others } = withoutUndefined(options);
-    const number = this.hosts.size + 1;
+    const {
+      agent,
+      bind: _bind,
+      host: _host,
+      join = [],
+      logger,
+      metrics,
+      memberlist = {},
+      ...others
+    } = withoutUndefined(options);
+    const seeds = agent ? [...join, ...this.addresses] : join;
+    const number = ++this.startCount;
     const host = this.network.createHost({ address: `10.0.${number >> 8}.${number & 255}` });
     const { clock, timers, random, transport, resolver, storage } = host;
     const nodeHost: Host = {
@@ -157,7 +169,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
       metrics: metrics === undefined ? host.metrics : guardMetrics(metrics),
     };
     const serfOptions = { nodeName: `node-${number}`, ...others, memberlist: withoutUndefined(memberlist) };
-    const node = new SerfNode(serfOptions, nodeHost, createLifeline(host, this.pace), join);
+    const node = new SerfNode(serfOptions, nodeHost, createLifeline(host, this.pace), seeds);
     this.hosts.set(node, host);
     this.pace.wake();
     return node;

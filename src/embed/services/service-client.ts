@@ -43,6 +43,7 @@ export class ServiceClient implements Service {
   private known: readonly Target[] | undefined;
   /** The requests under way, up to the last byte of their responses. */
   private readonly exchanges = new Map<HttpExchange, ListedInstance>();
+  private readonly calls = new Set<{ readonly instance: ListedInstance }>();
   /** The members whose exchanges end when they go silent. */
   private readonly failedMembers = new Set<string>();
   private hasView = false;
@@ -69,7 +70,11 @@ export class ServiceClient implements Service {
       key,
       signal: others.signal,
       suits: (next, refused) => !refused.some((one) => memberOf(one) === memberOf(next)),
-      send: (instance) => this.deps.node.call(memberOf(instance), name, bytes, others),
+      send: (instance) => {
+        const call = { instance };
+        this.calls.add(call);
+        return this.deps.node.call(memberOf(instance), name, bytes, others).finally(() => this.calls.delete(call));
+      },
       whyNotSent: (error) => (error instanceof SerfError && notSentCodes.includes(error.code) ? error : undefined),
     });
   }
@@ -123,14 +128,26 @@ export class ServiceClient implements Service {
   }
 
   /** Returns what this client does with these endpoints. It leaves out those that it has nothing to do with. */
-  routesTo(endpoints: readonly string[]): Route[] {
+  routesTo(endpoints: readonly string[], draining: readonly string[] = []): Route[] {
     const name = this.name.toLowerCase();
-    const routed = new Set(this.targets.map(({ instance }) => formatEndpoint(instance)));
+    const asked = new Set(endpoints);
+    const isAsked = (instance: ListedInstance) => asked.has(formatEndpoint(instance));
+    const routed = new Set(
+      this.targets
+        .map(({ instance }) => instance)
+        .filter(isAsked)
+        .map(formatEndpoint),
+    );
+    // A question cannot name an instance that has no port, or that shares its port with one that stays.
+    const targets = new Set(this.targets.map((target) => target.name));
+    const isDrained = (one: ListedInstance) => draining.includes(one.node) && !targets.has(toTarget(one).name);
+    const called = Array.from(this.calls, ({ instance }) => instance).filter((one) => isAsked(one) || isDrained(one));
     const open = new Map<string, number>();
-    for (const endpoint of [...this.exchanges.values()].map(formatEndpoint))
+    for (const endpoint of [...this.exchanges.values()].filter(isAsked).concat(called).map(formatEndpoint))
       open.set(endpoint, (open.get(endpoint) ?? 0) + 1);
-    return endpoints.flatMap((endpoint) => {
-      const [state, requests] = [routed.has(endpoint) ? "routed" : "out", open.get(endpoint) ?? 0] as const;
+    return [...new Set([...endpoints, ...open.keys()])].flatMap((endpoint) => {
+      const state = routed.has(endpoint) ? "routed" : "out";
+      const requests = open.get(endpoint) ?? 0;
       return state === "routed" || requests > 0 ? { pool: name, service: name, endpoint, state, requests } : [];
     });
   }

@@ -13,11 +13,11 @@ import { inSandbox } from "../support/sandbox.ts";
 const names = [
   "two,haproxy-child,shared,repeated-start-first,dies-later",
   "one,caddy,shared,start-first,reload-fails",
-  "maintenance,nginx-child,shared,repeated-in-place,exits",
+  "maintenance,nginx-child,shared,repeated-in-place,exits,program",
   "two,haproxy-service,apart,in-place,agent-frozen",
   "walled-regions,haproxy-child,shared,in-place,old-hangs",
   "tagged-regions,haproxy-service,shared,in-place,fails-agent-check",
-  "one,haproxy-checking,shared,start-first,fails-balancer-check",
+  "one,haproxy-checking,shared,start-first,fails-balancer-check,workers",
   "one,haproxy-service,apart,start-first,agent-stopped",
   "one,two-balancers,apart,first,firewall",
   "one,nginx-service,shared,start-first,none",

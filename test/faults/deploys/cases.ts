@@ -33,6 +33,8 @@ export const table = {
     "dead-machine",
     "caller-ends",
   ],
+  /** A server that the script registers, or a program under the agent with one process or with two workers. */
+  application: ["registered", "program", "workers"],
 } as const;
 
 export type Case = { readonly [Row in keyof typeof table]: (typeof table)[Row][number] };
@@ -54,8 +56,10 @@ export function hasDrain(drawn: Case): boolean {
   return drawn.deploy !== "first" && !(isInPlace(drawn) && drawn.machines === "one");
 }
 
+/** Without an application in the name, it is "registered". */
 export function caseNamed(name: string): Case | undefined {
   const given = name.split(",");
+  if (!table.application.some((one) => given.includes(one))) given.push("registered");
   return allCases().find((one) => valuesOf(one).every((value) => given.includes(value)));
 }
 

@@ -127,7 +127,7 @@ async function deadMachine({ outages, site }: Scene): Promise<Fault> {
   outages.begin(site.balancers.filter(({ member, pool }) => member === doomed || pool.includes(doomed)));
   await site.agent(doomed).server.losePower();
   const survivors = site.layout.members.filter((member) => member !== doomed);
-  for (const member of survivors) await site.untilShown(member, ["members"], /failed/);
+  for (const member of survivors) await site.untilShown(member, ["members", `-name=${doomed}`], /failed/);
   const repair = async () => {
     await site.caller.serf("force-leave", "-prune", doomed);
     for (const member of survivors) await site.untilShown(member, ["members"], new RegExp(`^(?!.*${doomed})`, "s"));

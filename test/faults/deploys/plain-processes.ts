@@ -1,9 +1,10 @@
-/** The shop as plain processes, which a script starts and registers. It stops them without grace. */
+/** The shop as processes that a script starts, and stops without grace. It registers those that are not programs. */
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { AgentService } from "../pools/service.ts";
 import type { Application } from "./application.ts";
+import { type Case, isInPlace as isDeployedInPlace } from "./cases.ts";
 
 export class PlainProcesses implements Application {
   readonly handler: object;
@@ -11,18 +12,19 @@ export class PlainProcesses implements Application {
   private readonly isInPlace: boolean;
   private readonly script: string;
 
-  constructor(agent: AgentService, isInPlace: boolean) {
+  constructor(agent: AgentService, drawn: Case, key: string) {
+    const isInPlace = isDeployedInPlace(drawn);
     this.agent = agent;
     this.isInPlace = isInPlace;
     agent.server.write("shop/next-port", "8000");
-    this.script = agent.server.write("shop/deploy.sh", scriptFor(agent));
+    this.script = agent.server.write("shop/deploy.sh", scriptFor(agent, drawn, key));
     this.handler = isInPlace
       ? { events: "run:deploy", script: `sh ${this.script} in_place` }
       : { events: "run:deploy", script: `sh ${this.script} start_first`, start_first: ["shop"] };
   }
 
   nextPorts(): string {
-    return this.isInPlace ? "8000" : `${this.read("next-port")}-8099`;
+    return this.isInPlace ? "8000-8001" : `${this.read("next-port")}-8099`;
   }
 
   async startByHand(version: string): Promise<void> {
@@ -37,7 +39,7 @@ export class PlainProcesses implements Application {
     for (const file of readdirSync(this.agent.server.outside("shop"))) {
       try {
         const pid = file.endsWith(`.${version}.pid`) ? Number(this.read(file)) : 0;
-        if (this.agent.server.runs(pid)) process.kill(pid, signal);
+        if (this.agent.server.runs(pid)) process.kill(-pid, signal);
       } catch {
         // The script has just stopped it.
       }
@@ -49,36 +51,39 @@ export class PlainProcesses implements Application {
   }
 }
 
-/** The ID of an instance is its port. `start_first` is the script of docs/guides/DEPLOY.md. */
-function scriptFor({ build, name, server }: AgentService): string {
+/** The ID of a registered instance is its port. `start_first` is the script of docs/guides/DEPLOY.md, or of LIBRARY.md. */
+function scriptFor({ build, name, server }: AgentService, { application }: Case, key: string): string {
+  const isProgram = application !== "registered";
   return `set -e
 cd ${server.disk}/shop
 read -r version
+export CLUSTER_KEY=${key} LIBRARY=${build}/dist/index.js WORKERS=${application === "workers" ? 2 : 1}
 serf() { "${process.execPath}" "${build}/dist/serf.cjs" "$@"; }
 start() {
-  setsid "${process.execPath}" "${join(import.meta.dirname, "shop.mjs")}" ${name} "$1" "$version" >>log 2>&1 &
+  setsid "${process.execPath}" "${join(import.meta.dirname, isProgram ? "shop-program.mjs" : "shop.mjs")}" ${name} "$1" "$version" >>log 2>&1 &
   echo $! >"$1.$version.pid"
   : >"started-$version"
 }
 stop() {
   pid=$(cat "$1".*.pid)
-  while [ "/proc/$pid/cwd" -ef . ]; do kill -9 "$pid" || true; sleep 0.05; done
+  while [ "/proc/$pid/cwd" -ef . ]; do kill -9 "-$pid" || true; sleep 0.05; done
   rm "$1".*.pid
 }
 add() {
   port=$(cat next-port)
-  echo $((port + 1)) >next-port
+  echo $((port + 2)) >next-port
   start "$port"
   check='{"http": "/health", "interval": "1s", "timeout": "3s", "fall": 2}'
-  serf register "$(printf '{"name": "shop", "id": "%s", "port": %s, "check": %s}' "$port" "$port" "$check")" >/dev/null
+  ${isProgram} || serf register "$(printf '{"name": "shop", "id": "%s", "port": %s, "check": %s}' "$port" "$port" "$check")" >/dev/null
 }
-remove() { serf deregister -id "$1" shop >/dev/null; stop "$1"; }
+remove() { ${isProgram} || serf deregister -id "$1" shop >/dev/null; stop "$1"; }
 in_place() {
   if [ "$(cat next-port)" = 8000 ]; then add; else stop 8000; start 8000; fi
 }
 start_first() {
   add
   old=$(serf cutover) || { [ $? != 1 ] || remove "$port"; exit 1; }
+  if ${isProgram}; then old=$(ls *.pid | sed "/^$port/d; s/[.].*//"); fi
   for id in $old; do remove "$id"; done
 }
 "$1"

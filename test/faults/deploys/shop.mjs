@@ -15,4 +15,4 @@ createServer({ keepAliveTimeout: 0 }, (request, response) => {
     response.write(".");
     setTimeout(() => response.end("complete"), delayMs);
   });
-}).listen(port);
+}).listen({ port: Number(port), exclusive: true });

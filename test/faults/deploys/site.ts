@@ -8,7 +8,7 @@ import { AgentService } from "../pools/service.ts";
 import { newKey } from "../pools/site.ts";
 import type { Application } from "./application.ts";
 import { type Balancer, startBalancer } from "./balancers.ts";
-import { type Case, isInPlace } from "./cases.ts";
+import type { Case } from "./cases.ts";
 import { type Layout, layoutOf, regionOf } from "./layout.ts";
 import { PlainProcesses } from "./plain-processes.ts";
 
@@ -54,7 +54,7 @@ export class Site {
       const config = { encrypt_key, bind: server.host.address, retry_join };
       this.agents.set(name, new AgentService(server, build, config));
     }
-    for (const web of layout.webs) this.prepareWeb(this.agent(web));
+    for (const web of layout.webs) this.prepareWeb(this.agent(web), encrypt_key);
     for (const plan of layout.balancers) {
       this.balancers.push(await startBalancer(this.agent(plan.member).server, plan, drawn.place === "apart"));
       if (drawn.machines !== "walled-regions") continue;
@@ -92,7 +92,8 @@ export class Site {
   }
 
   async untilAllAlive(): Promise<void> {
-    for (const web of this.layout.webs) await this.agent(web).serf("wait", `-members=${this.agents.size}`);
+    const names = `-name=(${this.layout.members.join("|")})`;
+    for (const web of this.layout.webs) await this.agent(web).serf("wait", names, `-members=${this.agents.size}`);
   }
 
   /** Repeats a command until its output matches, whatever its exit code. */
@@ -105,8 +106,8 @@ export class Site {
     await waitFor(look, { what: `${pattern} on ${member}`, deadlineMs: 90_000, intervalMs: 1_500 });
   }
 
-  private prepareWeb(agent: AgentService): void {
-    const application = new PlainProcesses(agent, isInPlace(this.drawn));
+  private prepareWeb(agent: AgentService, key: string): void {
+    const application = new PlainProcesses(agent, this.drawn, key);
     this.applications.set(agent.name, application);
     const config = { tags: { region: regionOf(agent.name) }, event_handlers: [application.handler] };
     agent.server.write("etc/shop.json", JSON.stringify(config));

@@ -24,6 +24,7 @@ import { describeSeeds } from "./embed/host-name.ts";
 import { SerfNode } from "./embed/serf-node.ts";
 import type { UnderAgent } from "./embed/services/attached-provider.ts";
 import type { ProvideOptions } from "./embed/services/types.ts";
+import { describeWorker } from "./embed/services/worker.ts";
 import { guardMetrics, type MethodLogger } from "./host/loggers.ts";
 import { chooseName } from "./host/machine-name.ts";
 import { chooseFirstAddress } from "./host/network/machine-addresses.ts";
@@ -145,7 +146,8 @@ async function createUnderAgent(
   const followsAgent = options.bind === undefined && options.memberlist?.advertise === undefined && join.length === 0;
   const defaults = { bind: followsAgent ? "127.0.0.1:0" : "0.0.0.0:0", nodeName: `${hostname()}-${id}` };
   const tags = { ...options.tags, [programTag]: "" };
-  const node = await createOnSockets({ ...defaults, ...options, tags }, join, { candidates, followsAgent, id });
+  const warn = options.logger === undefined ? (text: string) => process.emitWarning(text) : undefined;
+  const node = await createOnSockets({ ...defaults, ...options, tags }, join, { candidates, followsAgent, id, warn });
   const patience = new AbortController();
   await Promise.race([node.triedAgent, sleep(agentMsMax, undefined, { signal: patience.signal })]);
   patience.abort();
@@ -186,6 +188,7 @@ async function createOnSockets(
     unref: () => host.unref(),
     isRealTime: true,
     network: "sockets" as const,
+    worker: await describeWorker(),
     started: (serf: Serf) => agent?.followsAgent || host.watchAddress(serf, source),
     underAgent: agent?.followsAgent ? { ...agent, listenOn: host.listenOn } : agent,
   };

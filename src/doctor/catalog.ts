@@ -117,6 +117,10 @@ export const catalog = {
     "A deployed service has no instance on a member",
     "Start or deploy it again. To retire it, run serf deregister SERVICE there.",
   ),
+  "program-crashed": problem(
+    "The last program of a service on a member has ended without a drain or a leave",
+    "Read its log, and start it again. To retire it, run serf deregister SERVICE there.",
+  ),
   "instances-unfetched": problem(
     "The instances of a member cannot be fetched, so pools and DNS may be outdated",
     "Open its gossip port for TCP, and read its log.",

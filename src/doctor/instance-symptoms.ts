@@ -7,7 +7,7 @@ import { shellQuote } from "../base/text/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
-import { missingId } from "../services/own/deployed.ts";
+import { crashedId, isPlaceholder } from "../services/own/deployed.ts";
 import { announcedBalancers, balancerPools, explainEmptyPool, unknownBalancers } from "../services/readers/outages.ts";
 import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/readers/pools.ts";
 import { countVersions } from "../services/view/versions.ts";
@@ -101,11 +101,10 @@ function resting(alive: readonly AgentMember[]): Symptom[] {
 }
 
 function vanished(alive: readonly AgentMember[]): Symptom[] {
-  const missing = alive.flatMap(servicesOf).filter(({ id, health }) => id === missingId && health === "down");
-  return grouped(
-    "instance-missing",
-    missing.map(({ node, service }) => [service, node]),
-  );
+  const lost = alive.flatMap(servicesOf).filter((one) => isPlaceholder(one) && one.health === "down");
+  const named = (hasCrashed: boolean) =>
+    lost.filter(({ id }) => (id === crashedId) === hasCrashed).map(({ node, service }) => [service, node] as const);
+  return [...grouped("instance-missing", named(false)), ...grouped("program-crashed", named(true))];
 }
 
 function mixedVersions(alive: readonly AgentMember[]): Symptom[] {

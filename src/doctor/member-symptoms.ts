@@ -2,7 +2,7 @@
 
 import { isCutOff, isProgram, isServing, lacksList, maintenanceOf } from "../base/cluster/services.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
-import { missingId } from "../services/own/deployed.ts";
+import { isPlaceholder } from "../services/own/deployed.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";
 import { groupNames, listNames, sortNames } from "./names.ts";
@@ -148,7 +148,7 @@ function checks(facts: Facts): Symptom[] {
       if (!isServing(member)) return [["has the tag check=down", member.name]];
       // Its tags also show "down" for an instance in maintenance, or with the weight 0.
       if (lacksList(member)) return [];
-      const down = servicesOf(member).filter(({ health, id }) => health === "down" && id !== missingId);
+      const down = servicesOf(member).filter((one) => one.health === "down" && !isPlaceholder(one));
       if (member.instances !== undefined && down.length > 0)
         return [[`${listNames(down.map(instanceKey))} ${down.length === 1 ? "is" : "are"} down`, member.name]];
       return down.map(({ service }) => [`the service ${service} is down`, member.name]);

@@ -23,6 +23,7 @@ import { findProgramReader } from "./services/program-reader.ts";
 import { Provider } from "./services/provider.ts";
 import { ServiceClient } from "./services/service-client.ts";
 import type { ProvidedInstance, ProvideOptions, Service } from "./services/types.ts";
+import type { Worker } from "./services/worker.ts";
 
 /** The longest time between two attempts to join the seeds. */
 const retryIntervalMs = 30_000;
@@ -44,10 +45,12 @@ export interface Lifeline {
   readonly network?: "sockets" | "test";
   /** @internal Set with the option `agent`. */
   readonly underAgent?: UnderAgent | undefined;
+  /** @internal Set if another Node.js process has started this one. */
+  readonly worker?: Worker | undefined;
 }
 
 /**
- * A node of a Serf cluster in this process: `Serf` with promises. It installs no signal handlers and prints nothing.
+ * A node of a Serf cluster in this process: `Serf` with promises. It installs no signal handlers and logs nothing by default.
  * Its sockets keep the process alive until it shuts down, unless `unref` was called.
  */
 export class SerfNode extends ClusterNode {
@@ -365,7 +368,8 @@ export class SerfNode extends ClusterNode {
   private get serviceDeps(): ServiceDeps {
     const { serf, catalog, serviceHost: host, ownContext: context } = this;
     const keepingAlive = this.keepingAlive.bind(this);
-    return { serf, catalog, host, context, keepingAlive, node: this, network: this.lifeline.network };
+    const { network, worker } = this.lifeline;
+    return { serf, catalog, host, context, keepingAlive, node: this, network, worker };
   }
 
   private addInstance(options: ProvideOptions): ProvidedInstance {

@@ -158,3 +158,47 @@ test("a program says why it is not attached", async () => {
   for (const agent of ["", "web-1", "srv+_serf", 7946, null])
     await expect(createSerf({ agent: agent as never })).rejects.toThrow(/agent must be true, or the IP address/);
 });
+
+test("a program that its agent refuses warns its process, unless it has a logger", async () => {
+  const { agents } = await start("true", [{ encryptKey: Buffer.alloc(32, 1).toString("base64") }]);
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  await attach(agents[0]!, { logger: { enabled: () => false, log() {} } });
+  expect(warn).not.toHaveBeenCalled();
+  await attach(agents[0]!);
+  expect(warn.mock.calls).toEqual([[expect.stringMatching(/keeps trying: .*same key/)]]);
+});
+
+test.each([{ port: 80 }, {}])("a deploy counts a running call to an instance with %o", async (fields) => {
+  const { agents, client } = await start("true", [{}]);
+  const server = await attach(agents[0]!, { services: [{ name: "api", ...fields }] });
+  const api = (await attach(agents[0]!)).service("api");
+  await api.ready();
+  await api.call("who");
+  server.serve("work", () => new Promise<string>(() => undefined));
+  api.call("work").catch(() => undefined);
+  const options = { handler: "job", waitHealthy: false, drainMs: 50, drainTimeoutMs: 300 };
+  expect((await client.deploy("api", "2", options)).drains).toMatchObject([{ cutRequests: 1 }]);
+});
+
+test("a crash shows until `serf deregister`, also after a restart, and stops no other run or deploy", async () => {
+  const blog = JSON.stringify({ name: "blog", port: 81, check: { command: "true" } });
+  const { agents, client, restart } = await start("true", [{ dataDir: "d", services: [blog] }]);
+  const ids = () =>
+    agents[0]!
+      .services()
+      .map(({ health, id }) => `${id} ${health}`)
+      .sort();
+  const program = await attach(agents[0]!, { services: [{ name: "api", id: "a" }] });
+  await expect.poll(ids).toEqual(["a unchecked", "blog up"]);
+  await program.shutdown();
+  await expect.poll(ids).toEqual(["blog up", "crashed down"]);
+  await restart(0);
+  await expect.poll(ids).toEqual(["blog up", "crashed down"]);
+  expect((await runDoctor(agents[0]!.rpcAddress)).ids).toContain("program-crashed");
+  expect(statuses(await client.deploy("blog", "2", { handler: "job" }))).toBe("ok");
+  expect(statuses(await client.run("job", "", { batch: 1, waitHealthy: true, healthTimeoutMs: 10_000 }))).toBe("ok");
+  await client.deregister("api");
+  await restart(0);
+  await expect.poll(ids).toEqual(["blog up"]);
+});

@@ -9,6 +9,7 @@ import { listServices } from "../../src/services/instances.ts";
 import { OwnInstances } from "../../src/services/own/own-instances.ts";
 import { noSources, withMaintenance } from "../../src/services/own/sources.ts";
 import { AttachedPrograms } from "../../src/services/programs/attached-programs.ts";
+import { serveRoutes } from "../../src/services/readers/route-channel.ts";
 import { Catalog } from "../../src/services/view/catalog.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 
@@ -56,10 +57,11 @@ function createCluster() {
     return { host, instances, programs, serf };
   };
 
+  const warn = vi.fn();
   let port = 9000;
   const startProgram = (id: string, service = {}, address = machine) => {
     const host = network.createHost({ address, port: ++port, name: id });
-    const underAgent = { id, candidates: () => [{ address: machine, port: 7946 }] };
+    const underAgent = { id, warn, candidates: () => [{ address: machine, port: 7946 }] };
     const lifeline = { close: async () => host.transport.close(), ref() {}, unref() {}, underAgent };
     const services = [{ name: "api", port, check: () => true, ...service }];
     return { host, node: new SerfNode({ nodeName: id, tags: { "serf.program": "" }, services }, host, lifeline) };
@@ -76,7 +78,7 @@ function createCluster() {
       .members()
       .map(({ name, status }) => `${name} ${status}`)
       .sort();
-  return { listed, members, network, pool, pools, run, startAgent, startProgram };
+  return { listed, members, network, pool, pools, reader, catalog, run, startAgent, startProgram, warn };
 }
 
 async function startTwo() {
@@ -233,4 +235,74 @@ test("a program on another machine cannot attach, and none can announce another 
   expect(node.joinStatus.lastFailure).toMatch(/only a program on the agent's own machine/);
   expect(agent.programs.findProblems("api")).toEqual([expect.stringMatching(/api-near is not one of this machine/)]);
   expect(pool()).toBe("api-a api-b");
+});
+
+test("a program warns once if it finds no agent for 10 seconds, and keeps trying", async () => {
+  const { pool, run, startAgent, startProgram, warn } = createCluster();
+  startProgram("a");
+  await run(9_500);
+  expect(warn).not.toHaveBeenCalled();
+  for (const ms of [1_500, 30_000]) {
+    await run(ms);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("no agent listens at 10.0.0.2:7946")]]);
+  }
+  startAgent();
+  await run(3_000);
+  expect(pool()).toBe("api-a");
+});
+
+test("a program warns once of a refused instance, and not of its agent's restart", async () => {
+  const { agent, run, startAgent, startProgram, warn } = await startTwo();
+  agent.host.crash();
+  await run(5_000);
+  startAgent();
+  await run(3_000);
+  startProgram("c", { id: "api-a" });
+  await run(20_000);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("Choose another id")]]);
+});
+
+test.each(["crash", "drain", "leave"] as const)("after the %s of the last program, only a crash shows", async (end) => {
+  const { a, b, listed, run, startProgram } = await startTwo();
+  const ids = () => listed().map(({ id }) => id);
+  a.host.crash();
+  await run(1_000);
+  expect(ids()).toEqual(["api-b"]);
+  if (end !== "crash") void b.node[end]();
+  await run(500);
+  b.host.crash();
+  await run(20_000);
+  expect(ids()).toEqual(end === "crash" ? ["crashed"] : []);
+  const { node } = startProgram("c");
+  await run(3_000);
+  expect(ids()).toEqual(["api-c"]);
+  void node.leave();
+  await run(3_000);
+  expect(ids()).toEqual([]);
+});
+
+test.each([
+  [0, 3_000],
+  [8_000, 8_000],
+])("if a balancer routes to it for %i ms, the drain of a program takes %i ms", async (routesMs, takesMs) => {
+  const { a, catalog, network, reader, run } = await startTwo();
+  const endMs = network.nowMs + routesMs;
+  const route = { pool: "api", service: "api", endpoint: `${machine}:9001`, state: "routed" } as const;
+  const ask = async () => [
+    { name: "haproxy", state: "known" as const, problem: "", routes: network.nowMs < endMs ? [route] : [] },
+  ];
+  serveRoutes(reader, { catalog: () => catalog, find: async () => ask });
+  const ended = vi.fn();
+  void a.node.drain().then(ended);
+  await run(takesMs - 100);
+  expect(ended).not.toHaveBeenCalled();
+  await run(1_000);
+  expect(ended).toHaveBeenCalled();
+});
+
+test("an unchanged report makes the agent read no other instance", async () => {
+  const { agent, run } = await startTwo();
+  const read = vi.spyOn(agent.instances, "state", "get");
+  await run(12_000);
+  expect(read).not.toHaveBeenCalled();
 });

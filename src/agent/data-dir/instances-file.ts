@@ -1,4 +1,4 @@
-/** Keeps registered instances, the maintenance of instances, and deployed versions over a restart. */
+/** Keeps registered instances, the maintenance of instances, deployed versions and crashes of programs over a restart. */
 
 import { join } from "node:path";
 import * as v from "valibot";
@@ -18,6 +18,7 @@ const file = {
     version: v.literal(1),
     registered: v.array(v.unknown()),
     maintenance: v.array(v.object({ service: v.string(), id: v.string(), reason })),
+    crashed: v.optional(v.array(v.object({ service: v.string(), port: v.number() }))),
     deployed: v.optional(
       v.array(
         v.object({
@@ -41,10 +42,11 @@ const file = {
 export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" | "services">): Sources {
   const configured = readServices(services);
   const path = join(dataDir, fileName);
-  const { registered = [], maintenance = [], deployed = [] } = (dataDir !== "" && readStateFile(path, file)) || {};
+  const saved = dataDir === "" ? undefined : readStateFile(path, file);
+  const { registered = [], maintenance = [], deployed = [], crashed = [] } = saved ?? {};
   const texts = registered.map((one) => JSON.stringify(one));
   try {
-    return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed }, configured);
+    return withConfigured({ ...withRegistered(noSources, texts), maintenance, deployed, crashed }, configured);
   } catch (error) {
     const message = `Failed to read the ${file.what}: ${path}: ${messageOf(error)}`;
     throw new SerfError("STATE_FILE_FAILED", message, { hint: file.hint });
@@ -52,11 +54,17 @@ export function readSources({ dataDir, services }: Pick<AgentConfig, "dataDir" |
 }
 
 /** Throws STATE_FILE_FAILED. */
-export function saveSources(dataDir: string, { registered, maintenance, deployed }: Sources): void {
-  const content = { version: 1, registered: [...registered.values()].map(({ given }) => given), maintenance, deployed };
+export function saveSources(dataDir: string, { registered, maintenance, deployed, crashed }: Sources): void {
+  const content = {
+    version: 1,
+    registered: [...registered.values()].map(({ given }) => given),
+    maintenance,
+    deployed,
+    ...(crashed.length > 0 && { crashed }),
+  };
   const problem = writeStateFile(
     join(dataDir, fileName),
-    registered.size + maintenance.length + deployed.length > 0 ? content : undefined,
+    registered.size + maintenance.length + deployed.length + crashed.length > 0 ? content : undefined,
   );
   if (problem !== undefined) throw new SerfError("STATE_FILE_FAILED", `Failed to write the ${file.what}: ${problem}`);
 }

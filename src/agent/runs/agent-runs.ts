@@ -32,7 +32,7 @@ interface Served {
   readonly health: RunTargetDeps["health"];
   readonly ownTags: OwnTags;
   readonly plugins: AgentPlugins | undefined;
-  readonly programs: Pick<AttachedPrograms, "findProblems">;
+  readonly programs: Pick<AttachedPrograms, "findProblems" | "restarts">;
   readonly rpcAddress: string;
 }
 
@@ -104,6 +104,7 @@ function targetDeps(agent: Served, records: RunRecords, host: NodeHost, config: 
       const ofContainers = await readContainers(agent.plugins, service);
       return [ofContainers, ...agent.programs.findProblems(service)].filter(Boolean).join("; ");
     },
+    restarts: agent.programs.restarts,
     checks: instances.checks,
     drains: instances.drains,
     versions: new OwnVersions(instances, (handler) => signersOf(scripts(), handler) !== undefined),

@@ -17,7 +17,7 @@ import type { DrainScope } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { OwnVersions } from "../../services/own/own-versions.ts";
-import { type Renames, renamed } from "../../services/own/sources.ts";
+import { afterRestart, type Renames, type Restart, renamed } from "../../services/own/sources.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
 
 type State = NonNullable<StoredRun["cutover"]>;
@@ -64,7 +64,10 @@ export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutov
     state.oldIds = state.oldIds.map((id) => renamed(renames, state.services[0]!, id));
     state.newIds &&= state.newIds.map((id) => renamed(renames, state.services[0]!, id));
   };
-  return { kind: "cutover", picks, holdsNew, follow };
+  const followRestart = (restart: Restart): void => {
+    state.oldIds = afterRestart(state.oldIds, restart);
+  };
+  return { kind: "cutover", picks, holdsNew, follow, followRestart };
 }
 
 export class Cutover {

@@ -13,6 +13,7 @@ import type { RequestOf } from "../../rpc/commands.ts";
 import type { CutoverStanding } from "../../rpc/cutover.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
 import { scopeOfRun } from "../../services/own/drains.ts";
+import type { Restarts } from "../../services/programs/restarts.ts";
 import type { EventScript } from "../scripts/event-handler.ts";
 import { chooseHandler } from "./admission.ts";
 import type { Answer, FormerVersion, Order, Rejection, Report } from "./answers.ts";
@@ -29,6 +30,7 @@ import { stepOf } from "./wire-answers.ts";
 export interface RunTargetDeps extends LocalRunDeps, OrderCheckDeps {
   /** Whether the operator has put the node into maintenance. */
   isInMaintenance(): boolean;
+  readonly restarts: Pick<Restarts, "pending">;
 }
 
 interface Started {
@@ -143,7 +145,7 @@ export class RunTarget {
   }
 
   start(order: Order, signer: string, payload: Uint8Array, report: Report): Started | Rejection {
-    const { drains, host, instances, records } = this.deps;
+    const { drains, host, instances, records, restarts } = this.deps;
     const found = this.check.handlerToStart(order, signer, payload);
     if (found.kind !== "usable") return this.reject(order, found);
     // A reload can add the service to `start_first` while it drains.
@@ -159,7 +161,9 @@ export class RunTarget {
       ...newRecord({ ...this.newHold(order, order.Nonce, false), signer }, host.clock.wallMs()),
       plan: { ...planOf(order, handler), drainMs },
       ...(service !== undefined && instances.of(service).length === 0 && { isFirst: true }),
-      ...(startsFirst && { cutover: newCutover(order, instances.declaredOf(service!)) }),
+      ...(startsFirst && {
+        cutover: newCutover(order, [...instances.declaredOf(service!), ...restarts.pending(service!)]),
+      }),
       payloadBytes: payload.length,
       phase: "running",
       wasInMaintenance: this.deps.isInMaintenance(),

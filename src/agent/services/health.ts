@@ -8,6 +8,7 @@ import { type CheckStatus, readStatuses, statusOf } from "../../checks/status.ts
 import type { CheckView } from "../../rpc/checks.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instanceKey, isAvailable, servicesOf } from "../../services/instances.ts";
+import { crashedId } from "../../services/own/deployed.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { AttachedPrograms } from "../../services/programs/attached-programs.ts";
 import { type AgentPlugins, instancesOfPlugin } from "../rpc/served-agent.ts";
@@ -112,7 +113,7 @@ export class AgentHealth {
     if (isCutOff(self)) return "no member can connect to the node";
     if (!isServing(self)) return "the node has the tag check=down";
     const missing = servicesOf({ ...self, instances: this.instances.list }).filter(
-      (one) => !isAvailable(one) && one.health !== "maintenance",
+      (one) => !isAvailable(one) && one.health !== "maintenance" && one.id !== crashedId,
     );
     return missing.map((one) => `${instanceKey(one)} is ${one.health}`).join("; ");
   }

@@ -12,7 +12,7 @@ import { writeTagsFile } from "../state-files.ts";
 
 type Part = "tags" | "instances";
 
-const savedSources = ["registered", "maintenance", "deployed"] as const;
+const savedSources = ["registered", "maintenance", "deployed", "crashed"] as const;
 
 export class OwnFiles {
   /** For each part whose file lacks the latest change: the reason. */

@@ -9,6 +9,7 @@
 import { healthTag, isServing, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
 import { servicesOf } from "../../services/instances.ts";
+import { crashedId } from "../../services/own/deployed.ts";
 import { describeNote, describePool, getsRequests, type PoolsView, whyNotTaken } from "../../services/readers/pools.ts";
 import { isShutOut, takes } from "./pool-rules.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
@@ -164,7 +165,7 @@ function rankOf({ seats }: Tracked): number {
 
 /** Whether all services of a member are down, and no check says that it serves its role. No minimum delays its fix. */
 function isBroken({ member }: Tracked): boolean {
-  const instances = servicesOf(member);
+  const instances = servicesOf(member).filter(({ id }) => id !== crashedId);
   return instances.length > 0 && instances.every(({ health }) => health === "down") && member.tags[healthTag] !== "up";
 }
 

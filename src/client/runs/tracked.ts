@@ -10,7 +10,7 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/cluster/services.ts";
 import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
-import { versionsIn } from "../../services/own/deployed.ts";
+import { crashedId, versionsIn } from "../../services/own/deployed.ts";
 
 export interface Plan {
   readonly targets: ReadonlySet<string>;
@@ -91,8 +91,10 @@ export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string |
   return isServing(member) && !isDown ? undefined : "it has the tag check=down";
 }
 
+/** A program that has crashed holds up only the runs for its own service. */
 export function countedIn(member: ServiceProvider, { isDeploy, service }: Plan): ListedInstance[] {
-  return isDeploy ? instancesOf(member, service!) : servicesOf(member);
+  if (isDeploy) return instancesOf(member, service!);
+  return servicesOf(member).filter((one) => one.id !== crashedId || one.service === service);
 }
 
 /** A drain has no reason if the tags lack the room. Maintenance without one counts if it began after the choice. */

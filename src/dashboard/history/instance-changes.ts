@@ -3,7 +3,7 @@
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instanceKey, isAvailable } from "../../services/instances.ts";
-import { missingId } from "../../services/own/deployed.ts";
+import { isPlaceholder } from "../../services/own/deployed.ts";
 import type { MemberEvent } from "../page/cluster-event.ts";
 import { abridge } from "../page/member.ts";
 import { agree, type Statement } from "../page/tag-changes.ts";
@@ -21,7 +21,7 @@ export class InstanceChanges {
 
   /** Returns what has changed since the last call for this member. Its first instances count as added. */
   take(member: string, announced: Instances): Change[] {
-    const now = announced.filter(({ id }) => id !== missingId);
+    const now = announced.filter((one) => !isPlaceholder(one));
     const { instances: old = [], unproven = new Set() } = this.known.get(member) ?? {};
     const before = new Map(old.map((one) => [instanceKey(one), one]));
     const isNew = (one: AnnouncedInstance) => !before.has(instanceKey(one)) || unproven.has(instanceKey(one));

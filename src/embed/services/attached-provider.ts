@@ -10,6 +10,7 @@ import { InstanceChecks } from "../../services/own/instance-checks.ts";
 import { type ReportedInstance, resultLengthMax } from "../../services/programs/attach-messages.ts";
 import { type AgentPlace, Attachment } from "../../services/programs/attachment.ts";
 import { awaitRouting } from "./await-routing.ts";
+import { awaitSuccessors } from "./await-successors.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { drainMs, Provided } from "./provided.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
@@ -29,6 +30,8 @@ export class AttachedProvider {
   private readonly checks: InstanceChecks;
   private readonly stopped = new AbortController();
   private provided: readonly Declaration[] = [];
+  /** See `ReportedInstance.origin`. */
+  private readonly withOrigin = new Set<Declaration>();
   private isReportDue = false;
 
   constructor(deps: ServiceDeps, place: UnderAgent) {
@@ -57,6 +60,7 @@ export class AttachedProvider {
   add(options: ProvideOptions): ProvidedInstance {
     expectFewInstances(this.provided.length + 1);
     const one = this.checked.read(options, this.provided, this.idSuffix);
+    if (options.id === undefined) this.withOrigin.add(one);
     this.change([...this.provided, one]);
     return { drain: () => this.drain([one]) };
   }
@@ -65,6 +69,9 @@ export class AttachedProvider {
   async drain(drained = this.provided): Promise<void> {
     const { catalog, host, keepingAlive } = this.deps;
     const { signal } = this.stopped;
+    for (const one of drained) this.withOrigin.delete(one);
+    this.reportSoon();
+    if (this.deps.worker?.isInCluster) await awaitSuccessors(this.deps, drained, signal);
     const removed = this.provided.filter((one) => drained.includes(one));
     this.checked.forget(removed);
     this.change(this.provided.filter((one) => !drained.includes(one)));
@@ -120,7 +127,8 @@ export class AttachedProvider {
     const check = this.checks.checkOf(one);
     const result = check === undefined ? "" : explainResult(check).slice(0, resultLengthMax);
     const lastCheck = one.check && { result, sinceMs: check?.sinceMs ?? 0, passedMs: check?.passedMs };
-    return { ...this.checks.announcedOf(one), lastCheck };
+    const origin = this.withOrigin.has(one) ? this.deps.worker?.origin : undefined;
+    return { ...this.checks.announcedOf(one), lastCheck, origin };
   }
 
   private logVerdict(one: Declaration, check: HealthCheck): void {

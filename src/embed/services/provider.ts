@@ -5,6 +5,7 @@ import type { Declaration } from "../../services/own/declaration.ts";
 import { OwnInstances } from "../../services/own/own-instances.ts";
 import { noSources } from "../../services/own/sources.ts";
 import { awaitRouting } from "./await-routing.ts";
+import { awaitSuccessors } from "./await-successors.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { drainMs, Provided } from "./provided.ts";
 import type { ProvidedInstance, ProvideOptions } from "./types.ts";
@@ -58,6 +59,7 @@ export class Provider {
   async drain(drained = this.provided): Promise<void> {
     const { serf, host, keepingAlive } = this.deps;
     const { drains } = this.instances;
+    if (this.deps.worker?.isInCluster) await awaitSuccessors(this.deps, drained, this.stopped.signal);
     const provided = this.provided.filter((one) => !drained.includes(one));
     const removed = this.provided.filter((one) => drained.includes(one));
     this.checked.forget(removed);

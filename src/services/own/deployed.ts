@@ -42,7 +42,17 @@ export interface Beside {
   readonly keptIds: readonly string[];
 }
 
-export const missingId = "missing";
+const missingId = "missing";
+export const crashedId = "crashed";
+
+/** Whether an instance only shows that its member has lost the service. */
+export function isPlaceholder({ id }: Pick<AnnouncedInstance, "id">): boolean {
+  return id === missingId || id === crashedId;
+}
+
+export function crashedInstance({ service, port }: Pick<AnnouncedInstance, "service" | "port">): AnnouncedInstance {
+  return { service, id: crashedId, port, verdict: "down" };
+}
 
 /**
  * Gives the instances their deployed versions, and marks those of `drained` services. A deployed service without

@@ -7,7 +7,7 @@
  */
 
 import type { Host, Timer } from "../../base/host.ts";
-import type { Renames } from "./sources.ts";
+import type { Renames, Restart } from "./sources.ts";
 
 export type DrainScope =
   /** A run: other members see the node in maintenance. */
@@ -21,6 +21,7 @@ export type DrainScope =
       /** Whether it picks the new instances. */
       readonly holdsNew: () => boolean;
       follow(renames: Renames): void;
+      followRestart(restart: Restart): void;
     }
   /** A program: it has removed its instances for good, and waits for other members to follow. */
   | { readonly kind: "removed" };

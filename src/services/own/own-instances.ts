@@ -15,11 +15,11 @@ import type { AnnouncedBalancer } from "../readers/balancer-tag.ts";
 import type { Catalog } from "../view/catalog.ts";
 import { type Announcement, announce, checkRoom, needsList, withBalancers } from "./announced-tags.ts";
 import { type Declaration, toAnnounced } from "./declaration.ts";
-import { judgedOf, withCutover, withDeploys } from "./deployed.ts";
+import { crashedInstance, judgedOf, withCutover, withDeploys } from "./deployed.ts";
 import { type DrainScope, Drains } from "./drains.ts";
 import { InstanceChecks } from "./instance-checks.ts";
 import type { WatchDeps } from "./instance-watch.ts";
-import { declaredIn, type Renames, type Sources } from "./sources.ts";
+import { declaredIn, type Renames, type Restart, type Sources, withCrashed, withRestart } from "./sources.ts";
 
 /** Each announcement of a list costs every reader a fetch. Verdicts that follow one within this time go together. */
 const gatherMs = 50;
@@ -59,7 +59,7 @@ export class OwnInstances {
   constructor(state: OwnState, deps: OwnInstancesDeps) {
     const { clock, timers, probe } = deps;
     this.deps = deps;
-    this.current = state;
+    this.current = { ...state, sources: withCrashed(state.sources, []) };
     this.declared = declaredIn(state.sources);
     this.checks = new InstanceChecks({
       probe,
@@ -76,7 +76,7 @@ export class OwnInstances {
       announce: (done) => this.announceThen(done),
       announceChanges: () => this.announceChanges(),
     });
-    this.expectRoom(state, []);
+    this.expectRoom(this.current, []);
   }
 
   get state(): OwnState {
@@ -93,7 +93,7 @@ export class OwnInstances {
     return this.instances.filter((one) => one.service === service);
   }
 
-  /** Like `of`, without the instance "missing". */
+  /** Like `of`, without the instances "missing" and "crashed". */
   declaredOf(service: string): readonly AnnouncedInstance[] {
     return this.declared.some((one) => one.service === service) ? this.of(service) : [];
   }
@@ -152,13 +152,19 @@ export class OwnInstances {
    * INVALID_OPTION or STATE_FILE_FAILED, nothing has changed.
    */
   change(parts: Partial<OwnState>, { mustSave = false, renames = new Map() as Renames } = {}): void {
-    const next = { ...this.current, ...parts };
+    const next = { ...this.current, ...parts, sources: withCrashed(parts.sources ?? this.current.sources, []) };
     this.expectRoom(next, this.drains.scopes);
     this.deps.save?.(this.current, next, mustSave);
     this.current = next;
     this.declared = declaredIn(next.sources);
     for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.follow(renames);
     if (this.isRunning) this.checks.set(this.declared, renames);
+  }
+
+  /** Call it before the instance is declared. A deploy then counts it as old if it counts the former one so. */
+  noteRestart(restart: Restart): void {
+    this.change({ sources: withRestart(this.current.sources, restart) });
+    for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.followRestart(restart);
   }
 
   /** Resolves when the tags have spread. Rejects with NOT_RUNNING, or with TIMEOUT while the node still sends them. */
@@ -188,7 +194,8 @@ export class OwnInstances {
     let own: readonly AnnouncedInstance[] = this.declared.map((one) => this.checks.announcedOf(one));
     for (const scope of this.drains.scopes)
       if (scope.kind === "cutover") own = withCutover(own, scope.picks, scope.holdsNew());
-    return withDeploys(own, this.current.sources.deployed, servicesIn(this.drains.scopes));
+    const { crashed, deployed } = this.current.sources;
+    return withDeploys([...own, ...crashed.map(crashedInstance)], deployed, servicesIn(this.drains.scopes));
   }
 
   /** The tags that were set, with the marks of a restart and of a drain. */
@@ -206,7 +213,11 @@ export class OwnInstances {
   private expectRoom({ tags: set, sources }: OwnState, drains: readonly DrainScope[]): void {
     const tags = drains.some(({ kind }) => kind === "node") ? markNode(set, "short") : set;
     const declared = declaredIn(sources).map((one) => toAnnounced(one));
-    const instances = withDeploys(declared, sources.deployed, servicesIn(drains));
+    const instances = withDeploys(
+      [...declared, ...sources.crashed.map(crashedInstance)],
+      sources.deployed,
+      servicesIn(drains),
+    );
     // A longer tag must not begin a list, because that would hide services from readers that know no lists.
     const mayHaveList = sources !== this.current.sources || needsList(this.current.tags, instances);
     checkRoom(tags, instances, this.deps.protocolVersion, mayHaveList && needsList(tags, instances));

@@ -1,5 +1,6 @@
 /** Where a node's instances come from. Each change returns a new value, so that a refused one leaves no trace. */
 
+import { isDeepStrictEqual } from "node:util";
 import { SerfError } from "../../base/errors.ts";
 import type { Checked } from "../../base/options/options.ts";
 import { suggestWord } from "../../base/text/nearest-word.ts";
@@ -8,6 +9,8 @@ import { instanceKey } from "../instances.ts";
 import { type Declaration, expectFewInstances, readFields, readService, serviceToJson } from "./declaration.ts";
 import type { Deployed } from "./deployed.ts";
 import { serviceToText } from "./service-text.ts";
+
+const crashedMax = 32;
 
 /** One instance. With an empty ID, all instances of the service on this node, also future ones. */
 export interface InstanceChoice {
@@ -25,6 +28,8 @@ export interface Sources {
   /** Maintenance outlasts its instance, because a container that restarts is gone for a moment. */
   readonly maintenance: readonly (InstanceChoice & { readonly reason: string })[];
   readonly deployed: readonly Deployed[];
+  /** The services whose last program has ended without a drain or a leave. */
+  readonly crashed: readonly Pick<Declaration, "service" | "port">[];
 }
 
 /** An instance as a plugin gives it. Its other fields are not checked yet. */
@@ -36,6 +41,11 @@ export type PluginInstance = Pick<Declaration, "health"> & {
 /** The new IDs of instances, by their former keys. */
 export type Renames = ReadonlyMap<string, string>;
 
+/** An instance that takes the place of another, with the same version. Both can exist for a moment. */
+export interface Restart extends InstanceChoice {
+  readonly formerId: string;
+}
+
 export const noSources: Sources = {
   configured: [],
   registered: new Map(),
@@ -43,6 +53,7 @@ export const noSources: Sources = {
   provided: [],
   maintenance: [],
   deployed: [],
+  crashed: [],
 };
 
 /** If sources have the same instance, the configuration wins. Throws INVALID_OPTION if there are too many. */
@@ -83,12 +94,13 @@ export function withoutRegistered(sources: Sources, choice: InstanceChoice): Sou
   const isRetired = ({ service, isInDoubt }: Deployed) =>
     service === choice.service && isLast && !(isInDoubt && isKnown);
   const deployed = sources.deployed.filter((one) => !isRetired(one));
-  if (!isKnown && deployed.length === sources.deployed.length)
+  const crashed = sources.crashed.filter(({ service }) => service !== choice.service);
+  if (!isKnown && deployed.length === sources.deployed.length && crashed.length === sources.crashed.length)
     throw owner
       ? invalid(`${key} comes from ${owner}. Remove it there, or use "serf maint"`)
       : unknown(sources, choice);
   const maintenance = sources.maintenance.filter((one) => owner !== undefined || !isChosen(one, choice));
-  return { ...sources, registered, maintenance, deployed };
+  return { ...sources, registered, maintenance, deployed, crashed };
 }
 
 export function withConfigured(sources: Sources, configured: readonly Declaration[]): Sources {
@@ -100,6 +112,27 @@ export function withConfigured(sources: Sources, configured: readonly Declaratio
 export function withDeployed(sources: Sources, last: Deployed): Sources {
   const others = sources.deployed.filter(({ service }) => service !== last.service);
   return { ...sources, deployed: [...others, last].slice(-instancesMax) };
+}
+
+/** Adds the services of the `ended` instances, and forgets those that have an instance, or show its lack by a deploy. */
+export function withCrashed(sources: Sources, ended: Sources["crashed"]): Sources {
+  if (sources.crashed.length + ended.length === 0) return sources;
+  const byService = new Map([...sources.crashed, ...ended].map(({ service, port }) => [service, { service, port }]));
+  for (const { service } of [...declaredIn(sources), ...sources.deployed]) byService.delete(service);
+  const crashed = [...byService.values()].slice(-crashedMax);
+  return isDeepStrictEqual(crashed, sources.crashed) ? sources : { ...sources, crashed };
+}
+
+export function withRestart(sources: Sources, restart: Restart): Sources {
+  const last = sources.deployed.find(({ service }) => service === restart.service);
+  if (last?.beside === undefined) return sources;
+  const oldIds = afterRestart(last.beside.oldIds, restart);
+  const keptIds = afterRestart(last.beside.keptIds, restart);
+  return withDeployed(sources, { ...last, beside: { ...last.beside, oldIds, keptIds } });
+}
+
+export function afterRestart(ids: readonly string[], { formerId, id }: Restart): string[] {
+  return ids.includes(formerId) && ids.length < 2 * instancesMax ? [...ids, id] : [...ids];
 }
 
 /** Begins the maintenance of the chosen instances. Without a reason, it ends their maintenance. */

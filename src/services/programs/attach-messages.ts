@@ -11,6 +11,9 @@ export const messageBytesMax = 2 * listBytesMax;
 /** A program repeats its report this often, which shows that it is not frozen. */
 export const reportEveryMs = 1_000;
 export const resultLengthMax = 600;
+const originLengthMax = 64;
+/** A program that leaves aborts its channel with this reason. */
+export const leaveReason = "it stops";
 
 /** The last result of a check that the program runs. Both processes have the same clock. */
 export interface ReportedCheck {
@@ -24,6 +27,8 @@ export interface ReportedCheck {
 /** It has no field for a check to run, so a program can make the agent neither run a command nor connect anywhere. */
 export interface ReportedInstance extends AnnouncedInstance {
   readonly lastCheck?: ReportedCheck | undefined;
+  /** See `Worker.origin`. Only an instance with a random ID has it, until its drain is asked for. */
+  readonly origin?: string | undefined;
 }
 
 /** The agent sends this at first, and whenever it differs. */
@@ -46,8 +51,13 @@ export function decodeReport(bytes: Uint8Array): Checked<readonly ReportedInstan
   const json = parse(bytes);
   const read = readList(json);
   if ("problem" in read) return read;
-  const entries = json as readonly { readonly lastCheck?: unknown }[];
-  return { value: read.value.map((one, index) => ({ ...one, lastCheck: readCheck(entries[index]!.lastCheck) })) };
+  const entries = json as readonly { readonly lastCheck?: unknown; readonly origin?: unknown }[];
+  const value = read.value.map((one, index) => {
+    const { lastCheck, origin } = entries[index]!;
+    const hasOrigin = typeof origin === "string" && origin.length <= originLengthMax;
+    return { ...one, lastCheck: readCheck(lastCheck), ...(hasOrigin && { origin }) };
+  });
+  return { value };
 }
 
 export function decodeGreeting(bytes: Uint8Array): Greeting | undefined {

@@ -16,17 +16,19 @@ import { isProgramName } from "../instance-list.ts";
 import { instanceKey } from "../instances.ts";
 import type { Declaration } from "../own/declaration.ts";
 import type { OwnInstances } from "../own/own-instances.ts";
-import { declaredIn } from "../own/sources.ts";
+import { declaredIn, withCrashed } from "../own/sources.ts";
 import {
   attachService,
   decodeReport,
   encodeAttachMessage,
   type Greeting,
+  leaveReason,
   messageBytesMax,
   type ReportedCheck,
   type ReportedInstance,
   reportEveryMs,
 } from "./attach-messages.ts";
+import { Restarts } from "./restarts.ts";
 
 const programsMax = 256;
 /** Silence is counted in turns of a timer, so that a pause of the agent does not look like one of its programs. */
@@ -36,7 +38,7 @@ const forgetMs = 5_000;
 const namedProblemsMax = 3;
 
 export interface AttachedProgramsDeps extends Pick<Host, "clock" | "logger" | "timers"> {
-  readonly instances: Pick<OwnInstances, "announceChanges" | "change" | "state">;
+  readonly instances: Pick<OwnInstances, "announceChanges" | "change" | "noteRestart" | "of" | "state">;
   isOwnAddress(address: string): boolean;
   listensOn(): string;
   /** Keeps the instances for the agent's next process. Called when they differ in more than their verdicts. */
@@ -55,6 +57,7 @@ interface Program {
 }
 
 export class AttachedPrograms {
+  readonly restarts: Restarts;
   private readonly deps: AttachedProgramsDeps;
   private readonly limitedLog: RateLimitedLog;
   private readonly programs = new Map<string, Program>();
@@ -69,6 +72,7 @@ export class AttachedPrograms {
   constructor(former: readonly AnnouncedInstance[], deps: AttachedProgramsDeps) {
     this.deps = deps;
     this.limitedLog = RateLimitedLog.perMinute(deps, programsMax);
+    this.restarts = new Restarts(deps.instances, deps.clock);
     this.saved = former;
     for (const name of new Set(former.flatMap(({ program }) => program ?? []))) {
       const instances = former.flatMap((one) => (one.program === name ? { ...one, verdict: "starting" as const } : []));
@@ -161,17 +165,23 @@ export class AttachedPrograms {
     return program;
   }
 
-  private remove({ name }: Program, reason: string): void {
+  private remove({ instances, name }: Program, reason: string): void {
     if (this.serf === undefined) return;
     this.programs.delete(name);
     this.log("INFO", `The program ${name} has detached: ${reason}`);
-    this.declare();
+    this.restarts.follow(instances, []);
+    this.declare(reason === leaveReason ? [] : instances);
   }
 
   private receiveReport(program: Program, reported: readonly ReportedInstance[]): void {
     const { instances: before, problems } = program;
+    const declarationsOf = (all: readonly ReportedInstance[]) => all.map((one) => toDeclaration(one, program));
+    const declared = declarationsOf(before);
     program.silentTurns = 0;
-    this.take(program, reported);
+    this.restarts.follow(before, reported);
+    // Most reports only repeat the last one, or have a newer result of a check.
+    if (problems.length === 0 && isDeepStrictEqual(declarationsOf(reported), declared)) program.instances = reported;
+    else this.take(program, reported);
     for (const problem of program.problems) if (!problems.includes(problem)) this.warn(problem);
     for (const one of program.instances) {
       const former = before.find(({ id, service }) => id === one.id && service === one.service);
@@ -205,13 +215,13 @@ export class AttachedPrograms {
   }
 
   /** Throws TAGS_TOO_LARGE or INVALID_OPTION if there are too many instances. */
-  private declare(): void {
+  private declare(crashed: readonly AnnouncedInstance[] = []): void {
     const { instances, save } = this.deps;
     const { sources } = instances.state;
     const attachedFirst = [...this.programs.values()].sort((a, b) => Number(!a.channel) - Number(!b.channel));
     const provided = attachedFirst.flatMap((program) => program.instances.map((one) => toDeclaration(one, program)));
     if (isDeepStrictEqual(provided, sources.provided)) return;
-    instances.change({ sources: { ...sources, provided } });
+    instances.change({ sources: withCrashed({ ...sources, provided }, crashed) });
     instances.announceChanges();
     const lasting = provided.map(({ health: _, ...one }) => ({ ...one, verdict: "starting" as const }));
     if (this.serf === undefined || isDeepStrictEqual(lasting, this.saved)) return;

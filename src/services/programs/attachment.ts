@@ -12,6 +12,7 @@ import {
   decodeGreeting,
   encodeAttachMessage,
   type Greeting,
+  leaveReason,
   messageBytesMax,
   type ReportedInstance,
   reportEveryMs,
@@ -21,6 +22,8 @@ import {
 const quickAttempts = 100;
 const quickRetryMs = 100;
 const retryMs = 1_000;
+/** A program can start before its agent. This many attempts take 10 seconds. */
+const patientAttempts = 10;
 
 /** Where a program finds its agent. */
 export interface AgentPlace {
@@ -28,7 +31,11 @@ export interface AgentPlace {
   candidates(): readonly Endpoint[];
   /** Moves the node's sockets to this address, and resolves to their port. Absent if the program has chosen its address. */
   readonly listenOn?: ((address: string) => Promise<number>) | undefined;
+  /** Tells the operator of a program without a logger why it has no instances. */
+  readonly warn?: ((text: string) => void) | undefined;
 }
+
+type Trouble = "no agent" | "refused" | "instance refused";
 
 export interface AttachmentDeps extends Pick<Host, "logger" | "timers"> {
   readonly serf: Serf;
@@ -53,6 +60,7 @@ export class Attachment {
   private following = Promise.resolve();
   private failures = 0;
   private lastProblem = "";
+  private readonly warnedOf = new Set<Trouble>();
   private isStopped = false;
   private endFirstAttempt: () => void = () => undefined;
 
@@ -73,11 +81,11 @@ export class Attachment {
     this.setTimer(reportEveryMs, () => this.report());
   }
 
-  /** The agent then removes the instances. */
+  /** The agent then removes the instances. Unless the program leaves, that counts as a crash. */
   stop(): void {
     this.isStopped = true;
     this.timer?.cancel();
-    this.channel?.abort("it stops");
+    this.channel?.abort(this.deps.serf.state === "shutdown" ? "it has shut down" : leaveReason);
     this.channel = undefined;
     this.endFirstAttempt();
   }
@@ -89,7 +97,8 @@ export class Attachment {
 
   private tryEach(endpoints: readonly Endpoint[], index = 0): void {
     const endpoint = endpoints[index];
-    if (endpoint === undefined) return void this.retry(`no agent listens at ${formatEndpoint(endpoints[0]!)}`);
+    if (endpoint === undefined)
+      return void this.retry(`no agent listens at ${formatEndpoint(endpoints[0]!)}`, "no agent");
     let hasGreeted = false;
     const fail = (problem: string): void => {
       channel.abort(problem);
@@ -135,6 +144,7 @@ export class Attachment {
     this.agent = greeting;
     for (const problem of problems)
       if (!before?.problems.includes(problem)) logger.log("WARN", escapeUnprintable(`serf: ${problem}`));
+    if (problems.length > 0) this.warnOnce("instance refused", `The agent refuses an instance of the ${problems[0]}`);
     if (address !== before?.address || checkRound !== before.checkRound) checkNow();
   }
 
@@ -148,11 +158,13 @@ export class Attachment {
     });
     this.endFirstAttempt();
     await joined;
-    [this.lastEndpoint, this.failures, this.lastProblem] = [endpoint, 0, ""];
+    this.lastEndpoint = endpoint;
+    this.failures = 0;
+    this.lastProblem = "";
     logger.log("INFO", escapeUnprintable(`serf: attached to the agent ${this.agent?.name}`));
   }
 
-  private retry(problem: string): void {
+  private retry(problem: string, trouble: Trouble = "refused"): void {
     const { logger, serf } = this.deps;
     this.channel = undefined;
     this.failures += 1;
@@ -164,7 +176,14 @@ export class Attachment {
       this.lastProblem = problem;
       logger.log("WARN", escapeUnprintable(`serf: not attached to an agent, and will try again: ${problem}`));
     }
+    if (!isQuick && (trouble === "refused" || this.failures > patientAttempts))
+      this.warnOnce(trouble, `This program is not attached to an agent, and keeps trying: ${problem}`);
     this.setTimer(isQuick ? quickRetryMs : retryMs, () => this.look());
+  }
+
+  private warnOnce(trouble: Trouble, text: string): void {
+    if (!this.warnedOf.has(trouble)) this.deps.place.warn?.(escapeUnprintable(`serf-ts: ${text}`));
+    this.warnedOf.add(trouble);
   }
 
   private setTimer(delayMs: number, fire: () => void): void {
@@ -181,5 +200,7 @@ function explain(failure: ChannelFailure | undefined, endpoint: Endpoint): strin
   const { kind, detail } = failure ?? { detail: "the channel has closed" };
   const node = formatEndpoint(endpoint);
   if (kind === "unsupported" || kind === "no-service") return `${node} is not an agent of serf-ts 0.6.0 or later`;
-  return kind === "unreachable" ? `${node}: ${detail}. Do both have the same key and label?` : `${node}: ${detail}`;
+  return kind === "unreachable"
+    ? `${node}: ${detail}. Do both have the same key and label? Set them in the option memberlist`
+    : `${node}: ${detail}`;
 }

@@ -35,6 +35,7 @@ const withoutInstances = {
     expectFailures: () => () => {},
     announceChanges: ignore,
   },
+  restarts: { pending: () => [] },
   readSources: async () => "",
 };
 

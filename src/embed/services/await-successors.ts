@@ -1,0 +1,37 @@
+import { untilAborted } from "../../api/abort.ts";
+import { servicesOf } from "../../services/instances.ts";
+import type { Declaration } from "../../services/own/declaration.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+/** The news of a successor needs a moment to get here, and that of its first check to get to the balancers. */
+const quietMs = 1_000;
+const waitMsMax = 10_000;
+const pollMs = 100;
+
+/**
+ * Resolves when no other instance of these services is starting on this machine. A reload stops a worker before its
+ * successor has passed a check, so a drain at that moment could empty the pool. Never rejects.
+ */
+export async function awaitSuccessors(deps: ServiceDeps, drained: readonly Declaration[], stopped: AbortSignal) {
+  const { catalog, host, keepingAlive, serf } = deps;
+  const { address, name } = serf.localMember;
+  const services = drained.map(({ service }) => service);
+  const hasStarting = () =>
+    serf
+      .members()
+      .filter((member) => member.address === address)
+      .flatMap((member) => servicesOf(catalog.describe(member)))
+      .some(
+        ({ health, node, program = node, service }) =>
+          health === "starting" && program !== name && services.includes(service),
+      );
+  const wait = async (): Promise<void> => {
+    for (let waitedMs = 0, endMs = quietMs; waitedMs < endMs && !stopped.aborted; waitedMs += pollMs) {
+      await new Promise<void>((resolve) => host.timers.after(pollMs, resolve));
+      if (hasStarting()) endMs = Math.min(waitedMs + quietMs, waitMsMax);
+    }
+  };
+  const release = catalog.follow();
+  await keepingAlive(untilAborted(stopped, wait).catch(() => undefined));
+  release();
+}

@@ -1,0 +1,54 @@
+/**
+ * Finds the workers that are only restarts of others, so that a deploy does not take them for its new version. The same
+ * origin is not enough, because a primary can load new code beside its old workers. The former worker must have ended too.
+ */
+
+import type { Clock } from "../../base/host.ts";
+import { instancesMax } from "../instance-list.ts";
+import { instanceKey } from "../instances.ts";
+import type { OwnInstances } from "../own/own-instances.ts";
+import type { ReportedInstance } from "./attach-messages.ts";
+
+const restartMsMax = 60_000;
+
+interface Ended extends ReportedInstance {
+  readonly endedMs: number;
+  /** A deploy has probably stopped it for good. */
+  readonly wasInMaintenance: boolean;
+}
+
+export class Restarts {
+  private readonly instances: Pick<OwnInstances, "noteRestart" | "of">;
+  private readonly clock: Clock;
+  /** The instances that nothing has replaced yet. */
+  private ended: Ended[] = [];
+
+  constructor(instances: Restarts["instances"], clock: Clock) {
+    this.instances = instances;
+    this.clock = clock;
+  }
+
+  /** Takes a change of one program's instances, before they are declared. */
+  follow(before: readonly ReportedInstance[], now: readonly ReportedInstance[]): void {
+    const keys = new Set(now.filter(({ origin }) => origin).map(instanceKey));
+    for (const one of before.filter((it) => it.origin && !keys.has(instanceKey(it)))) {
+      const wasInMaintenance =
+        this.instances.of(one.service).find(({ id }) => id === one.id)?.maintenance !== undefined;
+      this.ended = [...this.ended, { ...one, endedMs: this.clock.monotonicMs(), wasInMaintenance }].slice(
+        -instancesMax,
+      );
+    }
+    const formerKeys = new Set(before.map(instanceKey));
+    for (const { id, origin, service } of now.filter((it) => it.origin && !formerKeys.has(instanceKey(it)))) {
+      const former = this.ended.findLast((one) => one.origin === origin && one.service === service);
+      this.ended = this.ended.filter((one) => one !== former);
+      if (former !== undefined) this.instances.noteRestart({ service, formerId: former.id, id });
+    }
+  }
+
+  /** Returns the instances that have just ended, and whose workers may be starting again. */
+  pending(service: string): ReportedInstance[] {
+    const sinceMs = this.clock.monotonicMs() - restartMsMax;
+    return this.ended.filter((one) => one.service === service && !one.wasInMaintenance && one.endedMs >= sinceMs);
+  }
+}

@@ -7,6 +7,7 @@ import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { checkLibraries } from "./bundled-libraries.mjs";
 import { writeCommonJs } from "./library-commonjs.mjs";
 import { improveDeclarations } from "./library-declarations.mjs";
 
@@ -61,6 +62,7 @@ async function writeModules(folder) {
     plugins: [bufferOfNode],
     logLevel: "warning",
   });
+  checkLibraries(metafile);
   return Object.keys(metafile.inputs);
 }
 

@@ -16,6 +16,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { alias, buildLibrary } from "./build-library.mjs";
+import { checkLibraries } from "./bundled-libraries.mjs";
 import { loadSource } from "./load-source.mjs";
 import { thirdPartyLicenses } from "./third-party-licenses.mjs";
 
@@ -212,6 +213,7 @@ async function bundle(entry, name, options = {}) {
     define: { "import.meta.dirname": "__dirname" },
     ...options,
   });
+  checkLibraries(metafile, name);
   for (const path of Object.keys(metafile.inputs)) bundled.add(path);
   // V8 keeps the text in memory, and the paths only name the functions that initialize modules.
   const text = outputFiles[0].text.replace(/(?<==__esm\(\{)"[^"]+"(?=\(\)\{)/g, "_");

@@ -1,7 +1,7 @@
 /** What loading the agent's bundle alone brings into a process: each module that is there before it is used is memory of every agent. */
 
 import { execFileSync } from "node:child_process";
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
@@ -15,10 +15,6 @@ test("the agent's bundle does not load rarely used Node.js modules at startup", 
   const broughtAnyway = modulesAfter(needed);
   const brought = modulesAfter([...needed, bundle]).filter((name) => !broughtAnyway.includes(name));
   expect(onlyWhenUsed.filter((name) => brought.includes(name))).toEqual([]);
-});
-
-test("the agent's bundle is smaller than 1,085 kB", () => {
-  expect(statSync(bundle).size).toBeLessThan(1_085_000);
 });
 
 const command = fileURLToPath(new URL("../../dist/serf.cjs", import.meta.url));

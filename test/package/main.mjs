@@ -24,8 +24,6 @@ const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 const folder = mkdtempSync(join(tmpdir(), "serf-ts-package-"));
 const shell = { cwd: root, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] };
 
-/** The maximum size of all declarations together. */
-const declarationBytesMax = 625_000;
 const expectedFiles =
   /^(dist\/(?!.*\.tmp\.).*\.(js|cjs|d\.c?ts)|dist\/man\/[\w.-]+\.[15]|dist\/THIRD-PARTY-LICENSES\.txt|docs\/.*\.(md|svg|png)|examples\/([\w-]+\/)?README\.md|README\.md|CHANGELOG\.md|LICENSE|package\.json)$/;
 
@@ -127,9 +125,6 @@ function checkFiles(files) {
   const paths = files.map((file) => file.path);
   const strays = paths.filter((path) => !expectedFiles.test(path) || path.includes(".test."));
   if (strays.length > 0) throw new Error(`files that do not belong in the package: ${strays.join(", ")}`);
-
-  const declarations = files.filter(({ path }) => path.endsWith(".d.ts")).reduce((sum, { size }) => sum + size, 0);
-  if (declarations > declarationBytesMax) throw new Error(`the declarations have ${declarations} bytes`);
 
   const places = new Set(paths.flatMap((path) => [path, dirname(path)]));
   for (const page of ["README.md", "CHANGELOG.md"]) {

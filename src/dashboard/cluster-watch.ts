@@ -1,5 +1,5 @@
 import { whyNotJoined } from "../base/cluster/join-state.ts";
-import { isProgram, listTag } from "../base/cluster/services.ts";
+import { listTag } from "../base/cluster/services.ts";
 import { messageOf } from "../base/errors.ts";
 import type { ClientEvent } from "../client/events.ts";
 import type { AgentStats } from "../rpc/views.ts";
@@ -236,10 +236,7 @@ export class ClusterWatch {
   private report(topic: Topic | undefined, event: ClusterEvent): void {
     if (this.stopping.signal.aborted) return;
     const { kind } = event;
-    // A machine that fails with all its programs is one failure.
-    const count =
-      "members" in event ? event.members.filter((one) => kind !== "member-failed" || !isProgram(one)).length : 1;
-    this.eventCounts[kind] = (this.eventCounts[kind] ?? 0) + count;
+    this.eventCounts[kind] = (this.eventCounts[kind] ?? 0) + ("members" in event ? event.members.length : 1);
     this.events.append(toJson(event));
     if (topic !== undefined) this.record(topic, event);
   }

@@ -2,7 +2,7 @@
 
 import { Histogram } from "prom-client";
 import { whyNotJoined } from "../base/cluster/join-state.ts";
-import { isProgram, isRestarting } from "../base/cluster/services.ts";
+import { isRestarting } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
@@ -96,7 +96,7 @@ export class ClusterMetrics {
           value: 1,
         })),
       ),
-      counter("serf_member_events_total", "Changes of members, by event, without failures of programs.", events),
+      counter("serf_member_events_total", "Changes of members, by event.", events),
       counter("serf_user_events_total", "User events received.", counts["user"] ?? 0),
       counter("serf_queries_total", "Queries received.", counts["query"] ?? 0),
       ...agent,
@@ -138,8 +138,8 @@ export class ClusterMetrics {
     return [
       gauge(
         "serf_member_failed",
-        "1 for each failed member, except programs under an agent.",
-        those((one) => one.status === "failed" && !isProgram(one)),
+        "1 for each failed member.",
+        those(({ status }) => status === "failed"),
       ),
       gauge(
         "serf_member_unhealthy",

@@ -49,19 +49,6 @@ test("after an agent restart, the dashboard reports a gap and keeps failures unt
   await expect.poll(() => troubles(url), soon).toEqual([]);
 });
 
-test("a machine that fails with its programs is one failure in the metrics", async () => {
-  const machine = (status: "alive" | "failed") => [
-    member("two", status, {}),
-    member("worker", status, { "serf.program": "" }),
-  ];
-  const agent = agentWith(one, ...machine("alive"));
-  const { url } = await serveDashboard({}, agent);
-  agent.membersNow = [one, ...machine("failed")];
-  agent.raise({ kind: "member-failed", members: machine("failed") });
-  await expect.poll(() => troubles(url), soon).toEqual([remembered[0]]);
-  expect(await metrics(url)).toContain('serf_member_events_total{event="failed"} 1');
-});
-
 test("member failures survive a restart of both agent and dashboard, until an operator removes them", async () => {
   const dataDirectory = await sandbox.folder();
   await (await serveDashboard({ dataDirectory }, agentWith(one, two, three))).close();

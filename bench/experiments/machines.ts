@@ -15,7 +15,9 @@ const layouts = [
   [50, 50, 50, 1],
 ];
 
-function measure(layout: readonly number[], read: (cluster: MachineCluster) => number): number[][] {
+const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b);
+
+function measure<T>(layout: readonly number[], read: (cluster: MachineCluster) => T): T[][] {
   return [true, false].map((isPlain) => seeds.map((seed) => read(new MachineCluster(layout, seed, () => isPlain))));
 }
 
@@ -25,7 +27,7 @@ for (const layout of layouts) {
   console.log(`programs ${layout}:`, ...times.map((ms) => (Math.max(...ms) / 1_000).toFixed(1)));
 }
 
-console.log("Running members that were marked as failed: plain, by machine");
+console.log("Running agents + programs that were marked as failed: plain, by machine");
 for (const layout of [
   [0, 30],
   [0, 2, 30],
@@ -33,5 +35,8 @@ for (const layout of [
 ])
   for (const [name, disturb] of Object.entries(disturbances)) {
     const counts = measure(layout, (cluster) => falseFailuresAfter(cluster, disturb));
-    console.log(`programs ${layout}, ${name}:`, ...counts.map((all) => all.reduce((a, b) => a + b)));
+    console.log(
+      `programs ${layout}, ${name}:`,
+      ...counts.map((all) => `${sum(all.map(({ agents }) => agents))}+${sum(all.map(({ programs }) => programs))}`),
+    );
   }

@@ -10,7 +10,6 @@ import { BroadcastQueue } from "./gossip/broadcast-queue.ts";
 import { PacketSender } from "./gossip/packet-sender.ts";
 import { Keyring } from "./keyring.ts";
 import type { Directory } from "./members/directory.ts";
-import { Machines } from "./members/machines.ts";
 import { MemberTable } from "./members/member-table.ts";
 import { Peers } from "./members/peers.ts";
 import type { MemberlistOptions } from "./options.ts";
@@ -33,7 +32,6 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly limitedLog: RateLimitedLog;
   readonly rejections: RejectionLog;
   readonly table: MemberTable;
-  readonly machines: Machines;
   readonly peers: Peers;
   readonly envelopes: EnvelopePolicy;
   readonly broadcasts: BroadcastQueue;
@@ -82,8 +80,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     limitedLog,
     table,
     rejections: new RejectionLog(limitedLog, metrics),
-    machines: new Machines(table, delegates),
-    peers: new Peers(options, table, clock, random),
+    peers: new Peers(options, table, clock, random, delegates),
     envelopes: new EnvelopePolicy(options, keyring, random),
     broadcasts: new BroadcastQueue({ nodeCount: () => table.length, retransmitMult, lengthMax }),
     awareness,

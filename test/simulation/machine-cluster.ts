@@ -48,6 +48,12 @@ export class MachineCluster {
     return listServices([this.catalog.inPools(agent)]).filter(({ serving }) => serving).length;
   }
 
+  /** The number of the victim's members that a pool by tag would take. */
+  get aliveForPools(): number {
+    const members = this.victim.flatMap(({ serf }) => this.reader.serf.member(serf.options.nodeName) ?? []);
+    return members.filter((member) => this.catalog.inPools(member).status === "alive").length;
+  }
+
   /** Cuts the victim's power, and returns the time until it is out of the pool. */
   timePowerLoss(): number {
     const { network } = this;

@@ -13,9 +13,18 @@ test.each([[[0, 50]], [[0, 0, 50]], [[0, 1, 8]], [[0, 2, 30]], [[0, 50, 0]], [[0
   },
 );
 
-test("a machine that is slow but accepts connections keeps most of its programs", () => {
-  const cluster = new MachineCluster([0, 2, 20], 1);
-  expect(falseFailuresAfter(cluster, disturbances["a machine pauses for 10 s"])).toBeLessThan(10);
+test("a machine that was cut off returns to its pools with its programs", () => {
+  const cluster = new MachineCluster([0, 20], 1);
+  const { network, reader, victim } = cluster;
+  network.partition(
+    [reader.host],
+    victim.map(({ host }) => host),
+  );
+  network.run(15_000);
+  expect([cluster.pooled, cluster.aliveForPools]).toEqual([0, 0]);
+  network.heal();
+  network.run(60_000);
+  expect([cluster.pooled, cluster.aliveForPools]).toEqual([21, 21]);
 });
 
 test("a power loss is found as fast beside members that know nothing of machines", () => {
@@ -43,13 +52,24 @@ test.each(["crash", "pause"] as const)(
   },
 );
 
-test.each([
-  "30% loss",
-  "a machine pauses for 5 s",
-  "an agent pauses for 10 s",
-  "the balancer stalls for 10 s",
-] as const)("%s: no more running members fail than with plain SWIM", (name) => {
-  const count = (isPlain: boolean) =>
-    falseFailuresAfter(new MachineCluster([0, 2, 12], 1, () => isPlain), disturbances[name]);
-  expect(count(false)).toBeLessThanOrEqual(count(true));
-});
+function failuresOf(layout: readonly number[], name: keyof typeof disturbances, isPlain: boolean) {
+  return falseFailuresAfter(new MachineCluster(layout, 1, () => isPlain), disturbances[name]);
+}
+
+test.each(["30% loss", "a machine pauses for 5 s", "an agent pauses for 10 s"] as const)(
+  "%s: no more running members fail than with plain SWIM",
+  (name) => {
+    const plain = failuresOf([0, 2, 12], name, true);
+    const { agents, programs } = failuresOf([0, 2, 12], name, false);
+    expect(agents + programs).toBeLessThanOrEqual(plain.agents + plain.programs);
+  },
+);
+
+test.each(["a machine pauses for 10 s", "the balancer stalls for 10 s", "the balancer is cut off for 10 s"] as const)(
+  "%s: no more programs fail than with plain SWIM, and no more agents than without programs",
+  (name) => {
+    const { agents, programs } = failuresOf([0, 2, 20], name, false);
+    expect(programs).toBeLessThanOrEqual(failuresOf([0, 2, 20], name, true).programs);
+    expect(agents).toBeLessThanOrEqual(failuresOf([0, 0, 0], name, true).agents);
+  },
+);

@@ -217,7 +217,6 @@ export class Membership {
         table.setIncarnation(row, dead.incarnation);
         table.setState(row, verdict.state, clock.monotonicMs());
         if (verdict.state === "dead") this.deps.channels.memberFailed(dead.node);
-        this.suspicions.reviewMachine(table.descriptorOf(row).address);
         delegates.members?.memberLeft(table.view(row));
         return;
       default:

@@ -1,4 +1,5 @@
 import type { Clock, Random } from "../../base/host.ts";
+import type { Delegates } from "../delegates.ts";
 import type { MemberlistOptions } from "../options.ts";
 import { ProbeOrder } from "../probe/probe-order.ts";
 import type { Member } from "./member.ts";
@@ -11,17 +12,19 @@ export class Peers {
   private readonly options: MemberlistOptions;
   private readonly table: MemberTable;
   private readonly order: ProbeOrder;
-  private readonly sideOrder: ProbeOrder;
+  private readonly agentOrder: ProbeOrder;
   private readonly clock: Clock;
   private readonly random: Random;
+  private readonly delegates: Delegates;
 
-  constructor(options: MemberlistOptions, table: MemberTable, clock: Clock, random: Random) {
+  constructor(options: MemberlistOptions, table: MemberTable, clock: Clock, random: Random, delegates: Delegates = {}) {
     this.options = options;
     this.table = table;
     this.order = new ProbeOrder(random);
-    this.sideOrder = new ProbeOrder(random);
+    this.agentOrder = new ProbeOrder(random);
     this.clock = clock;
     this.random = random;
+    this.delegates = delegates;
   }
 
   /** Includes a new member in the probes. */
@@ -42,11 +45,23 @@ export class Peers {
     return id === undefined ? undefined : table.view(table.rowOfId(id));
   }
 
-  /** The next living member of a second round, which has only those that suit. */
-  nextAmong(suits: (member: Member) => boolean): Member | undefined {
+  isProgram({ meta }: Pick<Member, "meta">): boolean {
+    return this.delegates.isProgram?.(meta) === true;
+  }
+
+  /** Counts the members that are not programs, up to `countMax`. */
+  countAgents(countMax: number): number {
+    let count = 0;
+    for (let row = 0; row < this.table.length && count < countMax; row++)
+      if (!this.isProgram(this.table.descriptorOf(row))) count += 1;
+    return count;
+  }
+
+  /** The next living member of a second round, which leaves out the programs. */
+  nextAgent(): Member | undefined {
     const { table } = this;
-    const isTarget = (row: number) => row >= 0 && this.isProbed(row) && suits(table.view(row));
-    const id = this.sideOrder.next(
+    const isTarget = (row: number) => row >= 0 && this.isProbed(row) && !this.isProgram(table.descriptorOf(row));
+    const id = this.agentOrder.next(
       (candidate) => isTarget(table.rowOfId(candidate)),
       () => this.ids(),
     );

@@ -9,7 +9,6 @@ import type { Channel } from "../channels/channel.ts";
 import type { CrashDetector } from "../crash/crash-detector.ts";
 import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
-import { isGone } from "../members/transitions.ts";
 import type { TcpFallback } from "../paths/tcp-fallback.ts";
 import { isRefused, StreamConversation, type StreamOutcome } from "../sync/stream-client.ts";
 import { encodeIndirectPing, encodePing } from "./pings.ts";
@@ -90,7 +89,7 @@ export class Prober {
   }
 
   private handleTurn(): void {
-    const { crashes, machines, membership, peers, strain } = this.deps;
+    const { crashes, membership, peers, strain } = this.deps;
     crashes.review();
     strain.report(this.deps);
     if (this.current !== undefined) {
@@ -100,21 +99,15 @@ export class Prober {
     const target = peers.nextToProbe(() => membership.forgetLongDead());
     if (target === undefined) return;
     this.current = this.probe(target);
-    if (!machines.isProgram(target) || machines.isProgram(membership.self)) return;
+    if (!this.isAgentProbingProgram(target)) return;
     // Agents probe each other as often as without programs.
-    const agent = peers.nextAmong((one) => !machines.isProgram(one));
+    const agent = peers.nextAgent();
     if (agent !== undefined) this.probe(agent);
   }
 
-  /** A silent program leads to its agent, and a silent agent to all its programs. A round would take a turn for each. */
-  private probeMachineOf(silent: Member): void {
-    const { machines, membership, strain } = this.deps;
-    if (strain.isOverload || silent.address === membership.self.address) return;
-    const { agents, programs } = machines.at(silent.address);
-    const agent = agents.find(({ state }) => !isGone(state));
-    if (machines.isProgram(silent) && agent !== undefined) this.probe(agent);
-    else if (!machines.isProgram(membership.self))
-      for (const program of programs) if (program.state === "alive") this.probe(program);
+  private isAgentProbingProgram(target: Member): boolean {
+    const { membership, peers } = this.deps;
+    return peers.isProgram(target) && !peers.isProgram(membership.self);
   }
 
   private probe(target: Member): Probe {
@@ -233,7 +226,7 @@ export class Prober {
   }
 
   private conclude(probe: Probe, verdict: Exclude<ProbeVerdict, { kind: "open" }>): void {
-    const { awareness, clock, logger, machines, metrics, options, packets, tcpFallback } = this.deps;
+    const { awareness, clock, logger, metrics, options, packets, tcpFallback } = this.deps;
     // A probe says nothing about a stream that was opened after its ping.
     const stream = packets.streamTo(probe.target, probe.target.name) ?? probe.stream;
     if (probe.pingTimer === undefined && !probe.isPingAnswered && stream === probe.stream)
@@ -253,14 +246,11 @@ export class Prober {
       const advice = "other probes failed, network may be misconfigured";
       logger.log("WARN", `memberlist: Was able to connect to ${name} but ${advice}`);
     }
-    // A machine that accepts the stream has power, and its processes are only slow.
-    const mayBeOff = verdict.kind === "suspect" && !stillOpen;
-    const isProgram = machines.isProgram(probe.target);
-    if (mayBeOff && (isOfRound || !isProgram)) this.probeMachineOf(probe.target);
     if (!isOfRound) return;
     // After the suspicion, which spreads as the health before this probe allows. Any failed member worsens it.
     // The programs of a dead machine do not: they fail by the dozen, together with the relays.
-    if (!(mayBeOff && isProgram)) awareness.applyDelta(verdict.healthDelta);
+    const mayBeOff = verdict.kind === "suspect" && !stillOpen;
+    if (!(mayBeOff && this.isAgentProbingProgram(probe.target))) awareness.applyDelta(verdict.healthDelta);
     if (this.turnMissed) {
       this.turnMissed = false;
       this.handleTurn();

@@ -34,14 +34,12 @@ export class Suspicion {
   private readonly accusersByName = new Map<string, number>();
   private timer: Timer;
   private running = true;
-  private totalMs: number;
 
   constructor(options: SuspicionOptions) {
     this.options = options;
     this.startedMs = options.clock.monotonicMs();
     this.accusersByName.set(options.from, this.startedMs);
-    this.totalMs = options.wanted < 1 ? options.minMs : options.maxMs;
-    this.timer = this.startTimer(this.totalMs);
+    this.timer = this.startTimer(options.wanted < 1 ? options.minMs : options.maxMs);
   }
 
   get confirmations(): number {
@@ -58,16 +56,12 @@ export class Suspicion {
   confirm(from: string): boolean {
     const { clock, wanted, minMs, maxMs } = this.options;
     if (!this.running || this.confirmations >= wanted || this.accusersByName.has(from)) return false;
-    this.accusersByName.set(from, clock.monotonicMs());
-    this.shorten(confirmedTimeoutMs(this.confirmations, wanted, minMs, maxMs));
-    return true;
-  }
-
-  /** Limits the whole time of the suspicion, by default to its minimum. */
-  shorten(totalMs = this.options.minMs): void {
-    this.totalMs = Math.min(this.totalMs, totalMs);
+    const nowMs = clock.monotonicMs();
+    this.accusersByName.set(from, nowMs);
+    const totalMs = confirmedTimeoutMs(this.confirmations, wanted, minMs, maxMs);
     this.timer.cancel();
-    this.timer = this.startTimer(Math.max(0, this.startedMs + this.totalMs - this.options.clock.monotonicMs()));
+    this.timer = this.startTimer(Math.max(0, this.startedMs + totalMs - nowMs));
+    return true;
   }
 
   /** The member refuted, or another node declared it dead. */

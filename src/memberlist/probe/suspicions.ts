@@ -1,6 +1,5 @@
 import { assert } from "../../base/errors.ts";
 import type { Deps } from "../deps.ts";
-import { isGone } from "../members/transitions.ts";
 import { confirmationsWanted, suspicionTimeoutMs } from "../scaling.ts";
 import { type Accuser, Suspicion } from "./suspicion.ts";
 
@@ -45,26 +44,18 @@ export class Suspicions {
   }
 
   begin(name: string, from: string): void {
-    const { clock, machines, options, table, timers } = this.deps;
+    const { clock, options, peers, table, timers } = this.deps;
     assert(name !== options.nodeName, "a node refutes a suspicion of itself");
     const nodeCount = table.length;
-    const member = table.view(table.find(name));
-    const isProgram = machines.isProgram(member);
-    const witnesses = isProgram ? nodeCount : machines.countWitnesses(member, options.suspicionMult);
-    const wanted = confirmationsWanted(options.suspicionMult, witnesses);
+    // Programs may have failed with the agent, so its suspicion must not depend on them.
+    const isProgram = peers.isProgram(table.descriptorOf(table.find(name)));
+    const witnessCount = isProgram ? nodeCount : peers.countAgents(options.suspicionMult);
+    const wanted = confirmationsWanted(options.suspicionMult, witnessCount);
     const minMs = suspicionTimeoutMs(options.suspicionMult, nodeCount, options.probeIntervalMs);
     const maxMs = options.suspicionMaxTimeoutMult * minMs;
     const expired = (confirmations: number): void => this.handleExpired(name, confirmations, wanted);
     const isOverload = () => this.deps.strain.isOverload;
     this.running.set(name, new Suspicion({ clock, timers, from, wanted, minMs, maxMs, isOverload, expired }));
-    if (isProgram) this.reviewMachine(member.address);
-  }
-
-  /** The failure of an agent confirms the suspicions of its programs. They keep the minimum time to refute. */
-  reviewMachine(address: string): void {
-    const { agents, programs } = this.deps.machines.at(address);
-    if (agents.length === 0 || !agents.every(({ state }) => isGone(state))) return;
-    for (const { name } of programs) this.running.get(name)?.shorten();
   }
 
   /** True if the confirmation should be passed on: see `Suspicion.confirm`. */

@@ -37,7 +37,7 @@ export function decodeTags(meta: Uint8Array): { readonly tags: Tags } | Rejected
 
 const programMetas = new WeakMap<Uint8Array, boolean>();
 
-/** Decodes each meta once, because every suspicion asks about all members of a machine. */
+/** Decodes each meta once, because each probing round asks about all members. */
 export function hasProgramTag(meta: Uint8Array): boolean {
   if (!programMetas.has(meta)) {
     const decoded = decodeTags(meta);

@@ -11,6 +11,7 @@ import { fetchList } from "../list-channel.ts";
 import { ForeignAddresses, type OwnNetworks } from "./foreign-addresses.ts";
 import { MemberLists } from "./member-lists.ts";
 import { Restarts } from "./restarts.ts";
+import { UnreachableMachines } from "./unreachable-machines.ts";
 
 /** The longest that a reader waits for lists. It then gets those that are known. */
 const completeMsMax = 3_000;
@@ -27,12 +28,13 @@ export class Catalog {
   private readonly host: Pick<Host, "timers" | "logger">;
   private readonly lists: MemberLists;
   private readonly restarts: Restarts<CatalogMember>;
+  private readonly machines: UnreachableMachines;
   /** The members as pools see them. Without readers, only those that differ from the member list. */
   private readonly pooled = new Map<string, CatalogMember>();
   private readonly listeners = new Set<(name: string) => void>();
   private readers = 0;
 
-  constructor(serf: Serf, host: Pick<Host, "timers" | "logger">, networks?: OwnNetworks) {
+  constructor(serf: Serf, host: Pick<Host, "timers" | "logger" | "transport">, networks?: OwnNetworks) {
     const { timers, logger } = host;
     const changed = (name: string) => this.review(name);
     const after = (delayMs: number, fire: () => void) => {
@@ -49,6 +51,7 @@ export class Catalog {
       ownAddress: () => serf.localMember.address,
     });
     this.restarts = new Restarts({ after }, (name) => this.review(name, true));
+    this.machines = new UnreachableMachines(host, (program) => this.reviewWithAgent(program));
     this.lists = new MemberLists({
       timers,
       logger,
@@ -118,6 +121,7 @@ export class Catalog {
     const { awaited } = this.lists;
     this.lists.stop();
     this.restarts.stop();
+    this.machines.stop();
     this.addresses.stop();
     for (const { name } of awaited) this.notify(name);
   }
@@ -125,8 +129,14 @@ export class Catalog {
   private receiveChange(name: string): void {
     const member = this.serf.membership.member(name);
     if (name !== this.serf.options.nodeName) this.lists.note(name, member);
+    this.machines.follow(name, member);
+    this.reviewWithAgent(name);
+  }
+
+  private reviewWithAgent(name: string): void {
     this.review(name);
-    if (member !== undefined && isProgram(member) && member.status !== "alive") this.reviewAgentOf(name);
+    const member = this.serf.membership.member(name);
+    if (member !== undefined && isProgram(member) && !this.isLiving(name)) this.reviewAgentOf(name);
   }
 
   /**
@@ -153,13 +163,18 @@ export class Catalog {
   }
 
   private hasLivingProgram({ instances = [] }: CatalogMember): boolean {
-    return instances.some(({ program }) => program && this.serf.membership.member(program)?.status === "alive");
+    return instances.some(({ program }) => program && this.isLiving(program));
+  }
+
+  private isLiving(program: string): boolean {
+    const member = this.serf.membership.member(program);
+    return member !== undefined && this.machines.show(member).status === "alive";
   }
 
   private review(name: string, hasRestartEnded = false): void {
     if (this.serf.state === "shutdown") return;
     const member = this.serf.membership.member(name);
-    const usable = member && this.addresses.withoutMisleading(this.withList(member));
+    const usable = member && this.addresses.withoutMisleading(this.withList(this.machines.show(member)));
     const before = this.pooled.get(name);
     const mayBegin = usable && before && !hasRestartEnded && !this.restarts.has(name);
     if (mayBegin && this.hasCrashed(usable, before)) this.restarts.begin(before);

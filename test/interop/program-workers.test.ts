@@ -3,6 +3,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createSerf } from "../../src/index.ts";
@@ -22,7 +23,8 @@ if (cluster.isPrimary) {
 } else {
   const { createSerf } = await import("${pathToFileURL("dist/index.js")}");
   const node = await createSerf(${JSON.stringify(options)});
-  await node.provide({ name: "api", check: () => sleep(Number(process.env.CHECK_MS ?? 0), true) });
+  const warmMs = Date.now() + Number(process.env.WARM_MS ?? 0);
+  await node.provide({ name: "api", check: () => sleep(Number(process.env.CHECK_MS ?? 0), Date.now() >= warmMs) });
   await node.joined;
   process.send("ready");
   await once(process, "SIGINT");
@@ -31,8 +33,8 @@ if (cluster.isPrimary) {
   process.exit();
 }`;
 
-async function startPrimary(hasAgent = true) {
-  const cluster = await start(`touch began; ${gate}`, [{}], { start_first: "api" });
+async function startPrimary(hasAgent = true, script = `touch began; ${gate}`) {
+  const cluster = await start(script, [{}], { start_first: "api" });
   const address = `127.0.0.1:${cluster.agents[0]!.bound.port}`;
   const file = cluster.path("app.mjs");
   writeFileSync(file, program(hasAgent ? { agent: address } : { bind: "127.0.0.1:0", join: [address] }));
@@ -90,7 +92,32 @@ describe.skipIf(process.platform === "win32")("workers", () => {
     await deploy;
   });
 
-  test.each([true, false])("the reload of the only worker leaves no gap (under an agent: %s)", async (hasAgent) => {
+  test.each([
+    [1, "failed", /has crashed after the cutover/],
+    [2, "ok", /^$/],
+  ])(
+    "if one of %i new workers crashes after the cutover and returns, the deploy is %s",
+    async (count, status, reason) => {
+      const script = `touch began; ${gate}; rm go; node ${resolve("dist/serf.cjs")} cutover; touch done; ${gate}`;
+      const { client, healths, openGate, tell, untilFile } = await startPrimary(true, script);
+      const deploy = client.deploy("api", "2", { handler: "job", nodes: ["web-1"] });
+      await untilFile("began");
+      for (let started = 0; started < count; started++) await tell({});
+      openGate();
+      await untilFile("done");
+      await tell(crash);
+      await tell({});
+      await expect.poll(healths, patience).toBe(Array(count).fill("up").join(" "));
+      openGate();
+      expect((await deploy).results).toMatchObject([{ status, reason: expect.stringMatching(reason) }]);
+    },
+  );
+
+  test.each([
+    [true, { CHECK_MS: 2_000 }],
+    [false, { CHECK_MS: 2_000 }],
+    [true, { WARM_MS: 1_500 }],
+  ])("the reload of the only worker leaves no gap (under an agent: %s, %j)", async (hasAgent, env) => {
     const { address, tell } = await startPrimary(hasAgent);
     const caller = await createSerf({ nodeName: "caller", bind: "127.0.0.1:0", join: [address] });
     onTestFinished(() => caller.shutdown());
@@ -99,7 +126,7 @@ describe.skipIf(process.platform === "win32")("workers", () => {
     await api.ready();
     const counts: number[] = [];
     api.onChange(({ length }) => counts.at(-1) !== length && counts.push(length));
-    await tell({ env: { CHECK_MS: 2_000 } });
+    await tell({ env });
     await tell({ signal: "SIGINT" });
     await expect.poll(() => counts.slice(-2), patience).toEqual([2, 1]);
     expect(counts).not.toContain(0);

@@ -19,7 +19,12 @@ test.each([
     const { host, serf } = cluster.start("web-1", { memberlist: { keys: Array(keys).fill(new Uint8Array(16)) } });
     const { config } = loadConfig({ allowUnencryptedRuns }, "web-1");
     const bound = Object.create(host, { transport: { value: { bound: { address } } } });
-    const runs = serveRuns({ serf, ownTags: { instances: {} } } as never, new FakeRecords(), bound, () => config);
+    const runs = serveRuns(
+      { serf, programs: {}, ownTags: { instances: {} } } as never,
+      new FakeRecords(),
+      bound,
+      () => config,
+    );
     const answers: string[] = [];
     runs.call({}, order("list", { Node: "web-1" }), emptyBytes, (record) => answers.push(verdictOf(record)));
     for (let turn = 0; turn < 5; turn++) await setImmediate(cluster.network.run(10));

@@ -17,7 +17,7 @@ import type { DrainScope } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
 import type { OwnVersions } from "../../services/own/own-versions.ts";
-import { afterRestart, type Renames, type Restart, renamed } from "../../services/own/sources.ts";
+import { afterRestart, type InstanceChoice, type Renames, type Restart, renamed } from "../../services/own/sources.ts";
 import type { RunRecords, StoredRun } from "./run-records.ts";
 
 type State = NonNullable<StoredRun["cutover"]>;
@@ -67,7 +67,11 @@ export function scopeOfCutover(state: State): Extract<DrainScope, { kind: "cutov
   const followRestart = (restart: Restart): void => {
     state.oldIds = afterRestart(state.oldIds, restart);
   };
-  return { kind: "cutover", picks, holdsNew, follow, followRestart };
+  const followCrash = ({ id, service }: InstanceChoice, remaining: readonly InstanceChoice[]): void => {
+    const wasLastNew = isNew(state, id) && !remaining.some((one) => isNew(state, one.id));
+    if (state.phase === "done" && service === state.services[0] && wasLastNew) state.crashedId = id;
+  };
+  return { kind: "cutover", picks, holdsNew, follow, followRestart, followCrash };
 }
 
 export class Cutover {

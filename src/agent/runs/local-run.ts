@@ -92,6 +92,12 @@ export class LocalRun {
     // After the script, also if it has failed: the instances must prove their health.
     if (hasStarted(outcome) && record.cutover) outcome = await this.concludeCutover(outcome);
     if (hasStarted(outcome)) outcome = await this.checkAnew(outcome);
+    // A program that crashes again and again passes its checks after each restart.
+    if (outcome === ok && record.cutover?.crashedId)
+      outcome = {
+        status: "failed",
+        reason: `the new instance ${record.cutover.crashedId} has crashed after the cutover`,
+      };
 
     // Back into the pools, with the new version. An instance that has not passed stays out by its check.
     drains.end(record.id);

@@ -82,6 +82,8 @@ const schema = v.object({
       newIds: v.optional(texts),
       /** What the result of a successful deploy says about its drain. */
       remark: text,
+      /** The last new instance, if it has crashed when the old ones could no longer take over. */
+      crashedId: v.optional(text),
       fronts: v.optional(v.array(v.object({ member: text, port: number }))),
     }),
   ),

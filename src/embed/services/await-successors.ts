@@ -16,19 +16,20 @@ export async function awaitSuccessors(deps: ServiceDeps, drained: readonly Decla
   const { catalog, host, keepingAlive, serf } = deps;
   const { address, name } = serf.localMember;
   const services = drained.map(({ service }) => service);
-  const hasStarting = () =>
-    serf
+  const isAwaited = (): boolean => {
+    const others = serf
       .members()
       .filter((member) => member.address === address)
       .flatMap((member) => servicesOf(catalog.describe(member)))
-      .some(
-        ({ health, node, program = node, service }) =>
-          health === "starting" && program !== name && services.includes(service),
-      );
+      .filter(({ node, program = node, service }) => program !== name && services.includes(service));
+    const isServed = (service: string) => others.some((one) => one.service === service && one.available);
+    // A successor can fail its first checks while it warms up.
+    return others.some(({ health, service }) => health === "starting" || (health === "down" && !isServed(service)));
+  };
   const wait = async (): Promise<void> => {
     for (let waitedMs = 0, endMs = quietMs; waitedMs < endMs && !stopped.aborted; waitedMs += pollMs) {
       await new Promise<void>((resolve) => host.timers.after(pollMs, resolve));
-      if (hasStarting()) endMs = Math.min(waitedMs + quietMs, waitMsMax);
+      if (isAwaited()) endMs = Math.min(waitedMs + quietMs, waitMsMax);
     }
   };
   const release = catalog.follow();

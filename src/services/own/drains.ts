@@ -7,7 +7,7 @@
  */
 
 import type { Host, Timer } from "../../base/host.ts";
-import type { Renames, Restart } from "./sources.ts";
+import type { InstanceChoice, Renames, Restart } from "./sources.ts";
 
 export type DrainScope =
   /** A run: other members see the node in maintenance. */
@@ -22,6 +22,7 @@ export type DrainScope =
       readonly holdsNew: () => boolean;
       follow(renames: Renames): void;
       followRestart(restart: Restart): void;
+      followCrash(crashed: InstanceChoice, remaining: readonly InstanceChoice[]): void;
     }
   /** A program: it has removed its instances for good, and waits for other members to follow. */
   | { readonly kind: "removed" };

@@ -167,6 +167,12 @@ export class OwnInstances {
     for (const scope of this.drains.scopes) if (scope.kind === "cutover") scope.followRestart(restart);
   }
 
+  /** Call it when the instance of a crashed program is no longer declared. */
+  noteCrash(crashed: Pick<Declaration, "id" | "service">): void {
+    for (const scope of this.drains.scopes)
+      if (scope.kind === "cutover") scope.followCrash(crashed, this.declaredOf(crashed.service));
+  }
+
   /** Resolves when the tags have spread. Rejects with NOT_RUNNING, or with TIMEOUT while the node still sends them. */
   announce(): Promise<void> {
     return new Promise((resolve, reject) => this.announceThen((error) => (error ? reject(error) : resolve())));

@@ -38,7 +38,7 @@ const forgetMs = 5_000;
 const namedProblemsMax = 3;
 
 export interface AttachedProgramsDeps extends Pick<Host, "clock" | "logger" | "timers"> {
-  readonly instances: Pick<OwnInstances, "announceChanges" | "change" | "noteRestart" | "of" | "state">;
+  readonly instances: Pick<OwnInstances, "announceChanges" | "change" | "noteCrash" | "noteRestart" | "of" | "state">;
   isOwnAddress(address: string): boolean;
   listensOn(): string;
   /** Keeps the instances for the agent's next process. Called when they differ in more than their verdicts. */
@@ -222,6 +222,7 @@ export class AttachedPrograms {
     const provided = attachedFirst.flatMap((program) => program.instances.map((one) => toDeclaration(one, program)));
     if (isDeepStrictEqual(provided, sources.provided)) return;
     instances.change({ sources: withCrashed({ ...sources, provided }, crashed) });
+    for (const one of crashed) instances.noteCrash(one);
     instances.announceChanges();
     const lasting = provided.map(({ health: _, ...one }) => ({ ...one, verdict: "starting" as const }));
     if (this.serf === undefined || isDeepStrictEqual(lasting, this.saved)) return;

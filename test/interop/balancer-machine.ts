@@ -32,9 +32,10 @@ export async function startMachine(sandbox: Sandbox, plugin: string, program: st
   const args = [`-plugin-dir=${folder}/own/p`];
   for (const name of ["shop", "api", "blog"]) args.push(`-service=${name}:${await listen(sandbox, echo(name))}`);
   const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
-  const user = isNobody && { host: { exec: asNobody, address: "127.0.0.1" }, env: { TMPDIR: `${folder}/own` } };
+  const user = isNobody && { host: { exec: asNobody, address: "127.0.0.1" } };
+  const env = { PATH: `${folder}:${process.env["PATH"]}`, ...(isNobody && { TMPDIR: `${folder}/own` }) };
   const startAgent = async () => {
-    const started = await sandbox.startAgent({ kind: "ours", name: "lb", args, place, ...user });
+    const started = await sandbox.startAgent({ kind: "ours", name: "lb", args, place, env, ...user });
     sandbox.onClose(() => started.leave());
     return started;
   };
@@ -55,6 +56,11 @@ export async function startMachine(sandbox: Sandbox, plugin: string, program: st
     async stateOf(name = plugin) {
       const { state, problem } = (await pluginsOf(agent)).find(({ instance }) => instance === name)!;
       return `${state}: ${problem}`;
+    },
+    stopAgent: () => agent.leave(),
+    async startAgent(...flags: string[]) {
+      args.push(...flags);
+      agent = await startAgent();
     },
     /** Saves a changed copy of the plugin's file while the agent is down. */
     async restartWith(edit: (text: string) => string, name = plugin) {

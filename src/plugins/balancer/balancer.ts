@@ -66,6 +66,7 @@ export class Balancer<O extends CommonOptions> {
   async start(): Promise<Required<Pick<RunningPlugin, "actions" | "stop">>> {
     const { scheduler, signal, options, pools } = this.context;
     const { renderer } = this.updater;
+    if (pools!.cause === "restart") await renderer.last.awaitFirstChecks(() => renderer.model(options), signal);
     await this.inTurn(() => this.update(pools!.cause));
     signal.throwIfAborted();
     await this.inTurn(() => this.updater.setRetired(false));
@@ -150,6 +151,8 @@ export class Balancer<O extends CommonOptions> {
     reconciler.whyReload ??= why;
     this.show({ model });
     this.sweepLater();
+    // The agent may end before the member list is quiet, and the program's next start reads the file.
+    if (this.known.self().status !== "alive" && !program.process.isChild) await this.update();
   }
 
   /** The options that the program runs with. After a refused change, these are the former ones. */

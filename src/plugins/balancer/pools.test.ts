@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { resolveOptions } from "../../base/options/options.ts";
 import type { PluginMember } from "../plugin.ts";
-import { type PoolChoice, poolOptions, serverName, serversOf } from "./pools.ts";
+import { modelOf, type PoolChoice, poolOptions, serverName, serversOf } from "./pools.ts";
 
 const member = (name: string, tags: Record<string, string> = {}, more: Partial<PluginMember> = {}): PluginMember => ({
   name,
@@ -111,4 +111,10 @@ test("a service's pool selects each instance by its own tags, and by its member'
   expect(chosenBy("track=stable")).toEqual(["a:plain 10.0.0.1:2 1"]);
   expect(chosenBy("track=canary,zone=eu")).toEqual(["a:canary 10.0.0.1:1 1"]);
   expect(chosenBy("track=canary,zone=us")).toEqual([]);
+});
+
+test("the last resort fills only the pools that have no other server", () => {
+  const pools = [pool({ name: "all" }), pool({ name: "own", tag: "role=lb" })];
+  const { servers } = modelOf([member("web")], pools, () => "", { lastResort: member("lb", { role: "lb" }) });
+  expect([...servers.keys()]).toEqual(["all/web", "own/lb"]);
 });

@@ -7,6 +7,7 @@ import { readText } from "../files/read-text.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import type { TemplateApi, TemplateMembers } from "../template/api.ts";
+import { LastServers } from "./last-servers.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
 import type { BalancerKind, CommonOptions } from "./program.ts";
@@ -34,6 +35,7 @@ const templateNeeds = [
 
 export class Renderer<O extends CommonOptions> {
   readonly silent: SilentMembers;
+  readonly last: LastServers<O>;
   /** The servers of the existing file, while the saved members cannot replace them. */
   written: WrittenServers | undefined;
   /** Undefined if they are today's options, or unknown. */
@@ -46,6 +48,7 @@ export class Renderer<O extends CommonOptions> {
     this.kind = kind;
     this.context = context;
     this.known = known;
+    this.last = new LastServers(kind, known);
     const seatsOf = (member: PluginMember, options: O, mark = "") =>
       kind
         .model([member], options)
@@ -88,9 +91,13 @@ export class Renderer<O extends CommonOptions> {
 
   model(options: O): PoolsModel {
     const { kind, known, written } = this;
-    if (written && known.isWaiting) return kind.model(known.live(), options, { former: written });
+    const lastResort = this.last.leavingSelf();
+    if (written && known.isWaiting) return kind.model(known.live(), options, { former: written, lastResort });
     const mark = options === this.applied ? appliedMark : "";
-    return kind.model(known.list(), options, { kept: (pool) => this.silent.keptIn(mark + pool) });
+    return kind.model(known.list(), options, {
+      kept: (pool) => this.silent.keptIn(mark + pool),
+      lastResort,
+    });
   }
 
   /** With `isShown`, the text is for operators, and has no secrets. */

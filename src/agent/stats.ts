@@ -9,6 +9,8 @@ export interface AgentStatsSource {
   readonly serfStats: Readonly<Record<string, string>>;
   readonly join: JoinStatus;
   readonly isOnlySeedSearching: boolean;
+  /** The data directory shows an earlier deploy, and has never seen another machine. */
+  readonly hasDeployedAlone: boolean;
   /** The number of user events that wait for the join. */
   readonly heldEvents: number;
   readonly scripts: readonly EventScript[];
@@ -27,6 +29,7 @@ export function collectAgentStats({
   serfStats,
   join,
   isOnlySeedSearching,
+  hasDeployedAlone,
   heldEvents,
   scripts,
   maintenance,
@@ -39,6 +42,7 @@ export function collectAgentStats({
     join: {
       ...joinStats(join),
       ...(isOnlySeedSearching && { only_seed: "true" }),
+      ...(hasDeployedAlone && join.state === "first" && { only_machine: "true" }),
       ...(heldEvents > 0 && { held_events: String(heldEvents) }),
     },
     runtime: runtimeStats(),

@@ -1,8 +1,10 @@
 /** A run belongs to its target: records, restarts of the agent, the list, cancelling and time limits. */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { serveAgent } from "../../src/dashboard/index.ts";
+import { withPlugin } from "../../src/services/own/sources.ts";
 import { ask } from "../support/fakes/dashboard.ts";
 import { gate, start, statuses } from "./run-cluster.ts";
 
@@ -78,6 +80,36 @@ describe.skipIf(process.platform !== "linux")("run records", () => {
       "1 failed: web-2 (the agent did not restart within 200ms)",
     );
   });
+
+  test.each([
+    [true, "ok", ""],
+    [false, "failed", "shop has no instance"],
+  ])(
+    "a rolling reboot waits for containers that start after the agent (they return: %s)",
+    async (returns, status, reason) => {
+      const services = [JSON.stringify({ name: "ssh", port: 22, check: { command: "true" } })];
+      const { agents, client, restart, untilFile } = await start("touch ran", [{}, { dataDir: "d", services }]);
+      const startContainer = () => {
+        const { instances } = agents[1]!.ownTags;
+        const shop = { name: "shop", port: 80, health: "up" } as const;
+        instances.change({ sources: withPlugin(instances.state.sources, "docker", [shop]).sources });
+        instances.announceChanges();
+      };
+      startContainer();
+      const plan = {
+        waitRestart: true,
+        waitHealthy: true,
+        healthTimeoutMs: returns ? 20_000 : 1_500,
+        batch: 1,
+        minAvailable: 0,
+      };
+      const run = client.run("job", "", { ...second, ...plan });
+      await untilFile("ran");
+      await restart(1);
+      if (returns) await sleep(1_000).then(startContainer);
+      expect((await run).results).toMatchObject([{ status, reason: expect.stringContaining(reason) }]);
+    },
+  );
 
   test("a run works without a writable record, but -wait-restart is refused", async () => {
     const { client, path } = await start("echo done", [{ dataDir: "d1" }, {}]);

@@ -64,6 +64,10 @@ export class FormerCluster {
     serf.joining.recall({ formerAlive: seed.alive, formerFailed: seed.failed, patienceMs });
   }
 
+  get wasAlwaysAlone(): boolean {
+    return !existsSync(this.path);
+  }
+
   /** The members may have changed. */
   review(): void {
     const { state } = this.serf.joining.status;

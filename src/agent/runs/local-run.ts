@@ -23,13 +23,19 @@ import { isCutOff, type Outcome, ok, RunScript, type RunScriptDeps, type ScriptO
 
 export interface LocalRunDeps extends RunScriptDeps, Pick<CutoverDeps, "readSources"> {
   readonly drains: Drains;
-  readonly instances: CutoverDeps["instances"] & Pick<OwnInstances, "expectFailures" | "judgedChecks" | "of">;
+  readonly instances: CutoverDeps["instances"] &
+    Pick<OwnInstances, "expectFailures" | "judgedChecks" | "of" | "reportedServices">;
   readonly checks: CutoverDeps["checks"] & Pick<InstanceChecks, "checkAnew">;
   readonly versions: Pick<OwnVersions, keyof OwnVersions>;
   readonly health: {
     checks(): Promise<readonly unknown[]>;
     /** Counts only checks that begin after the call. */
-    untilPassed(signal: AbortSignal, allowsMaintenance: boolean, service?: string): Promise<HealthVerdict>;
+    untilPassed(
+      signal: AbortSignal,
+      allowsMaintenance: boolean,
+      service?: string,
+      returning?: readonly string[],
+    ): Promise<HealthVerdict>;
   };
   /** Resolves when the node's tags and instances have spread. */
   announce(): Promise<void>;
@@ -243,7 +249,12 @@ export class LocalRun {
     const over = new AbortController();
     void this.wait(limitMs, over.signal).then(() => over.abort());
     const verdict = await health
-      .untilPassed(over.signal, record.wasInMaintenance || record.plan.drainMs > 0, record.deploy?.service)
+      .untilPassed(
+        over.signal,
+        record.wasInMaintenance || record.plan.drainMs > 0,
+        record.deploy?.service,
+        record.returning,
+      )
       .catch(messageOf)
       .finally(() => over.abort());
     if (typeof verdict === "string") return failed(verdict);

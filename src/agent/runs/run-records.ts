@@ -47,6 +47,8 @@ const schema = v.object({
   plan: v.object({ drainMs: number, timeoutMs: number, restartMs: number, healthMs: number }),
   boot: text,
   wasInMaintenance: v.boolean(),
+  /** The services of containers and programs that must be back after a restart. They can come later than the agent. */
+  returning: v.optional(texts),
   /** An agent has ended in an orderly way since the script's start. */
   wasHandedOver: v.boolean(),
   /** The script is being stopped at its time limit. */

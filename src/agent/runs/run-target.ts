@@ -164,6 +164,7 @@ export class RunTarget {
       ...(startsFirst && {
         cutover: newCutover(order, [...instances.declaredOf(service!), ...restarts.pending(service!)]),
       }),
+      ...(order.RestartTimeoutMs > 0 && service === undefined && { returning: instances.reportedServices() }),
       payloadBytes: payload.length,
       phase: "running",
       wasInMaintenance: this.deps.isInMaintenance(),

@@ -72,9 +72,14 @@ export class AgentHealth {
    * Resolves when every check has passed again, and the tags put the node into its pools. An instance needs `rise`
    * passes in a row. Checks that began before the call do not count. If the signal fires first, it resolves with what
    * is missing. With `allowsMaintenance`, the checks are enough for a node in maintenance. With `service`, only its
-   * instances count.
+   * instances count. Each of the `returning` services must have instances again.
    */
-  async untilPassed(signal: AbortSignal, allowsMaintenance = false, service?: string): Promise<HealthVerdict> {
+  async untilPassed(
+    signal: AbortSignal,
+    allowsMaintenance = false,
+    service?: string,
+    returning: readonly string[] = [],
+  ): Promise<HealthVerdict> {
     const { plugins, serf } = this.agent;
     if (service !== undefined) await readContainers(plugins, service, signal);
     const sinceMs = Date.now();
@@ -82,6 +87,8 @@ export class AgentHealth {
     await sleep(2);
     for (const [, check] of this.instances.judgedChecks(service)) check.recount();
     for (let askMs = 0; ; ) {
+      // Read before the checks, so that these include each service that is back.
+      const absences = returning.flatMap((one) => this.instances.whyNotServing(one) || []);
       const checks = await this.collect(service);
       const open = checks.filter((check) => problemOf(check, sinceMs) !== undefined);
       for (const { service, id = service } of open) this.instances.checks.hurry(instanceKey({ service, id }));
@@ -92,6 +99,7 @@ export class AgentHealth {
       }
       const problem =
         checks.flatMap((check) => problemOf(check, sinceMs) ?? []).join("; ") ||
+        absences.join("; ") ||
         (service === undefined ? this.tagProblem(allowsMaintenance) : this.instances.whyNotServing(service));
       const count = checks.length + (service === undefined ? 0 : this.instances.countCheckedByPlugins(service));
       if (problem === "" || signal.aborted || serf.state !== "alive")

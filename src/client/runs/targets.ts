@@ -41,7 +41,7 @@ export interface FoundTargets extends Selected {
 /** Rejects with AGENT_ERROR for an invalid expression, and if the agent cannot know the members yet. */
 export async function findTargets(link: AgentLink, targets: RunTargets, isDeploy = false): Promise<FoundTargets> {
   const [self, selected] = await Promise.all([
-    expectCluster(link, targets.nodes ?? []),
+    expectCluster(link, targets.nodes ?? [], isDeploy),
     select(link, targets, isDeploy ? "deploy" : "run"),
   ]);
   return { ...selected, self };
@@ -171,7 +171,11 @@ function fits(name: string, dotted: string): boolean {
 }
 
 /** An agent that has not met its cluster lists only itself, and a run on that list would look complete. Returns its name. */
-async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise<string | undefined> {
+async function expectCluster(
+  link: AgentLink,
+  nodes: readonly string[],
+  isDeploy: boolean,
+): Promise<string | undefined> {
   const stats = await link.call("stats", undefined);
   const name = stats["agent"]?.["name"];
   // A run on this node needs no cluster. But with two nodes of one name, it would not reach the one that the members use.
@@ -182,6 +186,7 @@ async function expectCluster(link: AgentLink, nodes: readonly string[]): Promise
   const alone = `or run on this node alone with -node=${name}`;
   const why = whyNotJoined(stats);
   if (why !== undefined) throw new SerfError("AGENT_ERROR", `the agent ${why}. ${adviseWait(stats)}, ${alone}`);
+  if (isDeploy && stats["join"]?.["only_machine"] === "true") return name;
   // Members before 0.4.0, and those behind a partition, take longer to find a restarted seed than it waits for them.
   if (stats["join"]?.["state"] === "first")
     throw new SerfError(

@@ -117,6 +117,14 @@ export class OwnInstances {
     return this.declared.filter((one) => one.service === service && one.health && !one.check && !one.program).length;
   }
 
+  /** Returns the services that work now, and that this node only knows while a plugin or a program reports them. */
+  reportedServices(): string[] {
+    const { plugins, provided } = this.current.sources;
+    const reported = new Set([...plugins.values(), provided].flat().map(instanceKey));
+    const services = this.judged().flatMap((one) => (reported.has(instanceKey(one)) ? one.service : []));
+    return [...new Set(services)].filter((service) => this.whyNotServing(service) === "");
+  }
+
   /** Returns why a deployed service would not serve after its drain, or an empty string. */
   whyNotServing(service: string): string {
     if (this.declaredOf(service).length === 0)

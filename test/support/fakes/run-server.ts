@@ -29,6 +29,7 @@ const versions = {
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };
 const withoutInstances = {
   instances: {
+    reportedServices: () => [],
     of: () => [],
     declaredOf: () => [],
     judgedChecks: () => [],

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { configOf, running } from "../../../test/support/fakes/compose.ts";
-import { describeLosses, findBehindProxy, findDependents, findInheritances } from "./changes.ts";
+import { describeLosses, findBehindProxy, findDependents, findInheritances, findJobs } from "./changes.ts";
 import type { Container } from "./container.ts";
 import { planDeploy } from "./plan.ts";
 
@@ -48,7 +48,8 @@ test.each([
   [{ image: "front", ports, depends_on: { shop: {} } }, "reload", ""],
   [{ image: "caddy:2", ports, depends_on: { shop: {} } }, "", ""],
   [{ image: "nginx:1", ports }, "reload", ""],
-  [{ image: "nginx:1", ports, extra_hosts: ["host=host-gateway"] }, "", ""],
+  [{ image: "nginx:1", ports, extra_hosts: ["host=host-gateway"] }, "reload", ""],
+  [{ image: "haproxy:3", ports, extra_hosts: ["host=host-gateway"] }, "", ""],
   [{ image: "postgres", ports }, "", ""],
   [{ image: "front", links: ["shop:upstream"] }, "recreate", "recreate"],
   [{ image: "tunnel", network_mode: "service:shop" }, "recreate", "recreate"],
@@ -60,4 +61,28 @@ test.each([
     return found[0]?.needs ?? "";
   });
   expect(fates).toEqual(expected);
+});
+
+test.each([
+  [{}, [expect.stringContaining("the name myapp ends")]],
+  [{ container_name: "myapp" }, []],
+  [{ networks: { default: { aliases: ["myapp"] } } }, []],
+])("a container's name is lost unless the part has it: %j", (part, losses) => {
+  expect(describeLosses(compare({ shop: part }, [running("shop", { name: "myapp" })]))).toEqual(losses);
+});
+
+test("the unnamed volume of a renamed part is named, also if its container has no label", () => {
+  const old = running("web", { mounts: [volume("a".repeat(64)), volume("named", "/logs")] });
+  expect(describeLosses(compare({ shop }, [old]))).toEqual([expect.stringMatching(/a{64}.*service web again/)]);
+});
+
+test.each([
+  [shop, 0, ["job"]],
+  [shop, 1, ["job"]],
+  [shop, 143, []],
+  [{ ...shop, restart: "always" }, 0, []],
+  [{ image: "postgres" }, 0, []],
+])("with a part %j that has exited with %i, the jobs are %j", (job, exitCode, jobs) => {
+  const ended = running("job", { exitCode, isStopped: true, status: "exited" });
+  expect(findJobs(compare({ shop, job }, [running("shop"), ended]))).toEqual(jobs);
 });

@@ -16,6 +16,8 @@ interface Dependent {
   readonly needs: "recreate" | "restart" | "reload";
 }
 
+/** The exit codes after SIGKILL and SIGTERM. */
+const stopCodes = [137, 143];
 /** These proxies ask for the address of a name only when they start. */
 const resolvesOnce = /(^|[\s/])(nginx(-unprivileged)?|openresty|haproxy|varnishd?|httpd-foreground)($|[\s:@])/;
 const resolvesAgain = /caddy|traefik/;
@@ -69,20 +71,59 @@ export function findChangedVariables(config: Config, { environment, part }: Cont
   });
 }
 
-/** Names the ports and the data that the old containers have, and the new ones will lack. */
-export function describeLosses({ config, plan }: Comparison): string[] {
-  const published = Object.values(config.services).flatMap(({ ports }) => ports.map((one) => String(one.published)));
-  return plan.old.flatMap(({ hostPorts, mounts, name, part }) => [
-    ...[...new Set(hostPorts)]
-      .filter((port) => isFixedPort(port) && !published.includes(port))
-      .map((port) => `the host port ${port} closes with ${name}. If clients use it, let a balancer listen there`),
-    ...mounts.flatMap(({ read_only, source, target }) => {
-      const next = sourceOf(config, part, target) ?? source;
-      return read_only || next === source
-        ? []
-        : `${part} gets ${next} at ${target}. Its former data stays in ${source}`;
-    }),
-  ]);
+/** Returns the writable mounts for which the file names another source, `next`. */
+export function findMoves(config: Config, { mounts, part }: Container) {
+  return mounts
+    .map((mount) => ({ ...mount, next: sourceOf(config, part, mount.target) ?? mount.source }))
+    .filter(({ next, read_only, source }) => !read_only && next !== source);
+}
+
+/** Returns the unnamed volumes that have no heir, because their part is gone from the file. */
+export function findOrphanedVolumes(config: Config, { mounts, part }: Container): Mount[] {
+  return part in config.services ? [] : mounts.filter(({ source }) => /^[0-9a-f]{64}$/.test(source));
+}
+
+/** Names the ports, the names and the data that the old containers have, and the new ones will lack. */
+export function describeLosses({ config, containers, plan }: Comparison): string[] {
+  const parts = Object.values(config.services);
+  const published = parts.flatMap(({ ports }) => ports.map((one) => String(one.published)));
+  const names = [...Object.keys(config.services), ...parts.flatMap(hostNamesOf)];
+  // A name that Compose has chosen ends with the part and a number.
+  const losesName = ({ name, part }: Container) => !names.includes(name) && !/^[-_]\d+$/.test(name.split(part).at(-1)!);
+  // The former container of a renamed part can be stopped, or lack the label.
+  const isPartNew = [...plan.own.keys()].some((own) => !containers.some(({ part }) => part === own));
+  return [
+    ...plan.old.flatMap((old) => [
+      ...[...new Set(old.hostPorts)]
+        .filter((port) => isFixedPort(port) && !published.includes(port))
+        .map((port) => `the host port ${port} closes with ${old.name}. If clients use it, let a balancer listen there`),
+      ...findMoves(config, old).map(
+        ({ next, source, target }) => `${old.part} gets ${next} at ${target}. Its former data stays in ${source}`,
+      ),
+    ]),
+    ...plan.old
+      .filter(losesName)
+      .map(({ name }) => `the name ${name} ends with its container. If others use it, make it a network alias`),
+    ...(isPartNew ? containers : plan.old).flatMap((old) =>
+      findOrphanedVolumes(config, old).map(
+        ({ source, target }) =>
+          `no new container gets the data of ${target}. It stays in the volume ${source} of ${old.name}. To get it back, name the service ${old.part} again, and deploy with -force`,
+      ),
+    ),
+  ];
+}
+
+function hostNamesOf({ container_name, networks }: Part): unknown[] {
+  return [container_name, ...Object.values(networks).flatMap((one) => one?.["aliases"])];
+}
+
+/** Returns the followers with the version that have ended by themselves before. A stopped project does not show that. */
+export function findJobs({ config, containers, plan }: Comparison): string[] {
+  if (containers.every(({ isStopped }) => isStopped)) return [];
+  const ended = containers.filter(({ exitCode, status }) => status === "exited" && !stopCodes.includes(exitCode));
+  return plan.followers
+    .filter((name) => plan.versioned.includes(name) && ended.some(({ part }) => part === name))
+    .filter((name) => !["always", "unless-stopped"].includes(String(config.services[name]!["restart"])));
 }
 
 /** Returns the parts that get the version and answer the requests, while the label is on a proxy before them. */
@@ -115,13 +156,15 @@ export function findDependents(before: Comparison, now: readonly Container[], pa
   });
 }
 
-/** The file does not say which parts are proxies. One with `extra_hosts` is taken to ask the balancer on the host. */
+/** The file does not say which parts are proxies. */
 function mayKeepAddress({ config, plan }: Comparison, proxy: Container, server: Container): boolean {
   const { depends_on, extra_hosts, ports } = config.services[proxy.part]!;
   const isEntrance = ports.length > 0 && ![...plan.strangers, ...plan.needed].includes(proxy.part);
   if (server.part in depends_on) return runs(resolvesOnce, proxy) || (isEntrance && !runs(resolvesAgain, proxy));
   const isNeighbour = server.networks.some((name) => proxy.networks.includes(name));
-  return runs(resolvesOnce, proxy) && isEntrance && isNeighbour && !extra_hosts;
+  // A proxy with `extra_hosts` may ask the balancer on the host. A restart would lose its requests, but a reload does not.
+  const isSpared = extra_hosts && !runs(/nginx|openresty/, proxy);
+  return runs(resolvesOnce, proxy) && isEntrance && isNeighbour && !isSpared;
 }
 
 /** Returns the parts whose namespaces or volumes this one uses. */

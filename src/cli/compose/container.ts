@@ -16,7 +16,9 @@ const inspectedSchema = v.object({
   Config: v.object({ Image: text, Env: list(v.string()), Labels: v.record(v.string(), v.string()) }),
   HostConfig: v.object({ PortBindings: v.nullish(v.record(v.string(), list(v.object({ HostPort: text }))), {}) }),
   Mounts: list(v.object({ Type: text, Name: text, Source: text, Destination: text, RW: v.boolean() })),
-  NetworkSettings: v.object({ Networks: v.nullish(v.record(v.string(), v.object({ IPAddress: text })), {}) }),
+  NetworkSettings: v.object({
+    Networks: v.nullish(v.record(v.string(), v.object({ IPAddress: text, Aliases: list(v.string()) })), {}),
+  }),
 });
 
 export type Container = Readonly<ReturnType<typeof describe>>;
@@ -53,6 +55,7 @@ function describe(inspected: v.InferOutput<typeof inspectedSchema>) {
     restarts: inspected.RestartCount,
     health: State.Health.Status,
     networks: Object.keys(NetworkSettings.Networks),
+    aliases: Object.values(NetworkSettings.Networks).flatMap(({ Aliases }) => Aliases),
     addresses: Object.values(NetworkSettings.Networks).map(({ IPAddress }) => IPAddress),
     /** As they were asked for, so a port that Docker chooses is "". */
     hostPorts: Object.values(HostConfig.PortBindings).flatMap((all) => all.map(({ HostPort }) => HostPort)),

@@ -6,8 +6,9 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { CutoverResult } from "../../client/runs/cutover.ts";
-import { describeLosses, findBehindProxy, findCutOff, inheritedBy, isMounted } from "./changes.ts";
+import { describeLosses, findBehindProxy, findCutOff, findOrphanedVolumes, inheritedBy, isMounted } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
+import { refuseOtherPaths } from "./data-paths.ts";
 import { noteOutdated, updateFollowers } from "./followers.ts";
 import { Images } from "./images.ts";
 import { refuseOtherOrigin } from "./origin.ts";
@@ -20,8 +21,9 @@ const networkRemedy = 'Run "docker compose up -d" at a quiet time, and deploy ag
 
 /** Rejects with a message for the operator. */
 export async function deployProject(project: Project): Promise<void> {
-  const { envFile, plan, startsFirst, version } = project;
+  const { config, docker, envFile, plan, startsFirst, version } = project;
   await refuseOtherOrigin(project);
+  await refuseOtherPaths(project);
   refuseUnfit(project);
   warn(project);
   const images = new Images(project);
@@ -37,7 +39,13 @@ export async function deployProject(project: Project): Promise<void> {
   await envFile.saveVersion(version);
   const old = plan.old.filter(({ part }) => startsFirst || !plan.own.has(part));
   await stop(project, old);
-  await remove(project, old);
+  // A stopped container keeps its volumes from "docker volume prune".
+  const isKept = (one: Container) => findOrphanedVolumes(config, one).length > 0;
+  for (const { id } of old.filter(isKept)) await docker.read(["update", "--restart=no", id]);
+  await remove(
+    project,
+    old.filter((one) => !isKept(one)),
+  );
   await updateFollowers(project);
   await noteOutdated(project);
 }

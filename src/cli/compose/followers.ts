@@ -1,9 +1,9 @@
 /** The other parts of a project, once the service has the new version. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { findBehindProxy } from "./changes.ts";
+import { findBehindProxy, findJobs } from "./changes.ts";
 import { type Container, describeExit } from "./container.ts";
-import { only } from "./plan.ts";
+import { findCompanions, only } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { awaitParts, isNew, listParts, noteInherited, renewDependents, showLog } from "./steps.ts";
 
@@ -14,7 +14,7 @@ export async function updateFollowers(project: Project): Promise<void> {
   const { config, docker, plan } = project;
   // A proxy must not wait for the workers.
   const renewed = await renewDependents(project, plan.untouched);
-  const done = [...plan.missing, ...findBehindProxy(project)];
+  const done = [...plan.missing, ...findCompanions(config, plan), ...findBehindProxy(project)];
   const rest = plan.followers.filter((part) => !done.includes(part));
   if (rest.length > 0) {
     const containers = await docker.list(config.name);
@@ -48,8 +48,16 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
       describeExit(one, { formerRestarts }) ?? (healthOf(one) === "unhealthy" && `${one.name} fails its HEALTHCHECK`)
     );
   };
-  const whyPending = (one: Container) =>
-    healthOf(one) === "starting" && !whyFailed(one) && `the HEALTHCHECK of ${one.name} has not passed yet`;
+  const jobs = findJobs(project);
+  for (const job of jobs)
+    script.say(
+      `${job} runs after the cutover. To run it before, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
+    );
+  const whyPending = (one: Container) => {
+    if (one.isStopped || whyFailed(one)) return false;
+    if (jobs.includes(one.part)) return `${one.name} still runs`;
+    return healthOf(one) === "starting" && `the HEALTHCHECK of ${one.name} has not passed yet`;
+  };
   await sleep(followerMs);
   const parts = started.map(({ part }) => part);
   for (const one of await awaitParts(project, parts, (each) => performance.now() < endMs && whyPending(each))) {

@@ -20,7 +20,6 @@ export async function refuseOtherOrigin(project: Project): Promise<void> {
   await refuseOtherFiles(project, newest);
   // After the first deploy, such a difference comes from an edit.
   if (!standing.isFirst) return;
-  refuseCopy(project);
   await refuseUnsetVariables(project);
   warnOfVariables(project, newest);
 }
@@ -73,20 +72,6 @@ async function refuseOtherFiles({ config, docker, envFile, folder, isSet, plan }
     throw new Error(
       `${old.name} was started with --env-file ${envFiles.join(", ")}, but a deploy reads only ${envFile.path}. Give that file the same variables`,
     );
-}
-
-function refuseCopy({ config, containers, folder, plan }: Project): void {
-  for (const old of containers.filter(({ part }) => plan.versioned.includes(part))) {
-    if (realPathOf(old.folder) === folder) continue;
-    for (const { read_only, source, target } of old.mounts) {
-      const next = sourceOf(config, old.part, target);
-      if (read_only || next !== resolve(folder, relative(old.folder, source))) continue;
-      if (existsSync(source) && !existsSync(next))
-        throw new Error(
-          `${old.name} has its data in ${source}, but would get the empty ${next}. Write the full path in the Compose file. If ${folder} is only a copy, link the original with "ln -s" instead`,
-        );
-    }
-  }
 }
 
 async function refuseUnsetVariables({ config, containers, docker, envFile, plan }: Project): Promise<void> {

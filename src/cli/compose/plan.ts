@@ -135,6 +135,12 @@ export function planDeploy(service: string, config: Config, other: Config, conta
   };
 }
 
+/** Returns the followers that start before the cutover if the service is down. It may need them without `depends_on`. */
+export function findCompanions(config: Config, { followers, missing, old, versioned }: Plan): string[] {
+  const needsVersion = (name: string) => [name, ...findNeeded(config, [name])].some((one) => versioned.includes(one));
+  return old.length > 0 ? [] : followers.filter((name) => !missing.includes(name) && !needsVersion(name));
+}
+
 /** Returns why a second container of this part cannot run beside the first, with the remedy. */
 export function whyOnlyOne({
   container_name,
@@ -145,7 +151,9 @@ export function whyOnlyOne({
   ports,
 }: Part): string | undefined {
   const isWorker = /^[^:]+$/.test(labels["serf.service"] ?? "");
-  if (container_name) return "has a container_name. Remove that";
+  const aliases = Object.keys(networks).map((name) => `${name}: { aliases: [${container_name}] }`);
+  const keepName = aliases.length > 0 ? `, and keep the name with networks: { ${aliases.join(", ")} }` : "";
+  if (container_name) return `has a container_name. Remove that${keepName}`;
   if (network_mode && !isWorker && !["bridge", "default", "none"].includes(network_mode))
     return `has the network_mode ${network_mode}, where two containers would need the same port. Remove that, and publish the port`;
   const fixed = ports.find(({ published }) => isFixedPort(published));

@@ -22,7 +22,7 @@ export async function readProject(
   const docker = new Docker(folder, { ...variables, VERSION: version });
   const readBoth = (...flags: string[]) =>
     Promise.all([configOf(docker, ...flags), configOf(docker.with({ VERSION: `${version}0` }), ...flags)]);
-  const [[config, other], standing] = await Promise.all([readBoth(), script.cutover().look()]);
+  const [[config, other], standing] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
   const containers = await docker.list(config.name);
   // These parts were started with --profile, or are gone from the file.
   const hidden = containers.flatMap(({ isStopped, part }) => (isStopped || part in config.services ? [] : part));
@@ -64,6 +64,11 @@ export async function configOf(docker: Docker, ...flags: string[]) {
   const { stdout, stderr } = await docker.read(["compose", ...flags, "config", "--format=json"]);
   const unset = [...stderr.matchAll(/(\w+)\\?" variable is not set/g)].map(([, name]) => name!);
   return { ...readConfig(stdout), unset: [...new Set(unset)] };
+}
+
+function explainNoFile(error: Error): never {
+  if (!error.message.includes("no configuration file provided")) throw error;
+  throw new Error(`${error.message}. If the file is not compose.yaml, add COMPOSE_FILE=NAME to the project's .env`);
 }
 
 function addParts(config: Config, all: Config, parts: readonly string[]): void {

@@ -3,9 +3,10 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { findBehindProxy, findInheritances, unnamedMounts } from "./changes.ts";
-import { describeExit, type Mount } from "./container.ts";
-import { only } from "./plan.ts";
+import { findBehindProxy, findDependents, findInheritances, unnamedMounts } from "./changes.ts";
+import { type Container, describeExit, type Mount } from "./container.ts";
+import { listUpstreams } from "./nginx.ts";
+import { findCompanions, only } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { awaitParts, isNew, noteInherited, remove, renewDependents } from "./steps.ts";
 
@@ -25,6 +26,23 @@ export async function startBeside(project: Project): Promise<void> {
     if (passesEnvFile) await docker.show("compose", ...creating(counts));
   });
   await migrateAndStart(project, counts);
+  await checkUpstreams(project);
+}
+
+/** Fails if an nginx asks for a name that only the old containers have. */
+async function checkUpstreams(project: Project): Promise<void> {
+  const { config, containers, docker, plan } = project;
+  const withoutOld = (all: readonly Container[]) => all.filter(({ id }) => !plan.old.some((old) => old.id === id));
+  const has = (all: readonly Container[], host: string) => all.some((one) => [one.name, ...one.aliases].includes(host));
+  for (const { container, needs } of findDependents(project, withoutOld(containers), plan.untouched)) {
+    if (needs === "recreate") continue;
+    const [hosts, now] = await Promise.all([listUpstreams(docker, container), docker.list(config.name)]);
+    const lost = hosts.find((host) => has(plan.old, host) && !has(withoutOld(now), host));
+    if (lost)
+      throw new Error(
+        `nginx in ${container.name} asks for ${lost}, but no new container has that name. Add it to the aliases of the service's network`,
+      );
+  }
 }
 
 /** `oldStay` says that the old containers can run during the migrations. */
@@ -70,6 +88,10 @@ async function createDependencies(project: Project): Promise<void> {
 async function migrateAndStart(project: Project, counts: Counts): Promise<void> {
   const { config, docker, plan } = project;
   await docker.show("compose", "up", "--detach", "--no-recreate", ...scaled(counts), ...plan.migrations);
+  // These come second, because a proxy among them exits if it cannot resolve the service's name.
+  const companions = findCompanions(config, plan);
+  if (companions.length > 0)
+    await withVersion(project, () => docker.show("compose", "up", "--detach", ...only(config, companions)));
   // Compose has not waited for a migration that only a worker needs.
   const ended = await awaitParts(project, plan.migrations, ({ isStopped, name }) => !isStopped && `${name} still runs`);
   noteInherited(project, ended);

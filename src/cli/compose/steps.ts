@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { findDependents, inheritedBy } from "./changes.ts";
 import type { Container } from "./container.ts";
+import { reloadNginx } from "./nginx.ts";
 import { only } from "./plan.ts";
 import type { Project } from "./project.ts";
 
@@ -47,15 +48,20 @@ export async function renewDependents(project: Project, parts: readonly string[]
   if (parts.length === 0) return [];
   const dependents = findDependents(project, await docker.list(config.name), parts);
   const [recreated, restarted] = [new Set<string>(), new Set<string>()];
+  const failures: unknown[] = [];
   for (const { container, needs } of dependents) {
-    // A reload loses no request. It fails in a container without nginx.
-    const reload = () => docker.read(["exec", container.id, "nginx", "-s", "reload"]).catch(() => undefined);
-    if (needs === "reload" && (await reload())) script.say(`Reloaded nginx in ${container.name}`);
-    else (needs === "recreate" ? recreated : restarted).add(container.part);
+    try {
+      if (needs === "reload" && (await reloadNginx(docker, container)))
+        script.say(`Reloaded nginx in ${container.name}`);
+      else (needs === "recreate" ? recreated : restarted).add(container.part);
+    } catch (error) {
+      failures.push(error);
+    }
   }
   if (recreated.size > 0)
     await docker.show("compose", "up", "--detach", "--force-recreate", ...only(config, [...recreated]));
   if (restarted.size > 0) await docker.show("compose", "restart", "--no-deps", ...restarted);
+  if (failures.length > 0) throw failures[0];
   return [...recreated, ...restarted];
 }
 

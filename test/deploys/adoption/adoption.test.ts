@@ -24,7 +24,8 @@ beforeAll(startServer);
 
 afterEach(async () => {
   await sh(`docker ps --all --quiet | xargs -r docker rm --force; rm -rf ${folder} /srv/shop
-    sudo -H -u serf docker logout ${registry}`);
+    sudo -H -u serf docker logout ${registry}; serf plugin configure haproxy bind='*:8080'
+    serf plugin docker list; serf deregister shop || true`);
 });
 
 test("an nginx of the project keeps the public port, and later deploys fail none of its requests", async () => {
@@ -40,7 +41,7 @@ test("an nginx of the project keeps the public port, and later deploys fail none
 ${dependency}`,
   });
   await run(steps.login);
-  await run(steps.deploy.split("&&")[0]!);
+  await run(steps.deploy.trim().split("\n").at(-1)!);
   await expectSite("1.1");
   edit("nginx.conf", proxyPass, ownNginx.proxyPass);
   edit("compose.prod.yaml", dependency, ownNginx.hosts);
@@ -54,6 +55,74 @@ ${dependency}`,
   expect([new Set(await Promise.all(answers)), await startOf("nginx")]).toEqual([new Set(["slow"]), started]);
   await expectSite("1.2");
 }, 300_000);
+
+test("data below ~ or a variable is refused until its path is written out", async () => {
+  const variable = `\${DOCKER_CONFIG:-./data}`;
+  await startWith({ shop: { volumes: ["~/uploads:/uploads", `${variable}/files:/files`] } });
+  await run("docker compose exec -T shop sh -c 'echo a >/uploads/a; echo b >/files/b'");
+  const refusal = /has its data in.*Write the full path.*exit 1$/s;
+  edit("compose.prod.yaml", "~", process.env["HOME"]!);
+  expect(await deploy("shop 1.1")).toMatch(refusal);
+  edit("compose.prod.yaml", process.env["HOME"]!, "~");
+  edit("compose.prod.yaml", variable, process.env["DOCKER_CONFIG"]!);
+  expect(await deploy("shop 1.1")).toMatch(refusal);
+  edit("compose.prod.yaml", "~", process.env["HOME"]!);
+  expect(await deploy("shop 1.1")).toMatch(ok);
+  expect(await run("docker compose exec -T shop cat /uploads/a /files/b")).toBe("a\nb");
+});
+
+test("the data of a renamed service outlasts a prune, and returns with the name", async () => {
+  await startWith({ shop: { volumes: ["/data"], restart: "always" } });
+  await run("docker compose exec -T shop sh -c 'echo kept >/data/file'");
+  expect(await deploy("shop 1.1")).toMatch(ok);
+  for (const file of ["compose.yaml", "compose.prod.yaml"]) edit(file, "shop", "renamed");
+  expect(await deploy("shop 1.2")).toMatch(/name the service shop again.*exit 0$/s);
+  expect(await sh("docker volume prune --force; serf services shop")).not.toContain("my-site-shop");
+  for (const file of ["compose.yaml", "compose.prod.yaml"]) edit(file, "renamed", "shop");
+  expect(await deploy("-force shop 1.2")).toMatch(ok);
+  expect(await run("docker compose exec -T shop cat /data/file")).toBe("kept");
+});
+
+test("nginx keeps serving when a container_name becomes an alias, and a failed reload fails the deploy", async () => {
+  await startAndPrepare("[]", {
+    "nginx.conf": "daemon off; user root; events {} http { server { location / { proxy_pass http://myapp:8000; } } }",
+    "compose.prod.yaml": `services:
+  shop: { container_name: myapp }
+  nginx: { image: nginx, ports: ["80:80"], volumes: ["./nginx.conf:/nginx.conf"], depends_on: [shop] }`,
+  });
+  const remedy = /networks: \{.*\}/.exec(await deploy("shop 1.1"))?.[0];
+  edit("compose.prod.yaml", "container_name: myapp", "init: false");
+  expect(await deploy("shop 1.1")).toMatch(/asks for myapp.*exit 1$/s);
+  await expectSite("1.1");
+  edit("compose.prod.yaml", "init: false", remedy!);
+  expect(await deploy("shop 1.1")).toMatch(/Reloaded nginx.*exit 0$/s);
+  await expectSite("1.1");
+  await run(steps.login);
+  edit("nginx.conf", "events", "misspelt");
+  expect(await deploy("-force shop 1.1")).toMatch(/cannot reload.*misspelt.*exit 1$/s);
+});
+
+test("a project that is down gets its database without depends_on", async () => {
+  await startWith({ db: { image: `${image}:db` } });
+  await run("docker compose down");
+  const command = ["sh", "-c", "until busybox wget -qO- db:8000/health; do sleep 1; done; exec sh /server"];
+  edit("compose.prod.yaml", '"db"', `"shop": ${JSON.stringify({ command })}, "db"`);
+  expect(await deploy("-health-timeout=30s shop 1.1")).toMatch(ok);
+});
+
+test("a folder without a default file gets a hint", async () => {
+  await sh("install -d -o serf /srv/shop");
+  expect(await deploy("shop 1.1")).toContain("add COMPOSE_FILE=");
+});
+
+test("a job that fails late fails the deploy, and the public port moves all the same", async () => {
+  await startWith({ job: { image: `${registry}/shop:1.1`, command: ["sh", "-c", "exit 0"] } });
+  await sh("docker wait my-site-job-1");
+  edit("compose.prod.yaml", "exit 0", "sleep 6; exit 3");
+  const output = await run(`exec 2>&1; set +e\n${steps.deploy}wait`);
+  expect(output).toMatch(/service_completed_successfully.*job-1 has exited with code 3/s);
+  await expectSite("1.1");
+});
 
 test("a project keeps its port, settings and data, and goes back after a migration and a prune", async () => {
   await sh(`docker rmi --force ${registry}/shop:1.2`);
@@ -70,7 +139,7 @@ test("a project keeps its port, settings and data, and goes back after a migrati
   const database = await startOf("db");
   expect(await deploy("shop 1.2")).toMatch(/no basic auth credentials.*exit 1$/s);
   await run(steps.login);
-  await run(steps.deploy);
+  await run(`${steps.deploy}wait`);
   await expectSite("1.1");
   expect(await deploy("shop 1.2")).toMatch(ok);
 
@@ -99,6 +168,11 @@ async function startAndPrepare(ports: string, files: Readonly<Record<string, str
   await sh(steps.link);
   appendFileSync(`${folder}/.env`, steps.variables);
   edit("compose.yaml", service, steps.service);
+}
+
+async function startWith(services: object): Promise<void> {
+  await startAndPrepare('["80:8000"]', { "compose.prod.yaml": JSON.stringify({ services }) });
+  await run(steps.login);
 }
 
 function edit(name: string, from: string, to: string): void {

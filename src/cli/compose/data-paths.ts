@@ -1,0 +1,54 @@
+/** Refuses to give a container an empty folder because the agent has another home, folder or variables than the operator. */
+
+import { readdirSync } from "node:fs";
+import { relative, resolve } from "node:path";
+import * as v from "valibot";
+import { findMoves } from "./changes.ts";
+import type { Project } from "./project.ts";
+
+const volumesSchema = v.array(
+  v.fallback(v.object({ source: v.string(), target: v.string() }), { source: "", target: "" }),
+);
+
+export async function refuseOtherPaths(project: Project): Promise<void> {
+  const { config, containers, envFile, folder, plan, standing } = project;
+  // If a deploy has created the container, a difference comes from an edit.
+  const replaced = containers.filter(({ part }) =>
+    plan.versioned.includes(part) ? standing.isFirst : plan.followers.includes(part),
+  );
+  for (const old of replaced)
+    for (const { next, source, target, type } of findMoves(config, old)) {
+      if (type !== "bind" || isEmpty(source) || !isEmpty(resolve(folder, next))) continue;
+      const written = await readWritten(project, old.part, target).catch(() => "");
+      const isRelative = next === resolve(folder, relative(old.folder, source));
+      if (isRelative || canMean(written, source, ["VERSION", ...envFile.names]))
+        throw new Error(
+          `${old.name} has its data in ${source}, but would get the empty ${next}. A deploy does not have the home, the folder or the variables of your shell. Write the full path in the Compose file`,
+        );
+    }
+}
+
+/** Returns whether a path of the file means `source` in another shell. The `fixed` variables are the same there. */
+export function canMean(written: string, source: string, fixed: readonly string[]): boolean {
+  const open = [...written.matchAll(/^~|\$\{?(\w+)/g)].filter(([, name = "HOME"]) => !fixed.includes(name));
+  const literalEnd = written.replace(/^(.*(\}|\$\{?\w+)|~)/, "").replace(/\/$/, "");
+  return open.length > 0 && source.endsWith(literalEnd);
+}
+
+async function readWritten({ docker }: Project, part: string, target: string): Promise<string> {
+  const flags = ["--no-interpolate", "--no-path-resolution", "--format=json"];
+  const { stdout } = await docker.read(["compose", "--profile=*", "config", ...flags]);
+  const volumes = v.parse(volumesSchema, JSON.parse(stdout).services[part].volumes);
+  // An older Compose splits ${NAME:-default} at its colon, and so loses the target.
+  const split = volumes.find((one) => one.target.includes("}"));
+  return (volumes.find((one) => resolve("/", one.target) === target) ?? split)?.source ?? "";
+}
+
+/** A folder that the agent cannot read may have data. */
+function isEmpty(path: string): boolean {
+  try {
+    return readdirSync(path).every((name) => /^\.(gitignore|gitkeep|keep)$/.test(name));
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ENOENT";
+  }
+}

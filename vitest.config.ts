@@ -2,9 +2,15 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/runner/longest-first.ts";
 import { SummaryReporter } from "./test/support/runner/summary-reporter.ts";
 
-/** `npm test` leaves out the projects with "-slow" in their names. These two lists draw the line. */
-const slowSimulations =
-  "test/simulation/{bursts,coordinates,dissemination,drains,experiments,mutants,overload,scenarios}.test.ts";
+/** `npm test` leaves out the projects with "-slow" in their names. These lists draw the line. */
+const slowSimulations = [
+  "test/simulation/{bursts,coordinates,crowd,dissemination,drains,experiments,fast-failure,instances}.test.ts",
+  "test/simulation/{machines,member-streams,mutants,overload,scenarios,serf-reach,serf-seed-restart,serf-seeds}.test.ts",
+];
+const slowContracts = [
+  "test/contracts/{daily-operation,deploy,deploy-bystanders,doctor,library-services,programs}.test.ts",
+  "test/contracts/{checks-after-scripts,deploy-trial,rollout,run-records,service-fetch,who-may}.test.ts",
+];
 const quickInterop = "test/interop/{agent-command,life-of-a-member,mixed-cluster,run,run-scripts}.test.ts";
 
 /** CI runs these as an ordinary user, so none of their tests may need root. */
@@ -56,10 +62,11 @@ const projects: Record<string, TestUserConfig> = {
     setupFiles: [fixedSeed, noIo],
     isolate: true,
   },
-  simulation: { ...virtualTime, include: ["test/simulation/*.test.ts"], exclude: [slowSimulations] },
-  "simulation-slow": { ...virtualTime, include: [slowSimulations], testTimeout: 600_000 },
+  simulation: { ...virtualTime, include: ["test/simulation/*.test.ts"], exclude: slowSimulations },
+  "simulation-slow": { ...virtualTime, include: slowSimulations, testTimeout: 600_000 },
   "swarm-slow": { ...virtualTime, include: ["test/simulation/swarm/**/*.test.ts"], testTimeout: 600_000 },
-  contracts: { ...realTime, include: ["test/contracts/**/*.test.ts"] },
+  contracts: { ...realTime, include: ["test/contracts/**/*.test.ts"], exclude: slowContracts },
+  "contracts-slow": { ...realTime, include: slowContracts, sequence: { groupOrder: 3 } },
   interop: { ...realProcesses, include: [quickInterop] },
   "interop-slow": {
     ...realProcesses,

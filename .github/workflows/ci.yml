@@ -14,13 +14,14 @@ concurrency:
 
 jobs:
   checks:
-    name: Node ${{ matrix.node }}
+    name: ${{ matrix.step }}, Node ${{ matrix.node }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         node: [20, 22, 24]
+        step: [package, quick, slow, docker, upgrade]
     # The tests install Debian's programs, and create networks, mounts and containers. Their overlay mounts need a /tmp
     # that is not an overlay itself.
     container:
@@ -38,4 +39,4 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.step }}

@@ -70,6 +70,9 @@ function layOut() {
 
   put("etc/serf/10-package.json", readFileSync(join(debian, "10-package.json")));
   put("usr/lib/systemd/system/serf-ts.service", readFileSync(join(root, "deploy/systemd/serf-ts.service")));
+  // Not in /usr/share/doc, which small images of Debian leave out.
+  cpSync(join(root, "deploy/setup"), join(tree, "usr/share/serf-ts/setup"), { recursive: true });
+  put("usr/share/serf-ts/deploy-from-ci", readFileSync(join(root, "deploy/ci/deploy-from-ci")), 0o755);
 
   for (const page of readdirSync(join(root, "dist/man"))) {
     put(`usr/share/man/man${page.at(-1)}/${page}.gz`, gzipped(readFileSync(join(root, "dist/man", page))));

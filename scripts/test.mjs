@@ -19,6 +19,7 @@ const checks = new Map([
   ["differential", "test/interop/differential/main.ts"],
   ["engines", "test/engines/main.ts"],
   ["faults", "test/faults/main.ts"],
+  ["first-server", "test/first-server/main.ts"],
   ["releases", "test/releases/main.ts"],
   ["system", "test/package/systems/main.ts"],
 ]);

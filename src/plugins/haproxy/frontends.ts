@@ -1,5 +1,6 @@
 /** Describes the sites for HAProxy's template. */
 
+import { readlinkSync } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { quoteForHaproxy } from "../balancer/quote.ts";
@@ -55,6 +56,17 @@ async function certificatesOf({ certified }: Frontend, folder: string): Promise<
   await mkdir(folder, { recursive: true });
   await writeFileChecked({ path, content });
   return `crt-list ${quoteForHaproxy(path)}`;
+}
+
+/** Replaces the links of `pairUp` in a message of HAProxy by the paths that the user has given. */
+export function nameCertificates(message: string): string {
+  return message.replace(/\/[^\s'"<>]*\.certificates\/[^\s/]+\.pem(\.key)?/g, (link) => {
+    try {
+      return readlinkSync(link);
+    } catch {
+      return link;
+    }
+  });
 }
 
 /** HAProxy looks for a separate key at the certificate's path with ".key". Links need no right to read either. */

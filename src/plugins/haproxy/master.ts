@@ -2,6 +2,7 @@
 
 import { until } from "../balancer/child-program.ts";
 import { NotApplied } from "../balancer/program.ts";
+import { nameCertificates } from "./frontends.ts";
 import { askSocket, type MasterState, readProcesses, readWorker } from "./runtime-socket.ts";
 
 /** The time limit for loading a configuration. */
@@ -17,7 +18,7 @@ export function explain(lines: readonly string[]): string {
   const said = (alerts.length > 0 ? alerts : lines.slice(-5))
     .map((line) => line.replace(/^\[ALERT\]\s*\(\d+\) : (config : )?/, "").trim())
     .filter((line) => line !== "" && !/^(Fatal errors|Error\(s\)) found in configuration/.test(line));
-  return said.join("; ").slice(0, complaintLengthMax);
+  return nameCertificates(said.join("; ")).slice(0, complaintLengthMax);
 }
 
 /** Resolves to undefined if there is no answer. HAProxy then has no master process, or is reading its files. */

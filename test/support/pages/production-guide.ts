@@ -1,4 +1,4 @@
-/** Reads the commands and files of docs/guides/PRODUCTION.md. A comment before each block names its machines. */
+/** Reads the commands and files of the guides for real machines. A comment before each block names its machines. */
 
 import { readFileSync } from "node:fs";
 
@@ -11,12 +11,16 @@ export interface GuideStep {
 
 const page = readFileSync(new URL("../../../docs/guides/PRODUCTION.md", import.meta.url), "utf8");
 
-export const guideSteps: readonly GuideStep[] = page.split(/^## /m).flatMap((text) =>
-  [...text.matchAll(/(?:^<!-- on (.*) -->\n)?^```sh\n([\s\S]*?)^```$/gm)].map(([, machines, script = ""]) => {
-    if (machines === undefined) throw new Error(`no comment names the machines of\n${script}`);
-    return { section: text.slice(0, text.indexOf("\n")), machines: machines.split(" "), script };
-  }),
-);
+export const guideSteps = readSteps(page);
+
+export function readSteps(guide: string): readonly GuideStep[] {
+  return guide.split(/^## /m).flatMap((text) =>
+    [...text.matchAll(/(?:^<!-- on (.*) -->\n)?^```sh\n([\s\S]*?)^```$/gm)].map(([, machines, script = ""]) => {
+      if (machines === undefined) throw new Error(`no comment names the machines of\n${script}`);
+      return { section: text.slice(0, text.indexOf("\n")), machines: machines.split(" "), script };
+    }),
+  );
+}
 
 /** The JSON that the guide writes to a file of /etc/serf. */
 export function guideFile(name: string): Record<string, unknown> {

@@ -1,11 +1,11 @@
 /** Copies of this system that systemd runs, on one network without a route out. */
 
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { Sandbox } from "../sandbox.ts";
 import { waitFor } from "../wait-for.ts";
 import { RunningProcess } from "./processes.ts";
-import { SpareSystem, unifiedControlGroups, whyNoSpareSystem } from "./spare-system.ts";
+import { SpareSystem, type SpareSystemOptions, unifiedControlGroups, whyNoSpareSystem } from "./spare-system.ts";
 
 /** The copies start none of this system's services. Without lists of packages, apt keeps the installed versions. */
 const hidden = [
@@ -55,14 +55,20 @@ export class MachineRoom {
       : >etc/resolv.conf
       : >etc/tmpfiles.d/tmp.conf # emptying /tmp can take minutes
       rm -f usr/sbin/policy-rc.d`;
-    const system = await SpareSystem.start({ packageFile: this.packageFile, boots: true, prepare });
+    return this.start(name, [address], { packageFile: this.packageFile, prepare });
+  }
+
+  /** Boots any system. It has its name and addresses before its services start. */
+  async start(name: string, addresses: readonly string[], options: SpareSystemOptions): Promise<SpareSystem> {
+    const port = `port${++this.ports}`;
+    const room = `/proc/${this.bridge.pid}/ns/net`;
+    const connect = `hostname ${name}
+      nsenter --net=${room} ip link add ${port} up master room type veth peer name eth0 netns $$
+      for address in ${addresses.join(" ")}; do ip address add $address dev eth0; done
+      echo 1 >/proc/sys/net/ipv4/conf/eth0/arp_notify
+      ip link set eth0 up`;
+    const system = await SpareSystem.start({ ...options, boots: true, connect });
     this.sandbox.onClose(() => system.close());
-    const link = `link add port${++this.ports} up master room type veth peer name eth0 netns ${system.pid}`;
-    execFileSync("nsenter", [`--target=${this.bridge.pid}`, "--net", "ip", ...link.split(" ")]);
-    const { status, output } = system.run(
-      `hostname ${name} && ip address add ${address} dev eth0 && ip link set eth0 up`,
-    );
-    if (status !== 0) throw new Error(output);
     return system;
   }
 }

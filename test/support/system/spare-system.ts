@@ -23,11 +23,11 @@ const environment = [
 ];
 const emptyCache = "rm -rf /root/.cache/serf-ts; install -d -o root -m 0700 /root /root/.cache";
 
-/** $1: the folder below. $2: a package to bring along, or nothing. $3: a script that changes the files. */
+/** $1: the folder below. $2: a package to bring along, or nothing. $3: a script that changes the files. $4: a disk, or nothing. */
 const layers = `
 set -e
-mount -t tmpfs spare ${base}
-mkdir ${base}/upper ${base}/work ${base}/root
+if [ -n "$4" ]; then mount --bind "$4" ${base}; else mount -t tmpfs spare ${base}; fi
+mkdir -p ${base}/upper ${base}/work ${base}/root
 mount -t overlay -o "lowerdir=$1,upperdir=${base}/upper,workdir=${base}/work" overlay ${base}/root
 mount -t proc proc ${base}/root/proc
 [ "$2" = "" ] || cp "$2" ${base}/root/package.deb
@@ -45,18 +45,27 @@ const booting = `${layers}
 cd ${base}/root
 mount --bind proc/sys proc/sys
 mount -o remount,bind,ro proc/sys
+if [ -n "$4" ]; then
+  # Docker sets options of its own network, and cannot put its layers on an overlay.
+  mount --bind /proc/sys/net proc/sys/net
+  mkdir -p ../docker var/lib/docker
+  mount --bind ../docker var/lib/docker
+  cat /proc/sys/kernel/random/uuid >../boot_id
+  mount --bind ../boot_id proc/sys/kernel/random/boot_id
+fi
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount -t tmpfs run run
 mount -t tmpfs dev dev
 for device in null zero full random urandom tty; do touch dev/$device; mount --bind /dev/$device dev/$device; done
-mkdir dev/shm dev/pts dev/mqueue dev/hugepages old
+mkdir -p dev/shm dev/pts dev/mqueue dev/hugepages old
 mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 ln -sf /dev/null etc/systemd/system/getty.target
 pivot_root . old
 umount -l old
-exec env -i container=spare PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --system --show-status=false </dev/null`;
+exec setpriv --bounding-set=-sys_module,-sys_time,-sys_rawio \\
+  env -i container=spare PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --system --show-status=false </dev/null`;
 
 /** Why no spare system can be had here, or undefined: it takes root, overlay mounts and Debian's package manager. */
 export function whyNoSpareSystem(): string | undefined {
@@ -84,6 +93,10 @@ export interface SpareSystemOptions {
   readonly boots?: boolean;
   /** A script that runs in it before the start. */
   readonly prepare?: string;
+  /** With `boots`: a folder that keeps its changes for the next start. Such a system can run Docker. */
+  readonly disk?: string;
+  /** With `boots`: a script that runs before the start, in its network but with this system's files. */
+  readonly connect?: string;
 }
 
 export class SpareSystem {
@@ -99,7 +112,7 @@ export class SpareSystem {
 
   static async start(options: SpareSystemOptions = {}): Promise<SpareSystem> {
     const { lower = "/", packageFile = "", boots = false, prepare = "" } = options;
-    const system = (boots ? launchBooting : launchWaiting)(lower, packageFile, prepare);
+    const system = boots ? launchBooting(options) : launchWaiting(lower, packageFile, prepare);
     const { holder } = system;
     await waitFor(() => holder.exit !== undefined || system.isReady(), {
       what: "a spare system",
@@ -118,6 +131,11 @@ export class SpareSystem {
   /** A process in its network namespace. */
   get pid(): number {
     return this.holder.pid;
+  }
+
+  /** Resolves when it has shut down, also for a reboot. */
+  async halted(): Promise<void> {
+    await this.holder.exited;
   }
 
   /** Runs a script in it, as root. */
@@ -176,11 +194,12 @@ function launchWaiting(lower: string, packageFile: string, prepare: string): Spa
 }
 
 /** In a control group of its own, which systemd takes for all there is. */
-function launchBooting(lower: string, packageFile: string, prepare: string): SpareSystem {
+function launchBooting(options: SpareSystemOptions): SpareSystem {
+  const { lower = "/", packageFile = "", prepare = "", disk = "", connect = "" } = options;
   const group = `${unifiedControlGroups}/serf-ts-${process.pid}-${++bootedCount}`;
   const unshare = "unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child";
-  const script = `mkdir -p ${group} && echo $$ >${group}/cgroup.procs && exec ${unshare} sh -c "$4" sh "$1" "$2" "$3"`;
-  const args = ["-c", script, "sh", lower, packageFile, prepare, booting];
+  const script = `mkdir -p ${group} && echo $$ >${group}/cgroup.procs && exec ${unshare} sh -c "$5" sh "$1" "$2" "$3" "$4"`;
+  const args = ["-c", script, "sh", lower, packageFile, prepare, disk, `set -e\n${connect}\n${booting}`];
   return SpareSystem.heldBy(new RunningProcess("sh", args, { title: "spare system" }), lower, group);
 }
 

@@ -1,0 +1,60 @@
+/** Two bare servers and the reader's computer, each with Debian 13, on a network without a route out. */
+
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Sandbox } from "../support/sandbox.ts";
+import { MachineRoom } from "../support/system/machine-room.ts";
+import type { SpareSystem } from "../support/system/spare-system.ts";
+
+const debian = join(import.meta.dirname, "../../out/cache/first-server/debian");
+const addresses: Readonly<Record<string, readonly string[]>> = {
+  computer: ["192.0.2.9/24"],
+  "web-1": ["192.0.2.1/24", "10.0.0.1/24"],
+  "web-2": ["192.0.2.2/24", "10.0.0.2/24"],
+};
+const hosts = `192.0.2.1 shop.example blog.example
+192.0.2.2 web-2.example
+192.0.2.9 registry.example acme.example`;
+
+export const quote = (text: string) => `'${text.replaceAll("'", "'\\''")}'`;
+
+export class Machines {
+  readonly systems = new Map<string, SpareSystem>();
+  private readonly disks = new Map<string, string>();
+  private readonly room: MachineRoom;
+
+  private constructor(room: MachineRoom) {
+    this.room = room;
+  }
+
+  /** The computer has the package as /package.deb, and can log in to both servers. */
+  static async open(sandbox: Sandbox, packageFile: string): Promise<Machines> {
+    const machines = new Machines(await MachineRoom.open(sandbox, packageFile));
+    for (const name of Object.keys(addresses)) machines.disks.set(name, await sandbox.folder());
+    await Promise.all([machines.boot("computer", packageFile), machines.boot("web-1"), machines.boot("web-2")]);
+    await machines.run("computer", readFileSync(join(import.meta.dirname, "outside.sh"), "utf8"));
+    const key = await machines.run("computer", "cat .ssh/id_ed25519.pub");
+    for (const name of ["web-1", "web-2"]) await machines.run(name, `echo ${quote(key)} >.ssh/authorized_keys`);
+    return machines;
+  }
+
+  async boot(name: string, packageFile = ""): Promise<void> {
+    const prepare = `echo ${name} >etc/hostname; echo "127.0.0.1 localhost ${name}\n${hosts}" >etc/hosts`;
+    const options = { lower: debian, disk: this.disks.get(name)!, packageFile, prepare };
+    this.systems.set(name, await this.room.start(name, addresses[name]!, options));
+  }
+
+  /** The first half of a reboot. `boot` is the second. */
+  async shutDown(name: string): Promise<void> {
+    const system = this.systems.get(name)!;
+    system.run("systemctl reboot");
+    await system.halted();
+  }
+
+  /** In a root shell that stops at the first failure. */
+  async run(name: string, script: string): Promise<string> {
+    const shell = this.systems.get(name)!.launch(`cd /root && bash -ec ${quote(script)}`);
+    if ((await shell.exited) === 0) return shell.stdout.trim();
+    throw new Error(`${name}: ${script}\n${shell.stdout.slice(-4_000)}`);
+  }
+}

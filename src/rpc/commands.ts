@@ -9,7 +9,7 @@ import type { BodyReader, Read } from "./bodies/body-reader.ts";
 import { body, byte, bytes, flag, int32, number, signed, text, textList, textMap, unsigned } from "./bodies/fields.ts";
 import { deregister, maintenance, register } from "./bodies/instances.ts";
 import { keyChange, listKeys } from "./bodies/keys.ts";
-import { eventRecord, getCoordinate, memberList } from "./bodies/members.ts";
+import { eventRecord, getCoordinate, memberList, membersFiltered } from "./bodies/members.ts";
 import { cutover, run, runPayload } from "./bodies/runs.ts";
 import type { FrameValue } from "./framing.ts";
 
@@ -82,10 +82,7 @@ export const commands = {
   "list-keys": listKeys,
   maintenance,
   members: { response: memberList },
-  "members-filtered": {
-    request: body(v.object({ Instances: v.exactOptional(v.boolean()), Name: text, Status: text, Tags: textMap })),
-    response: memberList,
-  },
+  "members-filtered": membersFiltered,
   monitor: { request: body(v.object({ LogLevel: text })), record: body(v.object({ Log: text })) },
   /**
    * Only serf-ts has this command. Input and output are JSON, because a plugin's answer has no schema.

@@ -17,7 +17,14 @@ import { parseEventFilters } from "../scripts/event-filter.ts";
 import { describeMaintenance, instanceHandlers, logChange } from "./instance-handlers.ts";
 import type { PendingQueries } from "./pending-queries.ts";
 import { createQueryStream } from "./query-stream.ts";
-import { coordinateBody, keyReportBody, type MemberListEncoder, membersBody, metricsBody } from "./rpc-records.ts";
+import {
+  changedMembersBody,
+  coordinateBody,
+  keyReportBody,
+  type MemberListEncoder,
+  membersBody,
+  metricsBody,
+} from "./rpc-records.ts";
 import { type RunPayload, streamRun } from "./run-stream.ts";
 import { type PluginCaller, type ServedAgent, whyRestricted } from "./served-agent.ts";
 import { type ClientStream, type RecordSink, streamEvents, streamLogs } from "./streams.ts";
@@ -131,14 +138,15 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
     return { error: "", body: memberList.encode(agent.serf.members(), agent.serf.memberlist.suspects()) };
   },
 
-  "members-filtered"({ agent }, { Instances, Name, Status, Tags }) {
+  "members-filtered"({ agent }, { Instances, Known, Name, Status, Tags }) {
     const filter = compileMemberFilter({ name: Name, status: Status, tags: Tags }, "anchored");
     if ("problem" in filter) return { error: `Failed to compile regex: ${filter.problem}`, body: membersBody([]) };
     const catalog = Instances ? agent.catalog : undefined;
     const list = (): Answer => {
       const found = agent.serf.members().filter((member) => filter.matches(member));
       const members = catalog ? found.map((member) => catalog.describe(member)) : found;
-      return { error: "", body: membersBody(members, agent.serf.memberlist.suspects()) };
+      const body = membersBody(members, agent.serf.memberlist.suspects());
+      return { error: "", body: Known ? changedMembersBody(body.Members, new Set(Known)) : body };
     };
     if (catalog === undefined) return list();
     return new Promise<void>((resolve) => catalog.whenComplete(resolve, (one) => filter.matches(one))).then(list);

@@ -1,10 +1,11 @@
 /** Encodes members, keys and events for the RPC protocol. The keys have the order that HashiCorp Serf uses. */
 
+import { createHash } from "node:crypto";
 import type { KeyReport } from "../../base/cluster/key-report.ts";
 import { unreachable } from "../../base/errors.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
 import type { SuspectedMember } from "../../memberlist/probe/suspicions.ts";
-import type { Body } from "../../rpc/commands.ts";
+import type { Body, MemberRecord } from "../../rpc/commands.ts";
 import { encodeFrame, uint64 } from "../../rpc/framing.ts";
 import { type AgentMetric, encodeCoordinate, encodeMember } from "../../rpc/views.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/events/events.ts";
@@ -29,7 +30,7 @@ export class MemberListEncoder {
   }
 }
 
-export function membersBody(members: readonly SerfMember[], suspects: readonly SuspectedMember[] = []): Body {
+export function membersBody(members: readonly SerfMember[], suspects: readonly SuspectedMember[] = []) {
   if (suspects.length === 0) return { Members: members.map(encodeMember) };
   const suspicions = new Map(suspects.map(({ name, sinceMs, accusers }) => [name, { sinceMs, accusers }]));
   return {
@@ -38,6 +39,12 @@ export function membersBody(members: readonly SerfMember[], suspects: readonly S
       return encodeMember(suspicion === undefined ? member : { ...member, suspicion });
     }),
   };
+}
+
+/** Leaves out the members that the client has already. A digest covers the whole record, so it misses no change. */
+export function changedMembersBody(records: readonly MemberRecord[], known: ReadonlySet<string>): Body {
+  const Digests = records.map((one) => createHash("sha256").update(JSON.stringify(one)).digest("base64").slice(0, 16));
+  return { Digests, Members: records.filter((_, index) => !known.has(Digests[index]!)) };
 }
 
 export function metricsBody(metrics: readonly AgentMetric[]): Body {

@@ -9,11 +9,12 @@ import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { kindOfResult } from "../../rpc/run-replies.ts";
 import { type RunRequest, runHealthTimeoutMsDefault, runRequest } from "../../rpc/runs.ts";
 import type { RpcConnection } from "../connection.ts";
-import { askForRoutes, membersWithInstances } from "../instances.ts";
+import { askForRoutes } from "../instances.ts";
 import { agentLost } from "./ask-member.ts";
 import { Balancers } from "./balancers.ts";
 import type { DrainSteps } from "./drain.ts";
 import { HealthGate } from "./health-gate.ts";
+import { MemberPoll } from "./member-poll.ts";
 import { describeDeploy, stateOf } from "./report.ts";
 import { Reservations } from "./reservations.ts";
 import { type CutoverSteps, emptyResult, rollOut } from "./rollout.ts";
@@ -232,6 +233,7 @@ export class CalledRun {
   private createGate(): HealthGate {
     const { drainMs, healthTimeoutMs: limitMs = runHealthTimeoutMsDefault, minAvailable, service } = this.order.options;
     const { side } = this;
+    const poll = new MemberPoll();
     return new HealthGate({
       drains: Boolean(drainMs),
       limitMs,
@@ -242,7 +244,7 @@ export class CalledRun {
       keepsServing: (node) => this.targets.get(node)?.startsFirst === true,
       nowMs: () => performance.now(),
       sleep: async (ms) => void (await wait(ms, this.left.signal)),
-      members: () => side.use(membersWithInstances),
+      members: () => side.use((link) => poll.read(link)),
       checks: async (Node) =>
         (await side.use(async (link) => readChecks((await link.call("checks", { Node })).Checks))) ?? [],
       lookAtPools: this.order.drain.asks ? (instances, owner) => this.balancers.look(instances, owner) : undefined,

@@ -52,7 +52,18 @@ export const getCoordinate = {
   ),
 };
 
-export const memberList = body(v.object({ Members: v.nullish(v.array(memberRecord), () => []) }));
+const memberRecords = v.nullish(v.array(memberRecord), () => []);
+const digests = v.exactOptional(v.array(v.string()));
+
+export const memberList = body(v.object({ Members: memberRecords }));
+
+/** With `Known`, the response has the digests of all matching members, but only the members whose digests are new. */
+export const membersFiltered = {
+  request: body(
+    v.object({ Instances: v.exactOptional(v.boolean()), Known: digests, Name: text, Status: text, Tags: textMap }),
+  ),
+  response: body(v.object({ Digests: digests, Members: memberRecords })),
+};
 
 /**
  * A record of `stream`. A member event has `Members`. User events and queries have the other fields, and only a query

@@ -1,0 +1,21 @@
+import type { AgentMember } from "../../rpc/agent-member.ts";
+import { decodeMember } from "../../rpc/views.ts";
+import type { AgentLink } from "../connection.ts";
+
+/** Reads all members with their instances, again and again. The agent sends only those that have changed. */
+export class MemberPoll {
+  /** The members of the last answer, by their digests. */
+  private known: ReadonlyMap<string, AgentMember> = new Map();
+
+  async read(link: AgentLink): Promise<readonly AgentMember[]> {
+    // Another read can end before this one.
+    const { known } = this;
+    const request = { Instances: true, Known: [...known.keys()], Name: "", Status: "", Tags: {} };
+    const { Digests, Members } = await link.call("members-filtered", request);
+    const sent = Members.map(decodeMember);
+    // An agent before 0.7.0 sends all members.
+    if (Digests === undefined) return sent;
+    this.known = new Map(Digests.map((digest) => [digest, known.get(digest) ?? sent.shift()!]));
+    return [...this.known.values()];
+  }
+}

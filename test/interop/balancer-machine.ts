@@ -17,7 +17,13 @@ const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
 const needs = ["test", "-r", import.meta.filename, "-a", "-x", process.execPath];
 const hasSecondUser = process.getuid?.() === 0 && spawnSync(asNobody[0], [...asNobody.slice(1), ...needs]).status === 0;
 
-export async function startMachine(sandbox: Sandbox, plugin: string, program: string, run: "child" | "service") {
+export async function startMachine(
+  sandbox: Sandbox,
+  plugin: string,
+  program: string,
+  run: "child" | "service",
+  flags: readonly string[] = [],
+) {
   // Another user cannot enter the folders of the sandbox.
   const folder = mkdtempSync("/tmp/serf-sites-");
   sandbox.onClose(() => rm(folder, { recursive: true, force: true }));
@@ -29,7 +35,7 @@ export async function startMachine(sandbox: Sandbox, plugin: string, program: st
   if (isNobody) execFileSync("chown", ["-R", "65534", `${folder}/own`]);
   const service =
     run === "child" ? undefined : await (plugin === "nginx" ? startNginx : startHaproxy)(sandbox, program, folder);
-  const args = [`-plugin-dir=${folder}/own/p`];
+  const args = [`-plugin-dir=${folder}/own/p`, ...flags];
   for (const name of ["shop", "api", "blog"]) args.push(`-service=${name}:${await listen(sandbox, echo(name))}`);
   const place = { bindPort: await sandbox.port(), rpcPort: await sandbox.port() };
   const user = isNobody && { host: { exec: asNobody, address: "127.0.0.1" } };

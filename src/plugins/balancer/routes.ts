@@ -18,7 +18,9 @@ export const routeActions = {
 
 /** One lost packet must not make a server count as unreachable. */
 const connectMsMax = 2_500;
-const testsMax = 128;
+const testsAtOnceMax = 128;
+/** A test that began later could end after the agent has stopped waiting for the answer. */
+const lastTestMs = 750;
 
 /** Returns the endpoints that the words name. A member stands for its servers, unless another member has them too. */
 export function endpointsIn(
@@ -83,14 +85,18 @@ export async function withReachability(
 ): Promise<Route[]> {
   const isUntested = ({ pool, state, isReachable }: Route) =>
     state === "routed" && isReachable === undefined && isTested(pool);
-  const untested = [...new Set(routes.filter(isUntested).map(({ endpoint }) => endpoint))].slice(0, testsMax);
+  const untested = [...new Set(routes.filter(isUntested).map(({ endpoint }) => endpoint))];
   const results = new Map<string, boolean>();
-  await Promise.all(
-    untested.map(async (endpoint) => {
+  const endMs = performance.now() + lastTestMs;
+  const testInTurn = async (): Promise<void> => {
+    while (untested.length > 0) {
+      const endpoint = untested.shift()!;
       const { address, port } = parseEndpoint(endpoint)!;
       results.set(endpoint, (await pools!.connect(address, port, connectMsMax)) === "accepted");
-    }),
-  );
+      if (performance.now() > endMs) return;
+    }
+  };
+  await Promise.all(Array.from({ length: testsAtOnceMax }, testInTurn));
   return routes.map((route) => {
     const isReachable = isUntested(route) ? results.get(route.endpoint) : undefined;
     return isReachable === undefined ? route : { ...route, isReachable };

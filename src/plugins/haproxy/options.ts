@@ -47,7 +47,7 @@ export const haproxyOptions = {
   ...poolFields,
   pools: {
     ...option(
-      records(poolFields, 64),
+      records(poolFields, 256),
       [],
       "Several pools in one HAProxy. Each has the options above, which then have no effect on their own.",
     ),

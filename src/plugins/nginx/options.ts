@@ -54,7 +54,7 @@ export const nginxOptions = {
   ...poolFields,
   pools: {
     ...option(
-      records(poolFields, 64),
+      records(poolFields, 256),
       [],
       "Several pools in one nginx. Each has the options above, which then have no effect on their own.",
     ),

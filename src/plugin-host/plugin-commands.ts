@@ -140,8 +140,9 @@ export class PluginCommands {
     return this.admin.find(wanted).description?.actions[action]?.open === true;
   }
 
-  private call({ name: wanted, action, words }: PluginActionInput<"call">): Promise<unknown> {
+  private async call({ name: wanted, action, words }: PluginActionInput<"call">): Promise<unknown> {
     const instance = this.admin.find(wanted);
+    if (instance.isOnStandby) await instance.wake();
     if (instance.session === undefined || instance.state !== "running")
       throw new SerfError("PLUGIN_FAILED", `${wanted} is not running: ${instance.state} ${instance.problem}`.trim());
     return instance.session.call("action", action, words);

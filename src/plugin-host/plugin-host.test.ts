@@ -105,7 +105,7 @@ function world() {
     },
     timers,
     logger: { enabled: () => true, log: (level, line) => void log.push(`${level} ${line}`) },
-    builtIn: { base: { description: "Others build on it" } },
+    builtIn: { base: { description: "Others build on it" }, lazy: { description: "", startsOnDemand: true } },
     files: undefined,
   });
   const settle = () => new Promise((resolve) => setImmediate(resolve));
@@ -285,6 +285,28 @@ describe("built-in plugins as dependencies", () => {
     );
     await until(operator.remove("web"));
     expect(views()).toEqual([]);
+  });
+
+  test("a plugin that starts on demand gets its thread at the first call, and its dependant keeps running", async () => {
+    const { run, threadOf, threads, until, views } = admin();
+    run("site", ["lazy"]);
+    await until(Promise.resolve());
+    expect(views()).toMatchObject([{ state: "running" }, { state: "running", startedFor: ["site"] }]);
+    expect(threads).toHaveLength(1);
+    const input = { plugin: "lazy", method: "render", args: [] };
+    for (const id of [1, 2]) threadOf("site").listener.received({ kind: "request", id, name: "use", input });
+    await until(Promise.resolve());
+    expect(threadOf("lazy").kinds()).toEqual(["start", "call", "call"]);
+    expect([threads.length, threadOf("site").kinds()]).toEqual([2, ["start"]]);
+  });
+
+  test("the first call stops waiting if the plugin is removed before it runs", async () => {
+    const { host, run, until } = admin();
+    const site = run("site", ["lazy"]);
+    const call = host.instances.get("lazy")!.wake();
+    void site.halt();
+    void host.instances.get("lazy")!.halt();
+    await expect(until(call)).resolves.toBeUndefined();
   });
 
   test("an automatically started plugin counts as installed only after it is configured successfully", async () => {

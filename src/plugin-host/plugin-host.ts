@@ -27,7 +27,7 @@ export interface PluginHostOptions {
   readonly timers: TimerSource;
   readonly logger: Logger;
   /** The built-in plugins by name. */
-  readonly builtIn: Readonly<Record<string, { readonly description: string }>>;
+  readonly builtIn: Readonly<Record<string, { readonly description: string; readonly startsOnDemand?: true }>>;
   /** The plugin directory. Without it, the agent forgets its plugins when it exits. */
   readonly files: InstanceFiles | undefined;
 }
@@ -161,14 +161,17 @@ export class PluginHost {
       findMember: (name: string) => this.findMember(name),
       members: () => this.members(),
       setInstances: (input: RequestInput<"set-instances">) => this.options.services.set(config.name, input),
-      dataDirectory: async () => {
-        if (files !== undefined) return files.dataFolder(config.name);
-        throw new SerfError("PLUGIN_FILE_FAILED", "This agent has no directory for plugins. Start it with -plugin-dir");
-      },
+      dataDirectory: () => this.makeDataDirectory(config.name),
       rivals: () => this.rivalsOf(config, cause),
       use: (input: RequestInput<"use">) => this.use(input),
     };
     return new PluginSession(setup, deps, listener);
+  }
+
+  private async makeDataDirectory(name: string): Promise<string> {
+    const { files } = this.options;
+    if (files !== undefined) return files.dataFolder(name);
+    throw new SerfError("PLUGIN_FILE_FAILED", "This agent has no directory for plugins. Start it with -plugin-dir");
   }
 
   /** An instance that has served keeps its place. Among the others, a new one yields, and then the later name. */
@@ -207,10 +210,11 @@ export class PluginHost {
     };
   }
 
-  private use({ plugin, method, args }: RequestInput<"use">): Promise<unknown> {
+  private async use({ plugin, method, args }: RequestInput<"use">): Promise<unknown> {
     const base = this.baseFor(plugin);
+    if (base?.isOnStandby) await base.wake();
     if (base?.session === undefined || base.state !== "running")
-      return Promise.reject(new SerfError("PLUGIN_FAILED", `${plugin} is not running`));
+      throw new SerfError("PLUGIN_FAILED", `${plugin} is not running`);
     return base.session.call("api", method, args);
   }
 
@@ -236,7 +240,7 @@ export class PluginHost {
     const bases = description?.buildsOn ?? [];
     if (state === "waiting") this.considerStart(instance, bases);
     if (state !== "starting" && state !== "running") return;
-    const lost = bases.find((plugin) => this.baseFor(plugin)?.state !== "running");
+    const lost = bases.find((plugin) => !this.baseFor(plugin)?.takesCalls);
     if (lost !== undefined) instance.restart(`${lost}, which it needs, is not running`);
   }
 
@@ -253,7 +257,7 @@ export class PluginHost {
       }
       if (base.state === "failed") instance.reportBlocked(`${base.name}, which it needs, failed: ${base.problem}`);
     }
-    if (!plugins.every((plugin) => this.baseFor(plugin)?.state === "running")) return;
+    if (!plugins.every((plugin) => this.baseFor(plugin)?.takesCalls)) return;
     instance.proceed(this.options.agent.serf.localMember.name, this.members());
   }
 
@@ -273,7 +277,11 @@ export class PluginHost {
     // If an instance of that name is disabled or broken, the operator meant that one. Do not replace it.
     if (!Object.hasOwn(this.options.builtIn, plugin) || this.instances.has(plugin)) return undefined;
     const base = this.add(builtInConfig(plugin), true);
-    base.begin();
+    if (this.options.builtIn[plugin]!.startsOnDemand) {
+      base.standBy();
+      // The plugin directory looks the same with and without the thread.
+      void this.makeDataDirectory(plugin).catch(() => undefined);
+    } else base.begin();
     return base;
   }
 }

@@ -58,6 +58,8 @@ export class PluginInstance {
   refused: InstanceConfig | undefined;
   readonly logs = new LogBuffer(512, 4096);
   session: PluginSession | undefined;
+  /** True from `standBy` until its first thread runs or has ended. */
+  isOnStandby = false;
 
   private readonly deps: InstanceDeps;
   private wanted = false;
@@ -75,6 +77,23 @@ export class PluginInstance {
 
   get name(): string {
     return this.config.name;
+  }
+
+  /** Whether the plugins that need this one can run. */
+  get takesCalls(): boolean {
+    return this.state === "running" || this.isOnStandby;
+  }
+
+  /** Counts as running, but leaves the start of its thread to the first call. */
+  standBy(): void {
+    this.isOnStandby = true;
+    this.enter("running");
+  }
+
+  /** Starts the thread of an instance on standby. Resolves when it runs or has ended. */
+  async wake(): Promise<void> {
+    this.begin();
+    await Promise.race([this.settled(), this.session?.ended]);
   }
 
   /** Loads the plugin in a thread, where it waits for `proceed`. Does nothing if there is a thread already. */
@@ -104,6 +123,7 @@ export class PluginInstance {
   /** Stops the plugin and does not start it again. Resolves when its thread and programs have ended. */
   async halt(ending: PluginEnding = "stopped"): Promise<void> {
     this.wanted = false;
+    this.isOnStandby = false;
     if (ending === "removed") this.setServed(undefined);
     this.cancelRetry?.();
     this.enter(this.session === undefined ? "disabled" : "stopping");
@@ -166,6 +186,7 @@ export class PluginInstance {
       },
       started: () => {
         this.cause = "restart";
+        this.isOnStandby = false;
         this.runningSinceMs = this.deps.timers.nowMs();
         this.enter("running");
         this.log("INFO", "running");
@@ -192,6 +213,7 @@ export class PluginInstance {
 
   private receiveEnd(reason: string | undefined): void {
     this.session = undefined;
+    this.isOnStandby = false;
     const healthy = this.runningSinceMs !== undefined && this.deps.timers.nowMs() - this.runningSinceMs >= healthyMs;
     this.runningSinceMs = undefined;
     this.status = "";

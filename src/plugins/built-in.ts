@@ -5,6 +5,8 @@ interface BuiltInPlugin {
   readonly description: string;
   /** It controls programs by signals. */
   readonly needsUnix?: true;
+  /** Without options, it only answers calls. So an instance that runs for other plugins needs no thread before the first. */
+  readonly startsOnDemand?: true;
   load(): Promise<{ readonly plugin: Plugin }>;
 }
 
@@ -20,6 +22,7 @@ export const builtInPlugins: Readonly<Record<string, BuiltInPlugin>> = {
   },
   template: {
     description: "Writes files from Handlebars templates each time the members change",
+    startsOnDemand: true,
     load: () => import("./template/index.ts"),
   },
   dashboard: {

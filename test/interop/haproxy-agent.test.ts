@@ -82,6 +82,10 @@ describe.skipIf(requirePeer("haproxy") === undefined)("the haproxy plugin in an 
       "web running",
     ]);
     expect((await readdir(join(folder, "data"))).sort()).toEqual(["api", "template", "web"]);
+    // Its thread starts only for a command.
+    expect((await plugin("logs", "template")).stdout).not.toContain("running");
+    expect((await plugin("template", "render")).stdout).toContain("There are no templates");
+    expect((await plugin("logs", "template")).stdout).toContain("running");
     expect(await lb.leave()).toBe(0);
     await expect(ask(ports.web)).rejects.toThrow("ECONNREFUSED");
   });

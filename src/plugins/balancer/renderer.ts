@@ -6,7 +6,9 @@ import { SilentMembers } from "../../services/view/silent-members.ts";
 import { readText } from "../files/read-text.ts";
 import type { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
-import type { TemplateApi, TemplateMembers } from "../template/api.ts";
+import type { TemplateApi } from "../template/api.ts";
+import { type CompiledTemplate, compileTemplate } from "../template/engine.ts";
+import { templateVariables } from "../template/variables.ts";
 import { LastServers } from "./last-servers.ts";
 import type { Inputs } from "./next-step.ts";
 import { type PoolsModel, poolsOf } from "./pools.ts";
@@ -43,6 +45,8 @@ export class Renderer<O extends CommonOptions> {
   private readonly kind: BalancerKind<O>;
   private readonly context: PluginContext<O>;
   private readonly known: KnownMembers;
+  /** The built-in templates by their text. The applied one can be that of another version. */
+  private readonly compiled = new Map<string, CompiledTemplate>();
 
   constructor(kind: BalancerKind<O>, context: PluginContext<O>, known: KnownMembers) {
     this.kind = kind;
@@ -102,29 +106,35 @@ export class Renderer<O extends CommonOptions> {
 
   /** With `isShown`, the text is for operators, and has no secrets. */
   async render({ options, template }: Inputs<O>, { pools } = this.model(options), isShown = false): Promise<string> {
-    const members = options.template === "" ? {} : { members: this.known.list() };
-    return this.renderWith({ options, template }, pools, members, isShown);
+    return this.renderWith({ options, template }, pools, this.known.list(), isShown);
   }
 
   /** Returns what the operator's template gives without any member. Its servers are fixed. Never rejects. */
   async renderFixed({ options, template }: Inputs<O>): Promise<string> {
     if (options.template === "") return "";
     const { pools } = this.kind.model([], options);
-    return this.renderWith({ options, template }, pools, { members: [] }, false).catch(() => "");
+    return this.renderWith({ options, template }, pools, [], false).catch(() => "");
   }
 
   private async renderWith(
     { options, template }: Pick<Inputs<O>, "options" | "template">,
     pools: PoolsModel["pools"],
-    members: TemplateMembers,
+    members: readonly PluginMember[],
     isShown: boolean,
   ): Promise<string> {
     const data = { instance: this.context.instance, pools, options, ...(await this.kind.variables(options, isShown)) };
+    if (options.template === "") return this.renderBuiltIn(template, data);
     try {
-      return await this.context.use<TemplateApi>("template").render({ text: template, data, ...members });
+      return await this.context.use<TemplateApi>("template").render({ text: template, data, members });
     } catch (error) {
-      throw new Error(messageOf(error).replace(/^template(?=:)/, (word) => options.template || word));
+      throw new Error(messageOf(error).replace(/^template(?=:)/, () => options.template));
     }
+  }
+
+  /** This saves the thread of the plugin `template`. An operator's template needs that plugin's options, such as `env`. */
+  private renderBuiltIn(text: string, data: Readonly<Record<string, unknown>>): string {
+    if (!this.compiled.has(text)) this.compiled.set(text, compileTemplate(text));
+    return this.compiled.get(text)!.render(templateVariables(this.known, [], data));
   }
 
   /** Takes over servers that only the file's text knows. Returns false if there may be some that it cannot take. */

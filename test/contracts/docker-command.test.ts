@@ -18,3 +18,24 @@ test.skipIf(process.platform === "win32")("an aborted command's pipes close, als
   await expect(reading).rejects.toThrow("aborted");
   await waitFor(() => existsSync(`${folder}/closed`), { what: "the closed pipe" });
 });
+
+test.skipIf(process.platform === "win32")(
+  "a listing skips a container that has just gone, but hides no other error",
+  async () => {
+    const folder = mkdtempSync(`${tmpdir()}/docker-`);
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    const left = {
+      Id: "a",
+      Name: "/a",
+      State: { ExitCode: 0 },
+      Config: { Labels: {} },
+      HostConfig: {},
+      NetworkSettings: {},
+    };
+    const script = `[ $1 != ps ] || exec printf 'a\\nb\\n'\necho '${JSON.stringify([left])}'; echo "$ERROR" >&2; exit 1`;
+    writeFileSync(`${folder}/docker`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const list = (ERROR: string) => new Docker(folder, { PATH: `${folder}:${process.env["PATH"]}`, ERROR }).list();
+    expect(await list("Error: No such container: b")).toMatchObject([{ name: "a" }]);
+    await expect(list("Cannot connect to the Docker daemon")).rejects.toThrow("Cannot connect");
+  },
+);

@@ -8,8 +8,6 @@ import { type Container, readContainers } from "./container.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-const listAttemptsMax = 3;
-
 export class Docker {
   private readonly folder: string;
   private readonly environment: Environment;
@@ -32,17 +30,8 @@ export class Docker {
 
   /** Rejects with the command's message if it fails. */
   async read(args: readonly string[], signal?: AbortSignal): Promise<{ stdout: string; stderr: string }> {
-    const child = spawn("docker", args, { ...this.options, signal, stdio: ["ignore", "pipe", "pipe"] });
-    const ended = once(child, "close").catch(explainStart);
-    // If docker is a wrapper, the signal does not reach the real command, whose pipes would keep this process alive.
-    if (signal) for (const pipe of [child.stdout, child.stderr]) addAbortSignal(signal, pipe);
-    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
-    // Compose prints its progress first, and can spread its error over several lines.
-    const error = stderr
-      .replace(/^ +(Image|Container|Network|Volume) .*/gm, "")
-      .trim()
-      .replace(/\s+/g, " ");
-    if (code !== 0) throw new Error(`"docker ${args.join(" ")}" has failed: ${error}`);
+    const { code, stdout, stderr } = await this.run(args, signal);
+    if (code !== 0) throw failure(args, stderr);
     return { stdout, stderr };
   }
 
@@ -50,15 +39,17 @@ export class Docker {
   async list(project?: string): Promise<Container[]> {
     const labels = [project ? `project=${project}` : "project", "oneoff=False"];
     const filters = labels.map((one) => `--filter=label=com.docker.compose.${one}`);
-    for (let attempt = 1; ; attempt++) {
-      const ids = (await this.read(["ps", "--all", "--quiet", ...filters])).stdout.split("\n").filter(Boolean);
-      try {
-        return ids.length === 0 ? [] : readContainers((await this.read(["container", "inspect", ...ids])).stdout);
-      } catch (error) {
-        // A container can be removed between the two commands.
-        if (attempt === listAttemptsMax) throw error;
-      }
-    }
+    const ids = (await this.read(["ps", "--all", "--quiet", ...filters])).stdout.split("\n").filter(Boolean);
+    if (ids.length === 0) return [];
+    const args = ["container", "inspect", ...ids];
+    const { code, stdout, stderr } = await this.run(args);
+    // A container can be removed between the two commands. Docker then fails, but prints the others.
+    const isOnlyGone = stderr
+      .trim()
+      .split("\n")
+      .every((line) => /no such container/i.test(line));
+    if (code !== 0 && !isOnlyGone) throw failure(args, stderr);
+    return readContainers(stdout);
   }
 
   /** Returns those of the containers that `docker compose up` with these arguments would stop. */
@@ -76,9 +67,27 @@ export class Docker {
     return id ? { id, digests } : undefined;
   }
 
+  private async run(args: readonly string[], signal?: AbortSignal) {
+    const child = spawn("docker", args, { ...this.options, signal, stdio: ["ignore", "pipe", "pipe"] });
+    const ended = once(child, "close").catch(explainStart);
+    // If docker is a wrapper, the signal does not reach the real command, whose pipes would keep this process alive.
+    if (signal) for (const pipe of [child.stdout, child.stderr]) addAbortSignal(signal, pipe);
+    const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), ended]);
+    return { code, stdout, stderr };
+  }
+
   private get options() {
     return { cwd: this.folder, env: { ...this.environment, PWD: this.folder } };
   }
+}
+
+function failure(args: readonly string[], stderr: string): Error {
+  // Compose prints its progress first, and can spread its error over several lines.
+  const error = stderr
+    .replace(/^ +(Image|Container|Network|Volume) .*/gm, "")
+    .trim()
+    .replace(/\s+/g, " ");
+  return new Error(`"docker ${args.join(" ")}" has failed: ${error}`);
 }
 
 function explainStart(error: NodeJS.ErrnoException): never {

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { chmod, rm, writeFile } from "node:fs/promises";
+import { chmod, rename, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { text as readText } from "node:stream/consumers";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -48,7 +48,11 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     const [folder, port, web] = [await sandbox.folder(), await sandbox.port(), await WebServer.start("web1")];
     await chmod(folder, 0o755);
     const service = run === "service" ? await startService(folder) : undefined;
-    const setReload = (command: string) => writeFile(`${folder}/reload`, command);
+    // The plugin can run the script at any moment, and a half-written one would succeed without a reload.
+    const setReload = async (command: string) => {
+      await writeFile(`${folder}/reload.new`, command);
+      await rename(`${folder}/reload.new`, `${folder}/reload`);
+    };
     await setReload(service?.reload ?? "");
     const templates = await createPluginBench(template, { time: "real" }).start();
     const api = (method: string) => (given: unknown) => templates.call(method, given);

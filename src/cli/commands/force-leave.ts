@@ -33,9 +33,8 @@ export const forceLeaveCommand = defineCommand({
       const members = await client.members();
       await client.forceLeave(name, { prune: options.prune });
       if (members.every((member) => member.name !== name)) {
-        terminal.printError(`No member named ${JSON.stringify(name)}.`);
-        if (options.prune)
-          terminal.printError("If this agent still knew a balancer of that name, it has forgotten it now.");
+        const effect = options.prune ? " If this agent still knew a balancer of that name, it has forgotten it." : "";
+        terminal.printError(`No member named ${JSON.stringify(name)}.${effect}`);
       }
       await warnIfNotJoined(client, terminal);
       return 0;

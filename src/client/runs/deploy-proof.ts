@@ -7,21 +7,13 @@ import {
   getsRequests,
   isEmpty,
   type Pool,
+  type PoolServer,
   type PoolsView,
   type ReaderNote,
   whyNotTaken,
   withCause,
 } from "../../services/readers/pools.ts";
-import {
-  describeNotes,
-  findStranded,
-  isComplete,
-  isPending,
-  type Obstacle,
-  obstacleOf,
-  serversOf,
-  takes,
-} from "./pool-rules.ts";
+import { describeNotes, findStranded, isPending, type Obstacle, obstacleOf, serversOf, takes } from "./pool-rules.ts";
 
 /** The time that a pool gets to add an instance, if it may rightly leave it out. */
 const followMsMax = 5_000;
@@ -103,18 +95,26 @@ export class DeployProof {
   }
 }
 
-/** For the end of a deploy, with a view of all serving instances: returns why clients may not get the service. */
-export function whySiteFails(view: PoolsView): Obstacle | undefined {
-  const { pools } = view;
-  const isStuck = (pool: Pool) => pool.problem !== "" && isEmpty(pool) && pool.servers.some(isPending);
-  const isDown = isComplete(view) && !pools.some(({ servers }) => servers.some(takes));
-  const notes = pools.flatMap((pool) => {
-    if (isStuck(pool)) return whyNotTaken(pool, pool.servers) ?? [];
+/**
+ * For the end of a deploy, with a view of all serving instances: returns why clients may not get the new version. Only
+ * a balancer's own answer counts as proof that they get it. DNS, files and programs do not test an instance.
+ */
+export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obstacle | undefined {
+  const targets = new Set(deployed);
+  const targetsOf = ({ instances }: PoolServer) => instances.flatMap(({ node }) => (targets.has(node) ? node : []));
+  const balancers = view.pools.filter(({ kind }) => kind === "balancer");
+  const taken = new Set(balancers.flatMap(({ servers }) => servers.filter(takes).flatMap(targetsOf)));
+  const whyNotServed = (pool: Pool): ReaderNote | undefined => {
+    const isStuck = pool.problem !== "" && isEmpty(pool) && pool.servers.some(isPending);
+    if (isStuck) return whyNotTaken(pool, pool.servers);
     // Without a problem of the plugin, a server is missing only because the operator holds it back.
-    const tested = pool.servers.filter(({ use }) => use !== "missing");
-    return (isDown && whyNotTaken(pool, tested)) || [];
-  });
-  return obstacleOf([...findStranded(view), ...notes]);
+    const tested = pool.servers.filter((server) => server.use !== "missing" && targetsOf(server).length > 0);
+    if (pool.kind !== "balancer" || tested.some(takes)) return undefined;
+    // If another balancer takes the member, the fault lies with this one, and a warning is enough.
+    const shutOut = tested.filter((server) => !targetsOf(server).some((node) => taken.has(node)));
+    return whyNotTaken(pool, shutOut);
+  };
+  return obstacleOf([...findStranded(view), ...view.pools.flatMap((pool) => whyNotServed(pool) ?? [])]);
 }
 
 /** Names the pools of the service that have no instance which takes requests. */

@@ -142,7 +142,7 @@ export class HealthGate {
     return this.waitUntil(isStopped, async () => {
       if (this.proof === undefined || isStopped()) return undefined;
       await this.askBalancers();
-      const obstacle = whySiteFails(this.view!);
+      const obstacle = whySiteFails(this.view!, this.deps.deployed());
       if (obstacle !== undefined)
         return { ...obstacle, reason: `the members have the version, but clients may not get it: ${obstacle.reason}` };
       const empty = findEmptyPools(this.view!);

@@ -52,6 +52,8 @@ test.each<[string, MemberRoutes, string]>([
 interface Deploy extends Pick<Partial<GateDeps>, "minAvailable"> {
   readonly cluster?: ReturnType<typeof member>[];
   readonly before: MemberRoutes[];
+  /** Further targets, which are ok when the script of web-1 has ended. */
+  readonly finished?: string[];
   /** The answers from each second after the script on. */
   readonly after?: Record<number, MemberRoutes[]>;
 }
@@ -61,6 +63,7 @@ async function deploy({
   cluster = [1, 2, 3, 4].map((host) => member(host)),
   before,
   after = {},
+  finished = [],
   minAvailable,
 }: Deploy) {
   let nowMs = 0;
@@ -99,7 +102,7 @@ async function deploy({
   });
   const batch = await gate.choose(["web-1"], 1, () => false);
   if (typeof batch === "string") return `no script: ${batch}`;
-  deployed = ["web-1"];
+  deployed = ["web-1", ...finished];
   cluster[0] = member(1);
   const problem = await gate.conclude(() => deployed.length === 0);
   return [...lines, problem ?? `ended at ${nowMs / 1000}`].join(" | ");
@@ -107,7 +110,9 @@ async function deploy({
 
 const both = lb([up(1), up(2)]);
 const west = lb([down(1), down(2), up(3), up(4)], { name: "west" });
+const dns = { ...lb([], { state: "blind", pools: [] }), member: "dns" };
 const atOnce = /^ended at 0$/;
+const notServed = /the members have the version, but clients may not get it: haproxy on lb cannot reach 10.0.0.1:80/;
 
 test.each<[string, Deploy, RegExp]>([
   ["goes on if each region keeps an instance", { before: [lb([up(1), up(2), down(3), down(4)]), west] }, atOnce],
@@ -171,9 +176,31 @@ test.each<[string, Deploy, RegExp]>([
     /^failed: its checks pass, but haproxy on lb cannot reach/,
   ],
   [
-    "names a member that got no requests before, and gets none now",
-    { before: [lb([down(1), up(2)])] },
+    "names a member that gets no requests, and is ok if another target serves the version",
+    { before: [lb([down(1), up(2)])], finished: ["web-2"] },
     /^web-1 has the version, but gets no requests: haproxy on lb cannot reach 10.0.0.1:80 . ended at 0$/,
+  ],
+  ["is not ok if only the former version gets requests", { before: [lb([down(1), up(2)])] }, notServed],
+  [
+    "is not ok if one region's only member gets no requests",
+    { before: [lb([down(1)]), lb([up(3)], { name: "west" })], finished: ["web-3"] },
+    notServed,
+  ],
+  ["does not take DNS for a way to the version", { before: [lb([down(1)]), dns] }, notServed],
+  [
+    "does not take a template's file for a way to the version",
+    { before: [lb([down(1)]), { ...file([up(1)]), member: "hosts" }] },
+    notServed,
+  ],
+  [
+    "does not take HashiCorp Serf for a way to the version",
+    { before: [lb([down(1)]), { member: "old", absence: "older", problem: "" }] },
+    notServed,
+  ],
+  [
+    "is ok beside the empty pool of a region without targets",
+    { before: [both, lb([down(3)], { name: "west" })] },
+    /^empty: .* on west . ended at 0$/,
   ],
   ["lets the new version leave a pool", { before: [both], after: { 0: [lb([up(2)])] } }, /^ended at 5$/],
   [
@@ -181,7 +208,7 @@ test.each<[string, Deploy, RegExp]>([
     { before: [both, lb([down(1), down(2)], { name: "far" })] },
     /^empty: the pool shop of haproxy on far . ended at 0$/,
   ],
-  ["is not ok if no pool reaches anything", { before: [lb([down(1), down(2)])] }, /the members have the version, but/],
+  ["is not ok if no pool reaches anything", { before: [lb([down(1), down(2)])] }, notServed],
   ["is not ok if an empty pool cannot follow", { before: [file([missing(1)])] }, /the members have the version, but/],
   [
     "only names a balancer that is switched off",

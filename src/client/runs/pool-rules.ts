@@ -42,7 +42,7 @@ export function findStranded({ unknown }: PoolsView): ReaderNote[] {
 }
 
 /** Whether the pools of the view are all the ways that requests take, apart from those through dead machines. */
-export function isComplete({ unknown }: PoolsView): boolean {
+function isComplete({ unknown }: PoolsView): boolean {
   return unknown.every(({ kind, reason }) => kind === "off" || reason === absenceReasons.failed);
 }
 

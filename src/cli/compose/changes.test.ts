@@ -7,7 +7,7 @@ import { planDeploy } from "./plan.ts";
 /** "VERSION" in the parts stands for the version. */
 function compare(parts: object, containers: readonly Container[]) {
   const of = (version: string) => configOf(JSON.parse(JSON.stringify(parts).replaceAll("VERSION", version)));
-  return { config: of("2"), containers, plan: planDeploy("shop", of("2"), of("20"), containers) };
+  return { config: of("2"), containers, plan: planDeploy("shop", of("2"), of("20"), containers), upstreams: new Map() };
 }
 const shop = { image: "shop:VERSION" };
 const volume = (source: string, target = "/data") => ({ type: "volume", source, target, read_only: false });
@@ -61,6 +61,17 @@ test.each([
     return found[0]?.needs ?? "";
   });
   expect(fates).toEqual(expected);
+});
+
+test.each([
+  ["shop", ["reload"]],
+  ["db", []],
+])("an nginx that only its configuration gives away, and that asks for %s, needs %j", (host, needs) => {
+  const stays = running("other", { image: "front" });
+  const before = compare({ shop, other: { image: "front" } }, [running("shop", { aliases: ["shop"] }), stays]);
+  const now = [running("shop", { id: "new", addresses: ["172.18.0.9"] }), stays];
+  const found = findDependents({ ...before, upstreams: new Map([[stays.id, [host]]]) }, now, ["other"]);
+  expect(found.map((one) => one.needs)).toEqual(needs);
 });
 
 test.each([

@@ -9,6 +9,8 @@ export interface Comparison {
   readonly plan: Plan;
   /** As they were before the deploy. */
   readonly containers: readonly Container[];
+  /** By the ID of a container: the hosts to which its nginx sends requests. */
+  readonly upstreams: ReadonlyMap<string, readonly string[]>;
 }
 
 interface Dependent {
@@ -156,8 +158,13 @@ export function findDependents(before: Comparison, now: readonly Container[], pa
   });
 }
 
-/** The file does not say which parts are proxies. */
-function mayKeepAddress({ config, plan }: Comparison, proxy: Container, server: Container): boolean {
+export function hasHostName({ aliases, name }: Container, host: string): boolean {
+  return host === name || aliases.includes(host);
+}
+
+/** Whether a container may go on using the server's former address. Only nginx can be asked, so the rest is a guess. */
+function mayKeepAddress({ config, plan, upstreams }: Comparison, proxy: Container, server: Container): boolean {
+  if (upstreams.get(proxy.id)?.some((host) => hasHostName(server, host))) return true;
   const { depends_on, extra_hosts, ports } = config.services[proxy.part]!;
   const isEntrance = ports.length > 0 && ![...plan.strangers, ...plan.needed].includes(proxy.part);
   if (server.part in depends_on) return runs(resolvesOnce, proxy) || (isEntrance && !runs(resolvesAgain, proxy));

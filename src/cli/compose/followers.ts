@@ -51,7 +51,7 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
   const jobs = findJobs(project);
   for (const job of jobs)
     script.say(
-      `${job} runs after the cutover. To run it before, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
+      `The cutover has not waited for ${job}. To make it wait, give ${[...plan.own.keys()].join(", ")} depends_on: { ${job}: { condition: service_completed_successfully } }`,
     );
   const whyPending = (one: Container) => {
     if (one.isStopped || whyFailed(one)) return false;
@@ -64,7 +64,8 @@ async function judge(project: Project, started: readonly Container[]): Promise<v
     if (whyPending(one)) script.say(`Warning: ${whyPending(one)}.`);
     if (!whyFailed(one)) continue;
     await showLog(project, one);
-    throw new Error(`${whyFailed(one)}. ${script.service} already serves the new version`);
+    const remedy = jobs.includes(one.part) ? `. If ${one.part} must run only once, give it profiles: [setup]` : "";
+    throw new Error(`${whyFailed(one)}. ${script.service} already serves the new version${remedy}`);
   }
 }
 

@@ -19,8 +19,14 @@ export async function reloadNginx(docker: Docker, container: Container): Promise
   }
 }
 
+/** Asks each container, because neither its image nor its command shows an nginx that a script has started. */
+export async function readUpstreams(docker: Docker, containers: readonly Container[]): Promise<Map<string, string[]>> {
+  const asked = containers.map(async (one) => [one.id, await listUpstreams(docker, one)] as const);
+  return new Map(await Promise.all(asked));
+}
+
 /** Resolves to the hosts that get its requests, or to none without nginx. */
-export async function listUpstreams(docker: Docker, container: Container): Promise<string[]> {
+async function listUpstreams(docker: Docker, container: Container): Promise<string[]> {
   const dump = await callNginx(docker, container, "-T").catch(() => undefined);
   const text = dump?.stdout.replace(/#.*/g, "") ?? "";
   const find = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name!);

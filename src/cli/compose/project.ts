@@ -5,6 +5,7 @@ import type { Terminal } from "../command.ts";
 import type { DeployScript } from "../run/in-deploy.ts";
 import { Docker } from "./docker.ts";
 import { EnvFile } from "./env-file.ts";
+import { readUpstreams } from "./nginx.ts";
 import { type Config, findNeeded, type Part, planDeploy, readConfig } from "./plan.ts";
 
 export type Project = Readonly<Awaited<ReturnType<typeof readProject>>>;
@@ -40,6 +41,7 @@ export async function readProject(
   const plan = planDeploy(script.service, config, other, containers);
   // To Compose, the old containers of a renamed part are orphans.
   const isRenamed = plan.old.some(({ part }) => !plan.own.has(part));
+  const neighbours = containers.filter(({ isStopped, part }) => !isStopped && !plan.own.has(part));
   return {
     script,
     standing,
@@ -55,6 +57,7 @@ export async function readProject(
     other,
     /** As they were before the deploy. */
     containers,
+    upstreams: await readUpstreams(docker, neighbours),
     plan,
   };
 }

@@ -3,9 +3,8 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { findBehindProxy, findDependents, findInheritances, unnamedMounts } from "./changes.ts";
+import { findBehindProxy, findDependents, findInheritances, hasHostName, unnamedMounts } from "./changes.ts";
 import { type Container, describeExit, type Mount } from "./container.ts";
-import { listUpstreams } from "./nginx.ts";
 import { findCompanions, only } from "./plan.ts";
 import type { Project } from "./project.ts";
 import { awaitParts, isNew, noteInherited, remove, renewDependents } from "./steps.ts";
@@ -31,13 +30,13 @@ export async function startBeside(project: Project): Promise<void> {
 
 /** Fails if an nginx asks for a name that only the old containers have. */
 async function checkUpstreams(project: Project): Promise<void> {
-  const { config, containers, docker, plan } = project;
+  const { config, containers, docker, plan, upstreams } = project;
   const withoutOld = (all: readonly Container[]) => all.filter(({ id }) => !plan.old.some((old) => old.id === id));
-  const has = (all: readonly Container[], host: string) => all.some((one) => [one.name, ...one.aliases].includes(host));
+  const has = (all: readonly Container[], host: string) => all.some((one) => hasHostName(one, host));
   for (const { container, needs } of findDependents(project, withoutOld(containers), plan.untouched)) {
     if (needs === "recreate") continue;
-    const [hosts, now] = await Promise.all([listUpstreams(docker, container), docker.list(config.name)]);
-    const lost = hosts.find((host) => has(plan.old, host) && !has(withoutOld(now), host));
+    const remaining = withoutOld(await docker.list(config.name));
+    const lost = upstreams.get(container.id)?.find((host) => has(plan.old, host) && !has(remaining, host));
     if (lost)
       throw new Error(
         `nginx in ${container.name} asks for ${lost}, but no new container has that name. Add it to the aliases of the service's network`,

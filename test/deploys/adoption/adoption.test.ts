@@ -102,6 +102,24 @@ test("nginx keeps serving when a container_name becomes an alias, and a failed r
   expect(await deploy("-force shop 1.1")).toMatch(/cannot reload.*misspelt.*exit 1$/s);
 });
 
+test("an nginx is reloaded although its image, its command and depends_on do not show it", async () => {
+  await sh("docker tag nginx front");
+  const program = await sh("command -v nginx");
+  await startAndPrepare("[]", {
+    "nginx.conf": "daemon off; user root; events {} http { server { location / { proxy_pass http://shop:8000; } } }",
+    "compose.prod.yaml": `services:
+  front:
+    image: front
+    command: [/start]
+    restart: always
+    ports: ["80:80"]
+    volumes: ["./nginx.conf:/etc/nginx/nginx.conf", "${program}:/start:ro"]`,
+  });
+  await expectSite("1.1");
+  expect(await deploy("shop 1.1")).toMatch(/Reloaded nginx.*exit 0$/s);
+  await expectSite("1.1");
+});
+
 test("a project that is down gets its database without depends_on", async () => {
   await startWith({ db: { image: `${image}:db` } });
   await run("docker compose down");
@@ -120,8 +138,10 @@ test("a job that fails late fails the deploy, and the public port moves all the 
   await sh("docker wait my-site-job-1");
   edit("compose.prod.yaml", "exit 0", "sleep 6; exit 3");
   const output = await run(`exec 2>&1; set +e\n${steps.deploy}wait`);
-  expect(output).toMatch(/service_completed_successfully.*job-1 has exited with code 3/s);
+  expect(output).toMatch(/service_completed_successfully.*job-1 has exited with code 3.*profiles: \[setup\]/s);
   await expectSite("1.1");
+  edit("compose.prod.yaml", '"command"', '"profiles": ["setup"], "command"');
+  expect(await deploy("shop 1.1")).toMatch(ok);
 });
 
 test("a project keeps its port, settings and data, and goes back after a migration and a prune", async () => {

@@ -1,5 +1,6 @@
 /** Prints errors together with what to do next. */
 
+import { existsSync } from "node:fs";
 import type { Terminal } from "./command.ts";
 
 /** An RPC port closes a join in the same way as a member with another label, so the cause is not certain. */
@@ -7,6 +8,9 @@ export const rpcPortAdvice = [
   /Failed to join .*closed the connection without an answer/,
   "Is that an agent's RPC port, such as 7373? Join the port of its -bind instead, by default 7946.",
 ] as const;
+
+/** Beside the Debian package, a bare "serf agent" would ignore the operator's key, and listen on all addresses. */
+const startCommand = existsSync("/usr/lib/systemd/system/serf-ts.service") ? "sudo systemctl start serf" : "serf agent";
 
 /**
  * Advice by the error message. It is printed separately, because the errors match HashiCorp Serf's and scripts depend on
@@ -17,7 +21,7 @@ const advice: readonly (readonly [error: RegExp, advice: string])[] = [
   rpcPortAdvice,
   [
     /^Error connecting .*: connect: (connection refused|no such file or directory)$/,
-    'Is the agent running? Start it with "serf agent", or set its address with -rpc-addr.',
+    `Is the agent running? Start it with "${startCommand}", or set its address with -rpc-addr.`,
   ],
   [
     / has not joined its cluster yet(?!.*"serf wait -members)/,

@@ -103,7 +103,11 @@ test("the site returns after a crash of Docker's daemon", async () => {
 });
 
 test("the only machine keeps serving while its agent is stopped", async () => {
-  await losingNoRequest(() => run("web-1", "systemctl stop serf; systemctl start serf; serf wait -service web"));
+  await losingNoRequest(async () => {
+    await run("web-1", "systemctl stop serf");
+    await expect(job("1.2")).rejects.toThrow('Start it with "sudo systemctl start serf"');
+    await run("web-1", "systemctl start serf; serf wait -service web");
+  });
 });
 
 test("a further site gets its certificate as in SITES.md, and the error without it names the user's path", async () => {

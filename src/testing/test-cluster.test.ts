@@ -187,3 +187,15 @@ test("a node with the option agent joins the test cluster, also after a start th
   expect(String(await api.call("greet"))).toBe("Hello");
   await cluster.close();
 });
+
+test("a node with the option agent is refused if no node has its key", async () => {
+  const memberlist = { keys: [new Uint8Array(32)] };
+  const cluster = await createTestCluster({ nodes: 1 });
+  await expect(cluster.createSerf({ agent: true, memberlist })).rejects.toThrow(
+    "no node of the test cluster has its key",
+  );
+  const encrypted = await createTestCluster({ nodes: [{ memberlist }] });
+  const program = await encrypted.createSerf({ agent: true, memberlist: { keys: [Buffer.alloc(32)] } });
+  await program.joined;
+  await Promise.all([cluster.close(), encrypted.close()]);
+});

@@ -7,6 +7,9 @@ import type { CreateSerfOptions } from "../index.ts";
 import { type SimulatedHost, SimulatedNetwork } from "../simulator/index.ts";
 import { createLifeline, createPace, type Pace, type TestTime } from "./pace.ts";
 
+const keyMismatch =
+  "the node with agent would never join, because no node of the test cluster has its key. Create the cluster with nodes: [{ memberlist: { keys } }]";
+
 /** The options of `createTestCluster`. */
 export interface TestClusterOptions<N extends number | readonly CreateSerfOptions[]> {
   /** The number of nodes, 3 by default, or the options of each node. The default names are node-1, node-2 and so on. */
@@ -69,6 +72,8 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
   private readonly hosts = new Map<SerfNode, SimulatedHost>();
   /** A start that fails has used its address too. */
   private startCount = 0;
+  /** The primary key of each node at its start, or "" for a node without keys. */
+  private readonly primaryKeys = new Set<string>();
 
   constructor(network: SimulatedNetwork, pace: Pace, nodes: readonly CreateSerfOptions[]) {
     this.network = network;
@@ -154,6 +159,9 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
       memberlist = {},
       ...others
     } = withoutUndefined(options);
+    const primaryKey = memberlist.keys?.[0]?.join() ?? "";
+    if (agent && this.primaryKeys.size > 0 && !this.primaryKeys.has(primaryKey))
+      throw new SerfError("INVALID_OPTION", keyMismatch);
     const seeds = agent ? [...join, ...this.addresses] : join;
     const number = ++this.startCount;
     const host = this.network.createHost({ address: `10.0.${number >> 8}.${number & 255}` });
@@ -171,6 +179,7 @@ export class TestCluster<Nodes extends readonly SerfNode[] = readonly SerfNode[]
     const serfOptions = { nodeName: `node-${number}`, ...others, memberlist: withoutUndefined(memberlist) };
     const node = new SerfNode(serfOptions, nodeHost, createLifeline(host, this.pace), seeds);
     this.hosts.set(node, host);
+    this.primaryKeys.add(primaryKey);
     this.pace.wake();
     return node;
   }

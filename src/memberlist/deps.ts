@@ -16,7 +16,7 @@ import type { MemberlistOptions } from "./options.ts";
 import { Arrivals } from "./paths/arrivals.ts";
 import { AckWaiters } from "./probe/ack-waiters.ts";
 import { Awareness } from "./probe/awareness.ts";
-import { Strain } from "./probe/strain.ts";
+import { OverloadDetector } from "./probe/overload-detector.ts";
 import { RejectionLog } from "./rejection-log.ts";
 import { seedPortOf } from "./sync/join-lookup.ts";
 
@@ -36,7 +36,7 @@ export interface Deps extends Omit<Host, "storage"> {
   readonly envelopes: EnvelopePolicy;
   readonly broadcasts: BroadcastQueue;
   readonly awareness: Awareness;
-  readonly strain: Strain;
+  readonly overload: OverloadDetector;
   readonly allowed: AllowedNetworks;
   readonly acks: AckWaiters;
   readonly arrivals: Arrivals;
@@ -65,7 +65,7 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
   const ownPort = transport.bound.port;
   const { broadcastsMax: lengthMax, retransmitMult } = options;
   const awareness = new Awareness(options.awarenessMaxMultiplier, metrics);
-  const strain = new Strain(awareness, clock, options.probeIntervalMs, table);
+  const overload = new OverloadDetector(awareness, clock, options.probeIntervalMs, table);
   const deps = {
     clock,
     logger,
@@ -84,9 +84,9 @@ export function createDeps(options: MemberlistOptions, host: Host, delegates: De
     envelopes: new EnvelopePolicy(options, keyring, random),
     broadcasts: new BroadcastQueue({ nodeCount: () => table.length, retransmitMult, lengthMax }),
     awareness,
-    strain,
+    overload,
     allowed: new AllowedNetworks(options.allowedNetworks),
-    acks: new AckWaiters(timers, (from) => strain.noteLateAck(from)),
+    acks: new AckWaiters(timers, (from) => overload.noteLateAck(from)),
     arrivals: new Arrivals(() => advertised),
     crashBackoff: new CrashBackoff(options, table, clock, metrics),
     defaultPort: seedPortOf(transport),

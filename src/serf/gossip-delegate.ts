@@ -11,9 +11,9 @@ import type { BroadcastQueue, QueuedListener } from "../memberlist/gossip/broadc
 import { isGone } from "../memberlist/members/transitions.ts";
 import type { NodeStateRecord } from "../wire/messages.ts";
 import type { SerfDeps } from "./deps.ts";
-import type { Meeting, OwnJoin } from "./events/horizon.ts";
 import { LateReturn } from "./events/late-return.ts";
 import type { LoneEvents } from "./events/lone-events.ts";
+import type { Meeting, OwnJoin } from "./events/replay-cutoff.ts";
 import type { Joining } from "./join/joining.ts";
 import { decodeSerfMessage, encodeSerfMessage, type LeaveIntent, type Relay, type SerfMessage } from "./messages.ts";
 import {

@@ -2,8 +2,8 @@
 
 import { emptyBytes } from "../base/bytes.ts";
 import type { WorkSlice } from "../base/limits/work-slice.ts";
-import type { Meeting } from "./events/horizon.ts";
 import type { ReceivedEvents } from "./events/received-events.ts";
+import type { Meeting } from "./events/replay-cutoff.ts";
 import type { SerfMembership } from "./members/serf-membership.ts";
 import type { LeaveIntent } from "./messages.ts";
 import type { PushPullMessage } from "./push-pull-message.ts";

@@ -272,7 +272,7 @@ describe("two agents with one data directory", () => {
 });
 
 describe("the saved cluster record", () => {
-  /** The seed has left a member that does not know it as a seed, and so does not knock. */
+  /** The seed has left a member that does not know it as a seed, and so does not ping it. */
   async function afterFirstRun(leave = (seed: Agent) => seed.leaveCluster()) {
     const dataDir = await sandbox.folder();
     const address = `127.0.0.1:${await sandbox.port()}`;

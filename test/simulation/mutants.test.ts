@@ -21,7 +21,7 @@ import { EventOrder } from "../../src/serf/events/event-order.ts";
 import { ReceivedEvents } from "../../src/serf/events/received-events.ts";
 import { GossipDelegate } from "../../src/serf/gossip-delegate.ts";
 import { HeldEvents } from "../../src/serf/join/held-events.ts";
-import { SeedKnocks } from "../../src/serf/join/seed-knocks.ts";
+import { SeedPingLoop } from "../../src/serf/join/seed-ping-loop.ts";
 import { LamportBuffer } from "../../src/serf/lamport-buffer.ts";
 import { LamportClock } from "../../src/serf/lamport-clock.ts";
 import { SerfMembership } from "../../src/serf/members/serf-membership.ts";
@@ -354,7 +354,7 @@ describe("planted bugs", () => {
   });
 
   test("the checkers detect members that do not look for their restarted seed", () => {
-    mutate(SeedKnocks.prototype, "handleTurn", () => undefined);
+    mutate(SeedPingLoop.prototype, "handleTurn", () => undefined);
     expectOnlyWithBug("seeds", { keepSeeds: true, steps: [...restartedSeed, { kind: "wait", ms: 5_000 }] });
   });
 
@@ -436,7 +436,7 @@ describe("planted bugs in the swarm's fixed seeds", { timeout: 600_000 }, () => 
   test("the swarm's fixed seeds detect a restored node that drops every event", () => {
     mutate(ReceivedEvents.prototype, "resumeAfter", (real, self, [lamportTime]) => {
       real(lamportTime);
-      if (lamportTime > 0) self.horizon = { ...self.horizon, restoredTime: Number.POSITIVE_INFINITY };
+      if (lamportTime > 0) self.cutoff = { ...self.cutoff, restoredTime: Number.POSITIVE_INFINITY };
     });
     expect(firstComplaintOfSwarm("restart", 27)?.checker).toBe("user-events");
   });

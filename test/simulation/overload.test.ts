@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { TcpFallback } from "../../src/memberlist/paths/tcp-fallback.ts";
 import { AckWaiters } from "../../src/memberlist/probe/ack-waiters.ts";
-import { Strain } from "../../src/memberlist/probe/strain.ts";
+import { OverloadDetector } from "../../src/memberlist/probe/overload-detector.ts";
 import { runScenario, type Scenario, SimulatedNetwork, type Step } from "../../src/simulator/index.ts";
 import { SerfCluster, type SimulatedNode, told } from "../support/fakes/serf-cluster.ts";
 
@@ -49,7 +49,7 @@ test.each([1, 2])("a cluster that was short of CPU time for a minute becomes idl
 });
 
 test("the idle checker detects nodes that mistake late acks for blocked UDP", () => {
-  vi.spyOn(Strain.prototype, "factor", "get").mockReturnValue(1);
+  vi.spyOn(OverloadDetector.prototype, "factor", "get").mockReturnValue(1);
   vi.spyOn(TcpFallback.prototype, "noteUdpAck").mockReturnValue();
   const { receiveAck } = AckWaiters.prototype;
   vi.spyOn(AckWaiters.prototype, "receiveAck").mockImplementation(function (this: AckWaiters, _, ack, atMs) {

@@ -146,7 +146,7 @@ test("a newly started seed does not join a leaving member that pings it", () => 
   const [seed, member] = cluster.startJoined(2) as [SimulatedNode, SimulatedNode];
   member.serf.leave(() => undefined);
   cluster.network.run(100);
-  member.serf.memberlist.joiner.knocks.atAddress(seed.serf.localMember);
+  member.serf.memberlist.joiner.seedPings.pingAddress(seed.serf.localMember);
   cluster.network.run(1_000);
   expect(seed.host.logger.lines.filter(({ message }) => message.includes("looking for this node"))).toEqual([]);
 });

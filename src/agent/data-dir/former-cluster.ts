@@ -35,7 +35,7 @@ type Saved = v.InferOutput<typeof file.schema>;
  * Keeps a file once the agent has been in a cluster. The first agent of a cluster often has no seeds itself. After a
  * restart, only this file shows it that members may be looking for it.
  *
- * A seed also saves a few members, because its seeds may lead only to itself, and not all members knock. It uses them
+ * A seed also saves a few members, because its seeds may lead only to itself, and not all members ping it. It uses them
  * only with the same address and seeds: a copy of the directory, or new seeds, may stand for another cluster.
  */
 export class FormerCluster {
@@ -56,7 +56,7 @@ export class FormerCluster {
     this.host = host;
     serf.joining.watch(() => this.review());
     if (!existsSync(this.path)) return;
-    serf.joining.expectKnocks();
+    serf.joining.expectSeedPings();
     this.saved = this.read();
     const { seed } = this.saved ?? {};
     if (seed?.address !== formatEndpoint(serf.localMember) || keyOf(seed.seeds) !== keyOf(seeds)) return;

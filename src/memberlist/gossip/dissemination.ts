@@ -142,15 +142,15 @@ export class Dissemination {
    * wait then too, and during churn if their origin has reached all members, except for deaths.
    */
   private canWait({ message, origin = "here", isAboutMember }: Broadcast, isUser: boolean): boolean {
-    const { clock, strain, table } = this.deps;
+    const { clock, overload, table } = this.deps;
     if (isUser && !isAboutMember) return false;
-    if (origin === "here") return !isUser && message[0] === messageTypes.suspect && strain.factor > 1;
+    if (origin === "here") return !isUser && message[0] === messageTypes.suspect && overload.factor > 1;
     const { updates } = this;
     const nowMs = clock.monotonicMs();
     updates.count = nowMs - updates.lastMs < churnPauseMs ? updates.count + 1 : 1;
     updates.lastMs = nowMs;
     const isDeath = !isUser && message[0] === messageTypes.dead;
-    return strain.factor > 1 || (updates.count > churnUpdates && table.length <= directMax && !isDeath);
+    return overload.factor > 1 || (updates.count > churnUpdates && table.length <= directMax && !isDeath);
   }
 
   private sendBegun(): void {
@@ -200,8 +200,8 @@ export class Dissemination {
   }
 
   private gossip(): void {
-    const { clock, delegates, metrics, options, strain } = this.deps;
-    if (this.isEager && ++this.quietTicks > hastyTicks && this.quietTicks % strain.slowdown !== 0) return;
+    const { clock, delegates, metrics, options, overload } = this.deps;
+    if (this.isEager && ++this.quietTicks > hastyTicks && this.quietTicks % overload.slowdown !== 0) return;
     const startedMs = clock.monotonicMs();
     const { userData } = delegates;
     const hearsOfAll = userData === undefined || userData.whenQueued !== undefined;

@@ -51,7 +51,7 @@ export class BlockAdvice {
 
   private warnOfUdp(peer: ChannelPeer): void {
     const ports = [peer, this.deps.advertised()].map(({ address, port }) => `UDP port ${port} on ${address}`);
-    this.deps.logger.log("WARN", `${describeDetour(peer)}. Open ${ports.join(" and ")}`);
+    this.deps.logger.log("WARN", `${describeFallback(peer)}. Open ${ports.join(" and ")}`);
   }
 
   private warnOfAddress(node: string, place: Endpoint): void {
@@ -63,6 +63,6 @@ export class BlockAdvice {
 /** The next step for a node that others cannot connect to. */
 export const addressAdvice = "Set its -advertise to an address that members can reach, or check its firewall";
 
-export function describeDetour({ name }: ChannelPeer): string {
+export function describeFallback({ name }: ChannelPeer): string {
   return `memberlist: ${escapeUnprintable(name)} answers over TCP but not over UDP, sending its packets over TCP`;
 }

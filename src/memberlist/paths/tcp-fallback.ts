@@ -10,9 +10,9 @@ import type { Member } from "../members/member.ts";
 import type { MemberDeps } from "../members/membership.ts";
 import { streamSequence } from "../probe/pings.ts";
 import type { PushPull } from "../sync/push-pull.ts";
-import { BlockAdvice, describeDetour } from "./block-advice.ts";
-import { Detour, packetService } from "./detour.ts";
+import { BlockAdvice, describeFallback } from "./block-advice.ts";
 import type { PathTests } from "./path-tests.ts";
+import { PeerFallback, packetService } from "./peer-fallback.ts";
 
 /**
  * Each new stream starts tests of this many other members. If the firewall is in front of this node, the tests reach
@@ -20,7 +20,7 @@ import type { PathTests } from "./path-tests.ts";
  */
 const testsPerStream = 4;
 /**
- * The budget of a node for tests and new streams. Each costs the square of `Strain.factor`. So a node that sees slowness
+ * The budget of a node for tests and new streams. Each costs the square of `OverloadDetector.factor`. So a node that sees slowness
  * begins two at once, and then one every 4 seconds.
  */
 const budget = { perSecond: 16, atOnce: 128 } as const;
@@ -33,14 +33,14 @@ export interface TcpFallbackDeps extends MemberDeps {
 
 /**
  * Carries packets over streams to members that UDP does not reach. The node that finds the block opens the stream, and
- * closes it when UDP works again: see `Detour`. Both ends send their packets over it, including probes.
+ * closes it when UDP works again: see `PeerFallback`. Both ends send their packets over it, including probes.
  */
 export class TcpFallback {
   private readonly deps: TcpFallbackDeps;
   private readonly receive: (from: Endpoint, packet: Uint8Array) => void;
   private readonly streamsMax: number;
   /** Both are keyed by the member's address and port. */
-  private readonly detours = new Map<string, Detour>();
+  private readonly fallbacks = new Map<string, PeerFallback>();
   private readonly incoming = new Map<string, Channel>();
   private readonly budget: TokenBucket;
   private readonly advice: BlockAdvice;
@@ -69,7 +69,7 @@ export class TcpFallback {
     const key = formatEndpoint(member);
     // After an outage, TCP can wait for minutes until it sends again. A new stream works at once.
     this.closeIncoming(key);
-    this.detours.get(key)?.reconnect();
+    this.fallbacks.get(key)?.reconnect();
     if (isAlive) this.test(member);
   }
 
@@ -78,48 +78,48 @@ export class TcpFallback {
    * packets prove only one direction, and so does the ack that pads a test.
    */
   noteUdpAck(from: Endpoint, ack: Ack): void {
-    if (this.detours.size > 0 && ack.sequence !== streamSequence) this.detours.get(formatEndpoint(from))?.end();
+    if (this.fallbacks.size > 0 && ack.sequence !== streamSequence) this.fallbacks.get(formatEndpoint(from))?.end();
   }
 
   /** Whether the member has a stream, or is about to get one. */
   covers(member: Member): boolean {
-    return this.detours.get(formatEndpoint(member))?.hasFailed === false;
+    return this.fallbacks.get(formatEndpoint(member))?.hasFailed === false;
   }
 
   stop(): void {
     this.advice.stop();
-    for (const detour of this.detours.values()) detour.stop();
+    for (const fallback of this.fallbacks.values()) fallback.stop();
     for (const channel of this.incoming.values()) channel.abort();
-    for (const map of [this.detours, this.incoming, this.deps.packets.streams]) map.clear();
+    for (const map of [this.fallbacks, this.incoming, this.deps.packets.streams]) map.clear();
   }
 
   private isUntested(member: Member | undefined): boolean {
     if (member === undefined || !understandsStreamPing(member.versions)) return false;
     const key = formatEndpoint(member);
-    return !this.detours.has(key) && !this.incoming.has(key);
+    return !this.fallbacks.has(key) && !this.incoming.has(key);
   }
 
   private spend(): boolean {
     if (this.budget.waitMs() > 0) return false;
-    this.budget.take(this.deps.strain.factor ** 2);
+    this.budget.take(this.deps.overload.factor ** 2);
     return true;
   }
 
   private test(member: Member): void {
-    if (this.detours.size >= this.streamsMax || !this.isUntested(member) || !this.spend()) return;
+    if (this.fallbacks.size >= this.streamsMax || !this.isUntested(member) || !this.spend()) return;
     const key = formatEndpoint(member);
-    const detour = new Detour(this.deps, member, {
+    const fallback = new PeerFallback(this.deps, member, {
       hasIncoming: () => this.incoming.has(key),
       mayOpen: () => this.spend(),
       opened: (channel) => this.begin(key, channel),
       received: (packet) => this.receive(member, packet),
       closed: () => this.route(key),
       ended: () => {
-        this.detours.delete(key);
+        this.fallbacks.delete(key);
         this.route(key);
       },
     });
-    this.detours.set(key, detour);
+    this.fallbacks.set(key, fallback);
   }
 
   private accept(channel: Channel): ChannelHandler | string {
@@ -133,9 +133,9 @@ export class TcpFallback {
     this.begin(key, channel);
     const closed = () => {
       this.closeIncoming(key);
-      const detour = this.detours.get(key);
+      const fallback = this.fallbacks.get(key);
       // The member may have closed its stream in favour of the one that this node is opening.
-      if (detour?.hasStream === false) detour.reconnect();
+      if (fallback?.hasStream === false) fallback.reconnect();
     };
     return { received: (packet) => this.receive(peer, packet), ended: closed, closed };
   }
@@ -151,7 +151,7 @@ export class TcpFallback {
     this.greet(channel);
     this.route(key);
     // If both have opened a stream, that of the lower name stays.
-    if (this.incoming.has(key) && options.nodeName > channel.peer.name) this.detours.get(key)?.reconnect();
+    if (this.incoming.has(key) && options.nodeName > channel.peer.name) this.fallbacks.get(key)?.reconnect();
     for (const other of peers.forGossip(testsPerStream, (name) => this.isUntested(membership.find(name))))
       this.test(other);
   }
@@ -174,7 +174,7 @@ export class TcpFallback {
   private route(key: string): void {
     const { logger, metrics, packets } = this.deps;
     const before = packets.streams.get(key);
-    const channel = this.incoming.get(key) ?? this.detours.get(key)?.channel;
+    const channel = this.incoming.get(key) ?? this.fallbacks.get(key)?.channel;
     if (channel === before) return;
     if (channel === undefined) {
       mark("packets stop going over TCP");
@@ -192,7 +192,7 @@ export class TcpFallback {
   private report(peer: ChannelPeer, isIncoming: boolean): void {
     const { clock, logger, pushPull } = this.deps;
     if (clock.monotonicMs() - this.warnedAtMs < warningIntervalMs) {
-      logger.log("INFO", describeDetour(peer));
+      logger.log("INFO", describeFallback(peer));
       return;
     }
     this.warnedAtMs = clock.monotonicMs();

@@ -4,7 +4,7 @@ import { encodeMessage } from "../../wire/codecs.ts";
 import type { IndirectPing, Ping } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
 import type { PathTests } from "../paths/path-tests.ts";
-import { reportPing } from "../sync/knocks.ts";
+import { reportPing } from "../sync/seed-pinger.ts";
 import { encodePing } from "./pings.ts";
 
 /** The limit for pings that this node relays at the same time: strangers could fill its memory with small requests. */

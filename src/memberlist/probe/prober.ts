@@ -89,9 +89,9 @@ export class Prober {
   }
 
   private handleTurn(): void {
-    const { crashes, membership, peers, strain } = this.deps;
+    const { crashes, membership, peers, overload } = this.deps;
     crashes.review();
-    strain.report(this.deps);
+    overload.report(this.deps);
     if (this.current !== undefined) {
       this.turnMissed = true;
       return;
@@ -114,7 +114,7 @@ export class Prober {
     const underWay = this.running.get(target.name);
     if (underWay !== undefined) return underWay;
     const { options, acks, awareness, clock, metrics, timers } = this.deps;
-    const { slowdown } = this.deps.strain;
+    const { slowdown } = this.deps.overload;
     const limitMs = Math.max(awareness.scale(1), slowdown) * options.probeIntervalMs;
     if (limitMs > options.probeIntervalMs) metrics.increment("memberlist.degraded.probe");
     const sequence = acks.expect(limitMs, {
@@ -156,12 +156,12 @@ export class Prober {
 
   private receiveAck(probe: Probe, from: Endpoint, payload: Uint8Array, atMs: number): void {
     probe.isPingAnswered = probe.pingTimer !== undefined || isSameEndpoint(from, probe.target);
-    const { delegates, options, strain } = this.deps;
+    const { delegates, options, overload } = this.deps;
     const roundTripMs = Math.max(0, atMs - probe.startedMs);
-    const isLate = probe.pingTimer === undefined || (strain.isOverload && roundTripMs > options.probeTimeoutMs);
+    const isLate = probe.pingTimer === undefined || (overload.isOverload && roundTripMs > options.probeTimeoutMs);
     // A late ack may come from a relay, and its round trip means nothing.
     if (!isLate) delegates.ping?.pingCompleted(probe.target, roundTripMs, payload);
-    else if (probe.isPingAnswered) strain.noteLateAck(from);
+    else if (probe.isPingAnswered) overload.noteLateAck(from);
     this.learn(probe, { kind: "ack", atMs });
   }
 

@@ -54,7 +54,7 @@ export class Suspicions {
     const minMs = suspicionTimeoutMs(options.suspicionMult, nodeCount, options.probeIntervalMs);
     const maxMs = options.suspicionMaxTimeoutMult * minMs;
     const expired = (confirmations: number): void => this.handleExpired(name, confirmations, wanted);
-    const isOverload = () => this.deps.strain.isOverload;
+    const isOverload = () => this.deps.overload.isOverload;
     this.running.set(name, new Suspicion({ clock, timers, from, wanted, minMs, maxMs, isOverload, expired }));
   }
 

@@ -5,8 +5,8 @@ import type { StateExchange } from "../../wire/messages.ts";
 import type { Deps } from "../deps.ts";
 import { lookUpJoinAddress } from "./join-lookup.ts";
 import type { JoinSync } from "./join-sync.ts";
-import { Knocks } from "./knocks.ts";
 import type { PushPull } from "./push-pull.ts";
+import { SeedPinger } from "./seed-pinger.ts";
 import type { AnswerMerge } from "./state-merger.ts";
 
 /** The next address is tried after this time, even if this one has not answered: its machine may be off. */
@@ -48,13 +48,13 @@ export interface JoinerDeps extends Deps {
 
 /** Joins a cluster by a push/pull with each address of a list, one after the other. */
 export class Joiner {
-  readonly knocks: Knocks;
+  readonly seedPings: SeedPinger;
   private readonly deps: JoinerDeps;
   private readonly attempts = new Set<JoinAttempt>();
 
   constructor(deps: JoinerDeps) {
     this.deps = deps;
-    this.knocks = new Knocks(deps);
+    this.seedPings = new SeedPinger(deps);
   }
 
   /** Whether a join has led back to this node, also if it has not ended yet. */
@@ -81,7 +81,7 @@ export class Joiner {
   stop(): void {
     const attempts = [...this.attempts];
     this.attempts.clear();
-    this.knocks.stop();
+    this.seedPings.stop();
     for (const attempt of attempts) attempt.stop();
   }
 }

@@ -10,8 +10,8 @@ import { HeldStreams } from "../crash/held-streams.ts";
 import { heldPayload } from "../crash/watched-peer.ts";
 import type { Deps } from "../deps.ts";
 import { decideAnswerLabel } from "./answer-label.ts";
-import { reportPing } from "./knocks.ts";
 import type { PushPull } from "./push-pull.ts";
+import { reportPing } from "./seed-pinger.ts";
 import type { StreamConversation } from "./stream-client.ts";
 import { StreamReader } from "./stream-reader.ts";
 

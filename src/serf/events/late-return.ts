@@ -3,7 +3,7 @@ import { mark } from "../../base/marks.ts";
 import type { NodeStateRecord } from "../../wire/messages.ts";
 import type { SerfDeps } from "../deps.ts";
 import type { PushPullMessage } from "../push-pull-message.ts";
-import { allHaveAges } from "./horizon.ts";
+import { allHaveAges } from "./replay-cutoff.ts";
 
 /** The number of members that the node tells. */
 const namesMax = 64;

@@ -11,7 +11,15 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import { EventHistory } from "./event-history.ts";
 import { EventOrder } from "./event-order.ts";
 import type { SerfEvent, UserEvent } from "./events.ts";
-import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, noteRepeat, openHorizon } from "./horizon.ts";
+import {
+  isIntroduction,
+  isOld,
+  type Meeting,
+  moveCutoff,
+  noCutoff,
+  noteRepeat,
+  type ReplayCutoff,
+} from "./replay-cutoff.ts";
 
 const doubtedMax = 512;
 
@@ -40,8 +48,8 @@ export class ReceivedEvents {
   private readonly antiEntropy: AntiEntropy;
   private readonly counter: NamedCounter;
   private readonly host: Host;
-  private horizon: Horizon = openHorizon;
-  /** Gossip that was taken for old in the period of the horizon's `reserve`. It is judged again if that comes into force. */
+  private cutoff: ReplayCutoff = noCutoff;
+  /** Gossip that was taken for old in the period of the replay cutoff's `reserve`. It is judged again if that comes into force. */
   private readonly doubted: { readonly message: UserEventMessage; readonly arrivedMs: number }[] = [];
 
   constructor(deps: ReceivedEventsDeps, host: Host) {
@@ -89,7 +97,7 @@ export class ReceivedEvents {
     return event !== undefined;
   }
 
-  /** Takes the events that a push/pull brought, after it has moved the horizon. */
+  /** Takes the events that a push/pull brought, after it has moved the replay cutoff. */
   *merge(
     { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
     meeting: Meeting,
@@ -97,7 +105,7 @@ export class ReceivedEvents {
   ): Generator<void, void> {
     // No message has the time that the other side's clock shows now.
     this.clock.witness(eventTime - 1);
-    this.moveTo(moveHorizon(this.horizon, meeting, { eventTime, events }));
+    this.moveTo(moveCutoff(this.cutoff, meeting, { eventTime, events }));
     const by = isIntroduction(meeting) ? "introduction" : "push-pull";
     const nowMs = this.host.clock.monotonicMs();
     const isFirst = this.history.beginAt(eventTime);
@@ -114,7 +122,7 @@ export class ReceivedEvents {
       }
       if (slice.isOver()) yield;
     }
-    for (const { message, arrivedMs } of this.horizon.reserve === undefined ? this.doubted.splice(0) : []) {
+    for (const { message, arrivedMs } of this.cutoff.reserve === undefined ? this.doubted.splice(0) : []) {
       const event = this.receiveGossiped(message, arrivedMs);
       if (event !== undefined) newEvents.push([event.lamportTime, event]);
     }
@@ -127,7 +135,7 @@ export class ReceivedEvents {
   resumeAfter(lamportTime: number): void {
     if (lamportTime === 0) return;
     this.clock.witness(lamportTime);
-    this.horizon = { ...this.horizon, restoredTime: Math.max(this.horizon.restoredTime, lamportTime) };
+    this.cutoff = { ...this.cutoff, restoredTime: Math.max(this.cutoff.restoredTime, lamportTime) };
     this.skipBefore(lamportTime + 1);
   }
 
@@ -149,10 +157,10 @@ export class ReceivedEvents {
 
   private receiveGossiped(message: UserEventMessage, arrivedMs: number): UserEvent | undefined {
     const sighting = { by: "gossip", lamportTime: message.lamportTime, arrivedMs, clockTime: this.clock.time } as const;
-    if (isOld(sighting, this.horizon)) {
-      if (arrivedMs <= (this.horizon.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
+    if (isOld(sighting, this.cutoff)) {
+      if (arrivedMs <= (this.cutoff.reserve?.untilMs ?? -1) && this.doubted.length < doubtedMax)
         this.doubted.push({ message: { ...message, payload: message.payload.slice() }, arrivedMs });
-      this.horizon = noteRepeat(this.horizon, message.lamportTime, arrivedMs);
+      this.cutoff = noteRepeat(this.cutoff, message.lamportTime, arrivedMs);
       return undefined;
     }
     const event = this.receiveFrom("gossip", message, arrivedMs);
@@ -160,11 +168,11 @@ export class ReceivedEvents {
     return event;
   }
 
-  private moveTo(horizon: Horizon): void {
-    const { sinceTime } = this.horizon;
-    assert(horizon.sinceTime >= sinceTime, "the Lamport time of the horizon never goes back");
-    this.horizon = horizon;
-    if (horizon.sinceTime > sinceTime) this.skipBefore(horizon.sinceTime);
+  private moveTo(cutoff: ReplayCutoff): void {
+    const { sinceTime } = this.cutoff;
+    assert(cutoff.sinceTime >= sinceTime, "the Lamport time of the replay cutoff never goes back");
+    this.cutoff = cutoff;
+    if (cutoff.sinceTime > sinceTime) this.skipBefore(cutoff.sinceTime);
   }
 
   /** Neither asks nor waits for earlier events. */
@@ -183,7 +191,7 @@ export class ReceivedEvents {
     const { name, payload, ageMs } = listed;
     const sentAtMs = ageMs === undefined ? undefined : nowMs - ageMs;
     const message = { kind: "user-event", lamportTime, name, payload, coalesce: false } as const;
-    if (!isOld({ by, lamportTime, sentAtMs }, this.horizon)) return this.receiveFrom("push-pull", message, sentAtMs);
+    if (!isOld({ by, lamportTime, sentAtMs }, this.cutoff)) return this.receiveFrom("push-pull", message, sentAtMs);
     if (sentAtMs !== undefined) this.history.add(lamportTime, { name, payload, sentAtMs });
     return undefined;
   }

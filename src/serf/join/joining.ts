@@ -12,12 +12,12 @@ import type { Host, Timer } from "../../base/host.ts";
 import { mark } from "../../base/marks.ts";
 import type { JoinResult, Search } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
-import type { OwnJoin } from "../events/horizon.ts";
+import type { OwnJoin } from "../events/replay-cutoff.ts";
 import type { PreviousMember, Snapshot } from "../snapshots/snapshot.ts";
 import { describeFailures } from "./join-failures.ts";
-import { joinsKnocker } from "./knock-rule.ts";
 import { type FormerMembers, Rejoiner } from "./rejoiner.ts";
 import { RetryLoop, type SeedPlan } from "./retry-loop.ts";
+import { joinsSender } from "./seed-ping-rule.ts";
 import { SendGate } from "./send-gate.ts";
 
 /** The longest wait of a message for the first attempt. RPC clients give up after 10 seconds. */
@@ -26,12 +26,12 @@ const holdMs = 5_000;
 const holdJoinedMs = 1_000;
 /** Members on the local network answer within this time, even if the first question is lost. */
 const discoveryMs = 1_500;
-/** The members have knocked at a restarted seed within this time after its start: see `SeedKnocks`. */
-const knocksDueMs = 3_000;
+/** The members have pinged a restarted seed within this time after its start: see `SeedPingLoop`. */
+const seedPingsDueMs = 3_000;
 /** Later than this after its start, a node may meet a cluster that only has the same names as its former one. */
 const namesCountMs = 10_000;
-/** The shortest time between two joins of nodes that knock. Beside a slow join of its own, a node has only one. */
-const knockerPauseMs = 500;
+/** The shortest time between two joins of nodes that send a seed ping. Beside a slow join of its own, a node has only one. */
+const senderPauseMs = 500;
 
 export interface JoiningDeps extends SerfDeps {
   readonly snapshot: Snapshot | undefined;
@@ -75,10 +75,10 @@ export class Joining {
   private attempts = 0;
   private lastFailure = "";
   private readonly waits: Timer[] = [];
-  private expectsKnocks = false;
+  private expectsSeedPings = false;
   private expectsSeed = false;
   private readonly startedMs: number;
-  private nextKnockerMs = Number.NEGATIVE_INFINITY;
+  private nextSenderMs = Number.NEGATIVE_INFINITY;
   private isStopped = false;
 
   constructor(deps: JoiningDeps, host: Host) {
@@ -169,7 +169,7 @@ export class Joining {
   start(): void {
     const { snapshot } = this.deps;
     if (snapshot === undefined) return;
-    if (snapshot.hadLeftMembers) this.expectKnocks();
+    if (snapshot.hadLeftMembers) this.expectSeedPings();
     // No join intent follows, as after a reconnect: the other members never heard that this node left.
     this.rejoin(snapshot, () => undefined);
   }
@@ -185,14 +185,14 @@ export class Joining {
     this.awaitMembers(discoveryMs);
   }
 
-  /** The node was in a cluster before its start. If it gets no address to join, it waits for knocks for a moment. */
-  expectKnocks(): void {
+  /** The node was in a cluster before its start. If it gets no address to join, it waits for seed pings for a moment. */
+  expectSeedPings(): void {
     const end = () => {
-      this.expectsKnocks = false;
+      this.expectsSeedPings = false;
       this.review();
     };
-    this.expectsKnocks = true;
-    this.waits.push(this.host.timers.after(knocksDueMs, end));
+    this.expectsSeedPings = true;
+    this.waits.push(this.host.timers.after(seedPingsDueMs, end));
     this.review();
   }
 
@@ -236,24 +236,24 @@ export class Joining {
     const nowMs = this.host.clock.monotonicMs();
     if (isByName && this.running.size === 0 && this.deps.membership.size === 1)
       this.prober = { name: sender.name, address: formatEndpoint(sender) };
-    if (this.isStopped || nowMs < this.nextKnockerMs) return;
+    if (this.isStopped || nowMs < this.nextSenderMs) return;
     const memberlist = this.deps.memberlist();
     const known = this.deps.membership.member(sender.name);
     const mayBeSeed = memberlist.joiner.hasReachedSelf || !this.hasTriedAddresses;
     // A member that leaves still probes until it shuts down.
     const isFromMember = known !== undefined && known.status !== "failed" && isSameEndpoint(known, sender);
     if (isFromMember && isProgram(known)) return;
-    const knock = { isByName, isFromMember };
+    const seedPing = { isByName, isFromMember };
     const state = this.hasJoined ? "joined" : this.current;
-    if (!joinsKnocker({ state, ageMs: nowMs - this.startedMs, mayBeSeed }, knock)) return;
-    this.nextKnockerMs =
-      nowMs + (isByName && this.running.size > 0 ? memberlist.options.streamTimeoutMs : knockerPauseMs);
+    if (!joinsSender({ state, ageMs: nowMs - this.startedMs, mayBeSeed }, seedPing)) return;
+    this.nextSenderMs =
+      nowMs + (isByName && this.running.size > 0 ? memberlist.options.streamTimeoutMs : senderPauseMs);
     const address = `${sender.name === "" ? "" : `${sender.name}/`}${formatEndpoint(sender)}`;
     // As if that member had begun the push/pull.
     memberlist.join([address], ({ joined }) => {
-      this.nextKnockerMs = nowMs + knockerPauseMs;
+      this.nextSenderMs = nowMs + senderPauseMs;
       if (joined === 0 || this.isStopped) return;
-      mark("a node joins the member that knocked");
+      mark("a node joins the sender of a seed ping");
       this.host.logger.log("INFO", `serf: Joined ${address}, which was looking for this node`);
       this.deps.announce();
     });
@@ -271,7 +271,7 @@ export class Joining {
     this.metMs = this.host.clock.monotonicMs();
     if (!wasListed && !this.isStopped) this.awaitFormer();
     this.review();
-    if (!this.isStopped) this.loop.reviewKnocks();
+    if (!this.isStopped) this.loop.reviewSeedPings();
   }
 
   /** The node leaves or shuts down. */
@@ -306,7 +306,7 @@ export class Joining {
   }
 
   private awaitFormer(): void {
-    const leftMs = this.startedMs + knocksDueMs - this.host.clock.monotonicMs();
+    const leftMs = this.startedMs + seedPingsDueMs - this.host.clock.monotonicMs();
     if (leftMs <= 0 || this.rejoiner?.isTrying !== true) return;
     const end = () => {
       this.awaitsFormer = false;
@@ -318,7 +318,7 @@ export class Joining {
 
   private attempt(addresses: readonly string[], replay: boolean, cause: Cause, done: JoinDone): void {
     const isFirst = cause !== "retry" && !this.hasJoined;
-    const isCommand = cause === "command" && this.host.clock.monotonicMs() - this.startedMs > knocksDueMs;
+    const isCommand = cause === "command" && this.host.clock.monotonicMs() - this.startedMs > seedPingsDueMs;
     this.hasTriedAddresses = true;
     if (isFirst) this.beginFirst();
     this.exchange(addresses, { replay, isCommand }, (result) => {
@@ -364,7 +364,7 @@ export class Joining {
     this.ownAnswer = result;
     if (!isNews || this.isStopped) return;
     // The only seed cannot know whether it starts a cluster or returns to one.
-    const leftMs = this.startedMs + knocksDueMs - this.host.clock.monotonicMs();
+    const leftMs = this.startedMs + seedPingsDueMs - this.host.clock.monotonicMs();
     if (result.failures.length === 0 && leftMs > 0) this.awaitMembers(leftMs);
     const others = result.failures.length > 0 ? ` (${describeFailures(result)})` : "";
     const advice = "Other members can join it. It keeps trying these addresses until there is another member";
@@ -413,7 +413,7 @@ export class Joining {
     return {
       hasMetMember: hasJoined,
       isReturning: this.awaitsFormer && rejoiner?.isTrying === true,
-      isTrying: firstAttempts > 0 || (this.expectsKnocks && !this.hasTriedAddresses),
+      isTrying: firstAttempts > 0 || (this.expectsSeedPings && !this.hasTriedAddresses),
       missesFormer: this.current !== "joined" && rejoiner?.missesAlive === true,
       seeds,
     };

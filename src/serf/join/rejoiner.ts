@@ -8,7 +8,7 @@ import type { StateExchange } from "../../wire/messages.ts";
 import type { SerfDeps } from "../deps.ts";
 import { decodePushPull } from "../push-pull-message.ts";
 import type { PreviousMember } from "../snapshots/snapshot.ts";
-import { isClosed } from "./knock-rule.ts";
+import { hasKeyOrLabel } from "./seed-ping-rule.ts";
 
 /** The number of members that a node which is still alone tries in each retry. */
 const triesAloneMax = 8;
@@ -169,7 +169,7 @@ export class Rejoiner {
 
   private belongsToCluster(name: string): boolean {
     const memberlist = this.deps.memberlist();
-    return name !== memberlist.options.nodeName && (isClosed(memberlist) || this.formerNames.has(name));
+    return name !== memberlist.options.nodeName && (hasKeyOrLabel(memberlist) || this.formerNames.has(name));
   }
 
   /** In random order, so that not all nodes of a restarted cluster contact the same member first. */

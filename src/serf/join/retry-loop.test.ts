@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import { RetryLoop, type RetryLoopDeps, type SeedPlan } from "./retry-loop.ts";
-import { SeedKnocks } from "./seed-knocks.ts";
+import { SeedPingLoop } from "./seed-ping-loop.ts";
 import { Seeds } from "./seeds.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -17,7 +17,7 @@ function setUp(given: Partial<SeedPlan> = {}, facts = {}) {
   vi.spyOn(host.random, "below").mockReturnValue(0);
   vi.spyOn(host.random, "fraction").mockReturnValue(0);
   vi.spyOn(Seeds.prototype, "look").mockImplementation((_, done) => note("look@") && done());
-  const knock = vi.spyOn(SeedKnocks.prototype, "follow").mockReturnValue();
+  const seedPing = vi.spyOn(SeedPingLoop.prototype, "follow").mockReturnValue();
   const join: RetryLoopDeps["join"] = (_addresses, _replay, _isRetry, done) => {
     note("");
     done({ joined: node.answers, failures: [] });
@@ -31,7 +31,7 @@ function setUp(given: Partial<SeedPlan> = {}, facts = {}) {
     network.run(seconds * 1000);
     return trace.splice(0).join(" ");
   };
-  return { knock, loop, node, plan, run };
+  return { seedPing, loop, node, plan, run };
 }
 
 const member = { hasJoined: true, aliveCount: 2 };
@@ -75,10 +75,10 @@ test("a node that knows members only from gossip keeps its quick retries", () =>
 });
 
 test("a member forgets a removed seed at once, and resolves its seeds again after a change of the network", () => {
-  const { knock, loop, plan } = setUp({}, { ...member, answers: 1 });
+  const { seedPing, loop, plan } = setUp({}, { ...member, answers: 1 });
   const expire = vi.spyOn(Seeds.prototype, "expire");
   loop.follow({ ...plan, addresses: ["a"] });
-  expect(knock).toHaveBeenLastCalledWith(["a"]);
+  expect(seedPing).toHaveBeenLastCalledWith(["a"]);
   loop.hurry();
   expect(expire).toHaveBeenCalledTimes(2);
 });

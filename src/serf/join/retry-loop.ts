@@ -4,7 +4,7 @@ import type { JoinResult } from "../../memberlist/sync/joiner.ts";
 import type { SerfDeps } from "../deps.ts";
 import { describeFailures } from "./join-failures.ts";
 import type { Rejoiner } from "./rejoiner.ts";
-import { SeedKnocks } from "./seed-knocks.ts";
+import { SeedPingLoop } from "./seed-ping-loop.ts";
 import { Seeds } from "./seeds.ts";
 
 /** Machines that start together are a few seconds apart. So the wait stays short for some retries before it doubles. */
@@ -48,7 +48,7 @@ export class RetryLoop {
   private readonly deps: RetryLoopDeps;
   private readonly host: Host;
   private readonly seeds: Seeds;
-  private readonly knocks: SeedKnocks;
+  private readonly seedPings: SeedPingLoop;
   private plan: SeedPlan = { addresses: [], replay: false, intervalMs: watchMs };
   /** The addresses of a single join that led only to this node. */
   private adopted: readonly string[] = [];
@@ -64,7 +64,7 @@ export class RetryLoop {
     this.deps = deps;
     this.host = host;
     this.seeds = new Seeds(deps, host);
-    this.knocks = new SeedKnocks(deps, host);
+    this.seedPings = new SeedPingLoop(deps, host);
   }
 
   get addresses(): readonly string[] {
@@ -76,7 +76,7 @@ export class RetryLoop {
     const before = this.plan;
     this.plan = plan;
     this.seeds.expire();
-    this.reviewKnocks();
+    this.reviewSeedPings();
     const hasNew = plan.addresses.some((address) => !before.addresses.includes(address));
     if (!hasNew && (this.isAnswered || keyOf(plan) === keyOf(before))) return;
     this.timer?.cancel();
@@ -97,8 +97,8 @@ export class RetryLoop {
   }
 
   /** The node has met a member, or has new seeds. */
-  reviewKnocks(): void {
-    this.knocks.follow(this.deps.hasJoined() ? this.plan.addresses : []);
+  reviewSeedPings(): void {
+    this.seedPings.follow(this.deps.hasJoined() ? this.plan.addresses : []);
   }
 
   /** Tries now, and quickly again. */
@@ -113,7 +113,7 @@ export class RetryLoop {
     this.timer?.cancel();
     this.turn += 1;
     this.seeds.stop();
-    this.knocks.follow([]);
+    this.seedPings.follow([]);
   }
 
   private handleTurn(isRetry: boolean): void {

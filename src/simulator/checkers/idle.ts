@@ -5,12 +5,12 @@ import type { CheckedWorld, Checker, CheckerFactory, Report } from "./checker.ts
 const windowProbes = 10;
 /** One of this many windows in a row must be idle. A merge after a partition can begin at any time, but it ends. */
 const busyWindowsMax = 9;
-/** Knocks are random, and some gossip may be left. */
+/** Seed pings are random, and some gossip may be left. */
 const packetsMargin = 1.5;
 /** For each node and window: a push/pull, and a reconnect or a new neighbour on the ring. */
 const connectionsPerNode = 2;
-/** The number of members that knock at a seed each second, on average. */
-const knockersMax = 5;
+/** The number of members that ping a seed each second, on average. */
+const sendersMax = 5;
 
 interface Window {
   readonly beganMs: number;
@@ -90,18 +90,18 @@ class Idle implements Checker {
     const { fastFailureWatchers, probeIntervalMs } = running[0]!.serf.memberlist.options;
     const seconds = (nowMs - beganMs) / 1000;
     const probes = (running.length * (nowMs - beganMs)) / probeIntervalMs;
-    const knockers = running.filter(({ seed }) => seed !== undefined);
+    const senders = running.filter(({ seed }) => seed !== undefined);
     const isMissing = ({ seed }: SimulatedNode) => !running.some(({ endpoint }) => endpoint === seed);
-    const knocks = (nodes: readonly SimulatedNode[]) => Math.min(nodes.length, knockersMax) * seconds * packetsMargin;
+    const seedPings = (nodes: readonly SimulatedNode[]) => Math.min(nodes.length, sendersMax) * seconds * packetsMargin;
     const sum = (of: (node: SimulatedNode) => number) => running.reduce((total, node) => total + of(node), 0);
     const added = (kind: "packets" | "connections") =>
       sum((node) => node.host.transport.counts[kind] - (counts.get(node)?.[kind] ?? 0));
     const levels: [string, number, number][] = [
-      [`packets in ${Math.round(seconds)} s`, added("packets"), 2 * (probes * packetsMargin + knocks(knockers))],
+      [`packets in ${Math.round(seconds)} s`, added("packets"), 2 * (probes * packetsMargin + seedPings(senders))],
       [
         `new connections in ${Math.round(seconds)} s`,
         added("connections"),
-        running.length * connectionsPerNode + knocks(knockers.filter(isMissing)),
+        running.length * connectionsPerNode + seedPings(senders.filter(isMissing)),
       ],
       [
         "open connections",

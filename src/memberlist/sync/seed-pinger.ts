@@ -9,8 +9,8 @@ import type { StreamConversation } from "./stream-client.ts";
 /** No probe has this number, so the ack is ignored. */
 const unusedSequence = 0;
 
-/** Sends knocks: pings that only give the receiver this node's address, in case it has restarted and knows none. */
-export class Knocks {
+/** Sends seed pings. These only give the receiver this node's address, in case it has restarted and knows none. */
+export class SeedPinger {
   private readonly deps: Deps;
   private readonly running = new Set<StreamConversation>();
 
@@ -19,12 +19,12 @@ export class Knocks {
   }
 
   /** One packet, which only a node with the member's name accepts. */
-  atMember(member: Member): void {
+  pingMember(member: Member): void {
     this.deps.packets.send(member, member.name, [encodePing(this.deps, unusedSequence, member.name)]);
   }
 
   /** A ping over a stream, which passes load balancers, and firewalls that block UDP. Without a name, any node takes it. */
-  atAddress(to: Endpoint, name = ""): void {
+  pingAddress(to: Endpoint, name = ""): void {
     const stream = checkHost(this.deps, { ...to, name }, () => this.running.delete(stream));
     this.running.add(stream);
   }

@@ -24,7 +24,7 @@ const burstRepeatMs = 120_000;
 const inFlightMs = 5_000;
 
 /** Where this node's time in the cluster begins. All times in milliseconds are of its monotonic clock. */
-export interface Horizon {
+export interface ReplayCutoff {
   /** A former process of this node has reported the events up to this Lamport time. */
   readonly restoredTime: number;
   /** For events with an age. */
@@ -50,13 +50,13 @@ export interface Horizon {
     readonly repeats?: { readonly oldest: number; readonly newest: number };
   };
   /** The first member had ages, which are better evidence. This becomes `gossip` if a later one has none. */
-  readonly reserve?: NonNullable<Horizon["gossip"]>;
+  readonly reserve?: NonNullable<ReplayCutoff["gossip"]>;
   /** This node has joined another cluster, whose history reaches further back than its answer. */
   readonly strangers?: { readonly beforeTime: number; readonly beforeMs: number };
 }
 
 /** No event is old. */
-export const openHorizon: Horizon = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
+export const noCutoff: ReplayCutoff = { restoredTime: 0, sinceMs: Number.NEGATIVE_INFINITY, sinceTime: 0 };
 
 /** What is known about when an event was sent. HashiCorp Serf and serf-ts before 0.3.0 send no ages. */
 export type Sighting = { readonly lamportTime: number } /** `clockTime`: what the event clock of this node shows. */ & (
@@ -65,13 +65,13 @@ export type Sighting = { readonly lamportTime: number } /** `clockTime`: what th
   | { readonly by: "push-pull" | "introduction"; readonly sentAtMs: number | undefined }
 );
 
-export function isOld(event: Sighting, horizon: Horizon): boolean {
-  const { restoredTime, sinceMs, sinceTime, listedTime = sinceTime, historyTime = 0, gossip, strangers } = horizon;
+export function isOld(event: Sighting, cutoff: ReplayCutoff): boolean {
+  const { restoredTime, sinceMs, sinceTime, listedTime = sinceTime, historyTime = 0, gossip, strangers } = cutoff;
   const { lamportTime } = event;
   if (lamportTime <= restoredTime || event.by === "introduction") return true;
   if (event.by === "gossip") {
     const isAhead = lamportTime >= (event.clockTime ?? lamportTime) + burstTimes;
-    if ((isAhead || horizon.hasSeenBurst) && event.arrivedMs < (horizon.blindUntilMs ?? 0)) return true;
+    if ((isAhead || cutoff.hasSeenBurst) && event.arrivedMs < (cutoff.blindUntilMs ?? 0)) return true;
     if (lamportTime <= historyTime - backlogTimes) return true;
     const isFresh = gossip !== undefined && event.arrivedMs >= gossip.fromMs && event.arrivedMs <= gossip.untilMs;
     const repeatedTime = Math.max(gossip?.repeats?.newest ?? 0, sinceTime - backlogTimes);
@@ -82,19 +82,19 @@ export function isOld(event: Sighting, horizon: Horizon): boolean {
   return event.sentAtMs < (isOfStrangers ? strangers.beforeMs : sinceMs);
 }
 
-/** Returns the horizon after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
-export function noteRepeat(horizon: Horizon, lamportTime: number, arrivedMs: number): Horizon {
-  const { blindUntilMs = 0, gossip } = horizon;
+/** Returns the replay cutoff after gossip has brought an old event. After a burst, repeats go on until there is a pause. */
+export function noteRepeat(cutoff: ReplayCutoff, lamportTime: number, arrivedMs: number): ReplayCutoff {
+  const { blindUntilMs = 0, gossip } = cutoff;
   if (arrivedMs < blindUntilMs && lamportTime > burstTimes) {
-    const isOfBurst = lamportTime > Math.max(horizon.restoredTime, horizon.sinceTime);
-    return { ...horizon, blindUntilMs: arrivedMs + burstRepeatMs, ...(isOfBurst && { hasSeenBurst: true }) };
+    const isOfBurst = lamportTime > Math.max(cutoff.restoredTime, cutoff.sinceTime);
+    return { ...cutoff, blindUntilMs: arrivedMs + burstRepeatMs, ...(isOfBurst && { hasSeenBurst: true }) };
   }
-  if (gossip === undefined || arrivedMs >= gossip.fromMs) return horizon;
+  if (gossip === undefined || arrivedMs >= gossip.fromMs) return cutoff;
   const { oldest = lamportTime, newest = lamportTime } = gossip.repeats ?? {};
   const repeats = { oldest: Math.min(oldest, lamportTime), newest: Math.max(newest, lamportTime) };
   const isBurst = repeats.newest - repeats.oldest >= burstTimes;
   const fromMs = isBurst ? Math.max(gossip.fromMs, arrivedMs + repeatMs) : gossip.fromMs;
-  return { ...horizon, gossip: { ...gossip, fromMs, repeats } };
+  return { ...cutoff, gossip: { ...gossip, fromMs, repeats } };
 }
 
 /** A join that this node has begun. */
@@ -145,34 +145,34 @@ export function allHaveAges(events: PushPullMessage["events"]): boolean {
   return events.every(({ items }) => items.every(({ ageMs }) => ageMs !== undefined));
 }
 
-/** Returns the horizon for the events of this push/pull, and for later ones. */
-export function moveHorizon(
-  before: Horizon,
+/** Returns the replay cutoff for the events of this push/pull, and for later ones. */
+export function moveCutoff(
+  before: ReplayCutoff,
   meeting: Meeting,
   { eventTime, events }: Pick<PushPullMessage, "eventTime" | "events">,
-): Horizon {
+): ReplayCutoff {
   const { isFirst, listing, own, replay, returnTime } = meeting;
-  if (replay) return { ...openHorizon, restoredTime: before.restoredTime, sinceTime: before.sinceTime };
+  if (replay) return { ...noCutoff, restoredTime: before.restoredTime, sinceTime: before.sinceTime };
   const hasAges = allHaveAges(events);
-  const { reserve, blindUntilMs, ...moved } = isFirst ? firstHorizon(before, meeting, eventTime) : before;
+  const { reserve, blindUntilMs, ...moved } = isFirst ? firstCutoff(before, meeting, eventTime) : before;
   const historyTime = findHistoryTime(meeting, events);
-  const horizon = {
+  const cutoff = {
     ...moved,
     ...(blindUntilMs !== undefined && eventTime <= 1 && { blindUntilMs }),
     ...(reserve && (hasAges ? { reserve } : { gossip: reserve })),
     ...(historyTime > Math.max(moved.sinceTime, moved.historyTime ?? 0, backlogTimes) && { historyTime }),
   };
-  if (isFirst) return horizon;
-  if (returnTime !== undefined) return { ...horizon, sinceTime: Math.max(horizon.sinceTime, returnTime) };
+  if (isFirst) return cutoff;
+  if (returnTime !== undefined) return { ...cutoff, sinceTime: Math.max(cutoff.sinceTime, returnTime) };
   // A member loses no event of its own cluster by a join.
-  if (own === undefined || (listing !== "none" && !own.isNewcomer)) return horizon;
+  if (own === undefined || (listing !== "none" && !own.isNewcomer)) return cutoff;
   if (!hasAges) {
-    const { listedTime = horizon.sinceTime, ...others } = horizon;
-    const isOwnCluster = listing === "living" && horizon.gossip !== undefined;
-    return { ...others, sinceTime: Math.max(horizon.sinceTime, eventTime), ...(isOwnCluster && { listedTime }) };
+    const { listedTime = cutoff.sinceTime, ...others } = cutoff;
+    const isOwnCluster = listing === "living" && cutoff.gossip !== undefined;
+    return { ...others, sinceTime: Math.max(cutoff.sinceTime, eventTime), ...(isOwnCluster && { listedTime }) };
   }
   const [oldest] = events;
-  return oldest ? { ...horizon, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : horizon;
+  return oldest ? { ...cutoff, strangers: { beforeTime: oldest.time, beforeMs: own.beganMs } } : cutoff;
 }
 
 /** The highest Lamport time of the events from before this node's start, while gossip may still repeat them. */
@@ -182,7 +182,7 @@ function findHistoryTime({ nowMs, startedMs }: Meeting, events: PushPullMessage[
   return old.reduce((newest, { time }) => Math.max(newest, time), 0);
 }
 
-function firstHorizon({ restoredTime, sinceTime }: Horizon, meeting: Meeting, eventTime: number): Horizon {
+function firstCutoff({ restoredTime, sinceTime }: ReplayCutoff, meeting: Meeting, eventTime: number): ReplayCutoff {
   const { earlyTimes = [], listing, nowMs, own, startedMs, wasMember } = meeting;
   const wasKnown = listing !== "none" || wasMember === true || restoredTime > 0;
   const reserve = { fromMs: startedMs + repeatMs, untilMs: listing === "living" ? nowMs + inFlightMs : nowMs };

@@ -4,28 +4,28 @@ import { Ticker } from "../../base/limits/ticker.ts";
 import { shuffle } from "../../memberlist/members/random-choice.ts";
 import { lookUpJoinAddress, seedPortOf } from "../../memberlist/sync/join-lookup.ts";
 import type { SerfDeps } from "../deps.ts";
-import { isClosed } from "./knock-rule.ts";
+import { hasKeyOrLabel } from "./seed-ping-rule.ts";
 
 const turnMs = 1_000;
-/** The average number of members that knock in a turn. The chance that none does within 2.5 turns is 1 in 270,000. */
-const knockersMax = 5;
-/** The limit on the endpoints of one address that get a knock over a stream in a turn. */
+/** The average number of members that send a seed ping in a turn. The chance that none does within 2.5 turns is 1 in 270,000. */
+const sendersMax = 5;
+/** The limit on the endpoints of one address that get a seed ping over a stream in a turn. */
 const streamsMax = 3;
-/** Knocks are too frequent for the command of a seed, which may ask a cloud's API. */
+/** Seed pings are too frequent for the command of a seed, which may ask a cloud's API. */
 const outputAgeMsMax = 5 * 60_000;
 
 /**
- * Brings restarted seeds back. The only seed of a cluster knows no member after its start. So a few members knock at the
- * seeds each second, and a seed that is alone joins them: see `joinsKnocker`. That includes seeds that are listed as
+ * Brings restarted seeds back. The only seed of a cluster knows no member after its start. So a few members ping the
+ * seeds each second, and a seed that is alone joins them: see `joinsSender`. That includes seeds that are listed as
  * alive, because a restart can be faster than the detection of a failure.
  *
- * A knock is a ping, which is cheap. The seed begins the join, because a member would need a push/pull to see whether
+ * A ping is cheap. The seed begins the join, because a member would need a push/pull to see whether
  * the seed is alone.
  *
  * A node of another cluster could answer a ping without a name. So without a key or label, only seeds send it, and
  * members that have no live seed. The others put the former member's name into the ping.
  */
-export class SeedKnocks {
+export class SeedPingLoop {
   private readonly deps: Pick<SerfDeps, "memberlist" | "membership">;
   private readonly host: Host;
   private readonly ticker: Ticker;
@@ -49,7 +49,7 @@ export class SeedKnocks {
   private handleTurn(): void {
     const memberlist = this.deps.memberlist();
     const { random } = this.host;
-    if (random.below(memberlist.aliveCount) >= knockersMax) return;
+    if (random.below(memberlist.aliveCount) >= sendersMax) return;
     // A suspected seed may only be slow, so it gets packets, and no streams.
     const byPlace = new Map(memberlist.members().map((member) => [formatEndpoint(member), member]));
     const find = (endpoint: Endpoint) => byPlace.get(formatEndpoint(endpoint));
@@ -61,30 +61,30 @@ export class SeedKnocks {
         const others = endpoints.filter((endpoint) => !isSameEndpoint(endpoint, memberlist.localMember));
         shuffle(others, random);
         const missing = others.filter((endpoint) => find(endpoint) === undefined);
-        for (const endpoint of missing.slice(0, streamsMax)) this.knockAtMissing(endpoint, find);
+        for (const endpoint of missing.slice(0, streamsMax)) this.pingMissing(endpoint, find);
         const member = address === chosen ? others.map(find).find((one) => one !== undefined) : undefined;
-        if (member !== undefined) memberlist.joiner.knocks.atMember(member);
+        if (member !== undefined) memberlist.joiner.seedPings.pingMember(member);
       });
   }
 
   /**
-   * Any node that is alone answers a knock without a name, also one of another cluster. That risk is taken only where
+   * Any node that is alone answers a seed ping without a name, also one of another cluster. That risk is taken only where
    * `Seeds` takes it too: if no seed is left, or if this node is one.
    */
-  private knockAtMissing(endpoint: Endpoint, find: (endpoint: Endpoint) => unknown): void {
+  private pingMissing(endpoint: Endpoint, find: (endpoint: Endpoint) => unknown): void {
     const memberlist = this.deps.memberlist();
-    const { knocks } = memberlist.joiner;
+    const { seedPings } = memberlist.joiner;
     const seeds = [...this.found.values()].flat();
     if (
-      isClosed(memberlist) ||
+      hasKeyOrLabel(memberlist) ||
       !seeds.some(find) ||
       seeds.some((seed) => isSameEndpoint(seed, memberlist.localMember))
     ) {
-      knocks.atAddress(endpoint);
+      seedPings.pingAddress(endpoint);
       return;
     }
     const former = this.deps.membership.members().findLast((member) => isSameEndpoint(member, endpoint));
-    if (former !== undefined) knocks.atAddress(endpoint, former.name);
+    if (former !== undefined) seedPings.pingAddress(endpoint, former.name);
   }
 
   /** Looks the address up again unless it has only members. An endpoint that it has lost may be another cluster's. */

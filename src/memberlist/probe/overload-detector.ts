@@ -15,7 +15,7 @@ const crowdMin = 32;
  * How much slowness this node sees: its own bad health, and acks that come late. Slow members look like a firewall or
  * like failures, and each reaction to that makes them slower still. So optional work shrinks with `factor`.
  */
-export class Strain {
+export class OverloadDetector {
   private readonly awareness: Awareness;
   private readonly clock: Clock;
   private readonly members: { readonly length: number };

@@ -1,11 +1,19 @@
 import { describe, expect, test } from "vitest";
-import { type Horizon, isIntroduction, isOld, type Meeting, moveHorizon, noteRepeat, openHorizon } from "./horizon.ts";
+import {
+  isIntroduction,
+  isOld,
+  type Meeting,
+  moveCutoff,
+  noCutoff,
+  noteRepeat,
+  type ReplayCutoff,
+} from "./replay-cutoff.ts";
 
 const gossiped = (lamportTime: number, arrivedMs: number) => ({ by: "gossip", lamportTime, arrivedMs }) as const;
 const listed = (lamportTime: number, sentAtMs?: number) => ({ by: "push-pull", lamportTime, sentAtMs }) as const;
 
-describe("old and new events at the event horizon", () => {
-  const horizon: Horizon = {
+describe("old and new events at the replay cutoff", () => {
+  const cutoff: ReplayCutoff = {
     restoredTime: 3,
     sinceMs: 1_000,
     sinceTime: 20,
@@ -15,9 +23,9 @@ describe("old and new events at the event horizon", () => {
 
   test.each([
     ["up to the snapshot's time is old, whatever its age", listed(3, 8_000), true],
-    ["from before the horizon is old, whatever its Lamport time", listed(50, 999), true],
-    ["from after the horizon is new, also of a clock that is behind", listed(6, 1_000), false],
-    ["without an age is old before the Lamport time of the horizon", listed(19), true],
+    ["from before the replay cutoff is old, whatever its Lamport time", listed(50, 999), true],
+    ["from after the replay cutoff is new, also of a clock that is behind", listed(6, 1_000), false],
+    ["without an age is old before the Lamport time of the replay cutoff", listed(19), true],
     ["without an age is new from that time on", listed(20), false],
     ["that gossip brings right after a restart is a repeat", gossiped(19, 1_999), true],
     ["that gossip brings later is new", gossiped(19, 2_000), false],
@@ -27,7 +35,7 @@ describe("old and new events at the event horizon", () => {
     ["of such a time from after that join is new", listed(5, 5_000), false],
     ["in the answer of strangers is old", { ...listed(50, 8_000), by: "introduction" } as const, true],
   ])("an event %s", (_, event, expected) => {
-    expect(isOld(event, horizon)).toBe(expected);
+    expect(isOld(event, cutoff)).toBe(expected);
   });
 
   test.each([
@@ -36,7 +44,10 @@ describe("old and new events at the event horizon", () => {
     ["after the repeats of a burst is old", [10, 50], gossiped(60, 2_899), true],
     ["a second after the repeats of a burst is new", [10, 50], gossiped(60, 2_900), false],
   ])("a gossiped event that arrives %s", (_, times, event, expected) => {
-    const later = times.reduce<Horizon>((one, time) => noteRepeat(one, time, 1_900), { ...horizon, sinceTime: 100 });
+    const later = times.reduce<ReplayCutoff>((one, time) => noteRepeat(one, time, 1_900), {
+      ...cutoff,
+      sinceTime: 100,
+    });
     expect(isOld(event, later)).toBe(expected);
   });
 
@@ -59,23 +70,23 @@ describe("old and new events at the event horizon", () => {
     ["close to the clock is new there", { blindUntilMs: 99 }, { ...gossiped(51, 98), clockTime: 20 }, false],
     ["close to the clock is old there after a burst", { blindUntilMs: 99, hasSeenBurst: true }, gossiped(51, 98), true],
   ])("a gossiped event %s", (_, fields, event, expected) => {
-    expect(isOld(event, { ...horizon, ...fields })).toBe(expected);
+    expect(isOld(event, { ...cutoff, ...fields })).toBe(expected);
   });
 
   test("a gossiped event far behind the members' Lamport clock counts as old", () => {
-    const later = { ...horizon, sinceTime: 1_000 };
+    const later = { ...cutoff, sinceTime: 1_000 };
     expect([744, 745].map((time) => isOld(gossiped(time, 2_000), later))).toEqual([true, false]);
   });
 });
 
-describe("moving the event horizon at a push/pull", () => {
+describe("moving the replay cutoff at a push/pull", () => {
   const [startedMs, beganMs, nowMs] = [100, 5_000, 5_010];
   const newcomer = { beganMs, isNewcomer: true };
   const member = { beganMs, isNewcomer: false };
   const joined = { restoredTime: 0, sinceMs: 200, sinceTime: 2 };
   const sinceStart = { restoredTime: 0, sinceMs: startedMs, sinceTime: 9 };
   const strangers = { beforeTime: 7, beforeMs: beganMs };
-  type Row = [string, Partial<Meeting> & { readonly hasAges?: false }, Horizon, boolean];
+  type Row = [string, Partial<Meeting> & { readonly hasAges?: false }, ReplayCutoff, boolean];
 
   test.each<Row>([
     [
@@ -84,7 +95,7 @@ describe("moving the event horizon at a push/pull", () => {
       { ...sinceStart, sinceMs: beganMs },
       true,
     ],
-    ["of a first join with replay skips nothing", { isFirst: true, own: newcomer, replay: true }, openHorizon, false],
+    ["of a first join with replay skips nothing", { isFirst: true, own: newcomer, replay: true }, noCutoff, false],
     [
       "of a rejoin skips all before the start",
       { isFirst: true, own: newcomer, listing: "gone" },
@@ -153,7 +164,7 @@ describe("moving the event horizon at a push/pull", () => {
     };
     const items = [{ name: "deploy", payload: new Uint8Array(), ageMs: given.hasAges === false ? undefined : 1 }];
     const remote = { eventTime: 9, events: [{ time: 7, items }] };
-    expect(moveHorizon(meeting.isFirst ? openHorizon : joined, meeting, remote)).toEqual(expected);
+    expect(moveCutoff(meeting.isFirst ? noCutoff : joined, meeting, remote)).toEqual(expected);
     expect(isIntroduction(meeting)).toBe(skipsAll);
   });
 });

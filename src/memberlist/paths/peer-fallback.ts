@@ -14,8 +14,8 @@ const unreachableRestMs = 10_000;
 /** A member that declined the stream accepts one only after an upgrade, or when it has room again. */
 const declinedRestMs = 120_000;
 
-/** The part of `TcpFallback` that a detour uses. */
-export interface DetourOwner {
+/** The part of `TcpFallback` that a `PeerFallback` uses. */
+export interface PeerFallbackOwner {
   /** Whether the member has opened a stream to this node, which serves both directions. */
   hasIncoming(): boolean;
   /** Takes a stream from the budget of the node. False if it is used up. */
@@ -31,7 +31,7 @@ export interface DetourOwner {
  * The way to one member that missed a ping. It tests UDP, and ends with the first ack, however late. If none comes,
  * it keeps a stream open, and still pings by UDP from time to time.
  */
-export class Detour {
+export class PeerFallback {
   /** Defined while the stream is open. */
   channel: Channel | undefined;
   /** Whether the last attempt to open a stream failed. */
@@ -39,14 +39,14 @@ export class Detour {
 
   private readonly deps: MemberDeps & { readonly paths: PathTests };
   private readonly peer: ChannelPeer;
-  private readonly owner: DetourOwner;
+  private readonly owner: PeerFallbackOwner;
   private dialled: Channel | undefined;
   private test: Timer | undefined;
   private restUntilMs = Number.NEGATIVE_INFINITY;
   private hasFoundBlock = false;
   private hasWorked = false;
 
-  constructor(deps: MemberDeps & { readonly paths: PathTests }, peer: ChannelPeer, owner: DetourOwner) {
+  constructor(deps: MemberDeps & { readonly paths: PathTests }, peer: ChannelPeer, owner: PeerFallbackOwner) {
     this.deps = deps;
     this.peer = peer;
     this.owner = owner;
@@ -80,8 +80,8 @@ export class Detour {
   }
 
   private testUdp(test: UdpTest): void {
-    const { membership, paths, strain } = this.deps;
-    this.test = paths.testUdp(this.peer, { ...test, slowdown: strain.factor }, (isAnswered) => {
+    const { membership, paths, overload } = this.deps;
+    this.test = paths.testUdp(this.peer, { ...test, slowdown: overload.factor }, (isAnswered) => {
       const member = membership.find(this.peer.name);
       if (isAnswered || member === undefined || isGone(member.state) || !isSameEndpoint(member, this.peer)) this.end();
       else this.handleSilence();

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { joinsKnocker, type KnockedNode, type ReceivedKnock } from "./knock-rule.ts";
+import { joinsSender, type PingedNode, type ReceivedSeedPing } from "./seed-ping-rule.ts";
 
-test.each<[string, Partial<KnockedNode & ReceivedKnock>, boolean]>([
-  ["a lone seed joins the sender of a knock", { mayBeSeed: true, ageMs: 1e9 }, true],
+test.each<[string, Partial<PingedNode & ReceivedSeedPing>, boolean]>([
+  ["a lone seed joins the sender of a seed ping", { mayBeSeed: true, ageMs: 1e9 }, true],
   ["a lone node joins a sender that lists it", { isByName: true, isFromMember: true }, true],
   ["a node whose seeds do not answer joins the sender", { state: "searching" }, true],
   ["a node on its way to other seeds stays on it", {}, false],
@@ -19,5 +19,5 @@ test.each<[string, Partial<KnockedNode & ReceivedKnock>, boolean]>([
     isFromMember: false,
     ...given,
   } as const;
-  expect(joinsKnocker(facts, facts)).toBe(expected);
+  expect(joinsSender(facts, facts)).toBe(expected);
 });

@@ -1,6 +1,6 @@
 /** Judges the member list, and the reports of the members about themselves. */
 
-import { isCutOff, isProgram, isServing, lacksList, maintenanceOf } from "../base/cluster/services.ts";
+import { isCutOff, isNodeHealthy, isProgram, lacksList, maintenanceOf } from "../base/cluster/services.ts";
 import { instanceKey, servicesOf } from "../services/instances.ts";
 import { isPlaceholder } from "../services/own/deployed.ts";
 import { catalog, type FindingId, grouped, type Symptom } from "./catalog.ts";
@@ -145,7 +145,7 @@ function checks(facts: Facts): Symptom[] {
     .flatMap((member): [string, string][] => {
       // Its services are down without a failed check.
       if (isCutOff(member)) return [];
-      if (!isServing(member)) return [["has the tag check=down", member.name]];
+      if (!isNodeHealthy(member)) return [["has the tag check=down", member.name]];
       // Its tags also show "down" for an instance in maintenance, or with the weight 0.
       if (lacksList(member)) return [];
       const down = servicesOf(member).filter((one) => one.health === "down" && !isPlaceholder(one));

@@ -29,7 +29,7 @@ export interface CutoverTimes {
 }
 
 /** The answer to every step. */
-export interface CutoverStanding {
+export interface CutoverStatus {
   /** Absent if the deploy replaces its instances in place. Then only "begin" and "look" have a meaning. */
   readonly plan?: CutoverTimes & { readonly phase: CutoverPhase };
   readonly node: string;

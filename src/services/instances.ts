@@ -8,7 +8,7 @@ import type {
   ServiceHealth,
   ServiceInstance,
 } from "../base/cluster/service-instance.ts";
-import { instancesInTags, isServing, maintenanceOf } from "../base/cluster/services.ts";
+import { instancesInTags, isNodeHealthy, maintenanceOf } from "../base/cluster/services.ts";
 
 export const weightMax = 256;
 const noTags = Object.freeze({});
@@ -102,5 +102,5 @@ function weightOf({ tags: { weight = "" } }: ServiceProvider): number {
 function healthOf(member: ServiceProvider, { maintenance, verdict }: AnnouncedInstance): ServiceHealth {
   if (member.status !== "alive") return member.status === "leaving" ? "leaving" : "failed";
   if ((maintenanceOf(member) ?? maintenance) !== undefined) return "maintenance";
-  return isServing(member) ? verdict : "down";
+  return isNodeHealthy(member) ? verdict : "down";
 }

@@ -34,9 +34,9 @@ async function deployHere(
   service: string,
   version: string,
   kind: CutoverResult["kind"],
-  standing: object = { plan: {} },
+  deployStatus: object = { plan: {} },
 ) {
-  const cutover = () => ({ look: async () => standing, perform: async () => ({ kind, reason: kind }) });
+  const cutover = () => ({ look: async () => deployStatus, perform: async () => ({ kind, reason: kind }) });
   const script = { service, signal: new AbortController().signal, say() {}, cutover } as unknown as DeployScript;
   await deployProject(await readProject(`${projects}/${service}`, version, script, process.env));
 }

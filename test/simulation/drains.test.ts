@@ -9,10 +9,10 @@ import { readServices } from "../../src/services/own/declaration.ts";
 import { scopeOfRun } from "../../src/services/own/drains.ts";
 import { OwnInstances } from "../../src/services/own/own-instances.ts";
 import { noSources } from "../../src/services/own/sources.ts";
-import { type LetGo, untilLetGo } from "../../src/services/readers/let-go.ts";
 import { Readers } from "../../src/services/readers/readers.ts";
 import { askForRoutes, serveRoutes } from "../../src/services/readers/route-channel.ts";
 import type { Route } from "../../src/services/readers/routes.ts";
+import { type DrainOutcome, waitForDrain } from "../../src/services/readers/wait-for-drain.ts";
 import { Catalog } from "../../src/services/view/catalog.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
@@ -134,14 +134,14 @@ async function drainUnderFaults(seed: number) {
   const question = { endpoints: [endpoint], services: service ? [service] : [], draining: ["web"] };
   const readers = new Readers((asked, members) => askForRoutes(caller, asked, members));
   shop.own.drains.begin("run", scopeOfRun(service), 3_600_000).catch(() => undefined);
-  const seen = { outcome: undefined as LetGo | undefined };
+  const seen = { outcome: undefined as DrainOutcome | undefined };
   const deps = {
     judge: () => readers.judgeDrain(question, () => true),
     nowMs: () => caller.host.clock.monotonicMs(),
     sleep: (ms: number) => new Promise<boolean>((resolve) => caller.timers.after(ms, () => resolve(true))),
     waitsFor: () => undefined,
   };
-  void untilLetGo({ minimumMs: random.below(3) * 500, requestsMs }, deps).then((outcome) => {
+  void waitForDrain({ minimumMs: random.below(3) * 500, requestsMs }, deps).then((outcome) => {
     seen.outcome = outcome;
   });
   await run(60_000, () => seen.outcome !== undefined);

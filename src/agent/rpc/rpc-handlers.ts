@@ -243,9 +243,9 @@ export const commandHandlers: { readonly [C in CommandName]: Handler<RequestOf<C
       client.refused(refusal);
       return { error: refusal, body: { Output: "null" } };
     }
-    const standing = await runs.cutOver(request, client.name);
-    const error = standing === undefined ? `the script of the deploy ${request.ID} does not run on this agent` : "";
-    return { error, body: { Output: JSON.stringify(standing ?? null) } };
+    const status = await runs.cutOver(request, client.name);
+    const error = status === undefined ? `the script of the deploy ${request.ID} does not run on this agent` : "";
+    return { error, body: { Output: JSON.stringify(status ?? null) } };
   },
 
   run(client, request, sequence) {

@@ -6,13 +6,13 @@
 import type { AnnouncedInstance } from "../../base/cluster/service-instance.ts";
 import { explainResult } from "../../checks/health-check.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
-import type { CutoverPhase, CutoverStanding, CutoverStep } from "../../rpc/cutover.ts";
+import type { CutoverPhase, CutoverStatus, CutoverStep } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
 import { type RunRequest, runHealthTimeoutMsDefault } from "../../rpc/runs.ts";
 import type { Serf } from "../../serf/serf.ts";
 import { instancesMax } from "../../services/instance-list.ts";
 import { describeInstance, instanceKey, isAvailable } from "../../services/instances.ts";
-import type { Front } from "../../services/own/deployed.ts";
+import type { Frontend } from "../../services/own/deployed.ts";
 import type { DrainScope } from "../../services/own/drains.ts";
 import type { InstanceChecks } from "../../services/own/instance-checks.ts";
 import type { OwnInstances } from "../../services/own/own-instances.ts";
@@ -27,7 +27,7 @@ export interface CutoverDeps {
   readonly records: Pick<RunRecords, "save">;
   readonly instances: Pick<OwnInstances, "announceChanges" | "declaredOf">;
   readonly checks: Pick<InstanceChecks, "checkOf" | "checkOneAnew" | "hurry">;
-  readonly versions: Pick<OwnVersions, "frontsOf" | "leftBy">;
+  readonly versions: Pick<OwnVersions, "frontendsOf" | "leftBy">;
   /** Reads the containers anew. Resolves to their problems and those of programs that can concern the service, or to "". */
   readSources(service: string): Promise<string>;
 }
@@ -38,7 +38,7 @@ const moves: Partial<Record<CutoverStep, readonly [from: CutoverPhase, to: Cutov
   finish: ["draining", "done"],
 };
 const remarkLengthMax = 1_000;
-const frontsMax = 64;
+const frontendsMax = 64;
 
 /** A caller before 0.6.0 does not say whether its time of the drain is only a default. */
 export function newCutover({ Cutover, Deploy, DrainMs }: RunRequest, old: readonly AnnouncedInstance[]): State {
@@ -108,7 +108,7 @@ export class Cutover {
   }
 
   /** Each step can be repeated, because the script cannot know whether an agent that restarts has taken it. */
-  async take(request: RequestOf<"cutover">): Promise<CutoverStanding> {
+  async take(request: RequestOf<"cutover">): Promise<CutoverStatus> {
     const { record, service, state } = this;
     const { instances, readSources, records, serf, versions } = this.deps;
     const { Step: step } = request;
@@ -121,7 +121,7 @@ export class Cutover {
     const [from, to] = moves[step] ?? [];
     if (state.phase === from && problem === "" && record.cutover !== undefined) state.phase = to!;
     if (step === "finish")
-      Object.assign(state, { fronts: readFronts(request), remark: request.Remark.slice(0, remarkLengthMax) });
+      Object.assign(state, { fronts: readFrontends(request), remark: request.Remark.slice(0, remarkLengthMax) });
     instances.announceChanges();
     if (step !== "look") await records.save(record);
     const listed = this.instances.map((one) => describeInstance(serf.localMember, one));
@@ -136,7 +136,7 @@ export class Cutover {
       old: listed.filter(({ id }) => !isNew(state, id)),
       fresh: listed.filter(({ id }) => isNew(state, id)),
       down: this.instances.filter(({ verdict }) => verdict === "down").map(instanceKey),
-      formerFronts: versions.frontsOf(service).flatMap((front) => {
+      formerFronts: versions.frontendsOf(service).flatMap((front) => {
         const address = serf.member(front.member)?.address;
         return address === undefined ? [] : { ...front, address };
       }),
@@ -208,8 +208,8 @@ export class Cutover {
   }
 }
 
-function readFronts({ Fronts }: RequestOf<"cutover">): Front[] {
-  return Fronts.slice(0, frontsMax).map(({ Member, Port }) => ({ member: Member, port: Port }));
+function readFrontends({ Fronts }: RequestOf<"cutover">): Frontend[] {
+  return Fronts.slice(0, frontendsMax).map(({ Member, Port }) => ({ member: Member, port: Port }));
 }
 
 function isNew({ newIds, oldIds }: State, id: string): boolean {

@@ -2,7 +2,7 @@
 
 import type { Channel, ChannelFailure } from "../../memberlist/channels/channel.ts";
 import { commands, type RequestOf } from "../../rpc/commands.ts";
-import type { CutoverStanding } from "../../rpc/cutover.ts";
+import type { CutoverStatus } from "../../rpc/cutover.ts";
 import { encodeFrame } from "../../rpc/framing.ts";
 import { kindOfReply } from "../../rpc/run-replies.ts";
 import { type RunRecord, type RunRequest, resultRecord, runVersions, whyTooOld } from "../../rpc/runs.ts";
@@ -24,7 +24,7 @@ export interface AgentRuns {
   /** Whether the request proves that it comes from the script of its deploy. */
   isFromScript(request: RequestOf<"cutover">): boolean;
   /** Takes a step for the script of a deploy on this node. Resolves to undefined if that script does not run. */
-  cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStanding | undefined>;
+  cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStatus | undefined>;
   /** The connection of this client has ended. */
   release(client: object): void;
   /** The agent has all its checks now, also those of plugins. The runs of its former process wait for that. */

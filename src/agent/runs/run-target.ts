@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { messageOf } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { RequestOf } from "../../rpc/commands.ts";
-import type { CutoverStanding } from "../../rpc/cutover.ts";
+import type { CutoverStatus } from "../../rpc/cutover.ts";
 import { describeCaller, type RunStatus, runDrainLeaseMs, runReasons } from "../../rpc/runs.ts";
 import { scopeOfRun } from "../../services/own/drains.ts";
 import type { Restarts } from "../../services/programs/restarts.ts";
@@ -227,18 +227,18 @@ export class RunTarget {
   }
 
   /** Takes a step for the script of a deploy. Resolves to undefined if that script does not run here. */
-  async cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStanding | undefined> {
+  async cutOver(request: RequestOf<"cutover">, clientName: string): Promise<CutoverStatus | undefined> {
     await this.isReady;
     const run = this.running.get(request.ID)?.run;
     if (run?.record.phase !== "running") return undefined;
     const { Step: step } = request;
     const before = run.record.cutover?.phase;
-    const standing = await run.cutover?.take(request);
+    const status = await run.cutover?.take(request);
     // The script repeats a step until the new instances are ready for it.
-    const hasMoved = step !== "look" && standing?.plan?.phase !== before;
-    if (standing && (hasMoved || step === "begin" || step === "retreat"))
+    const hasMoved = step !== "look" && status?.plan?.phase !== before;
+    if (status && (hasMoved || step === "begin" || step === "retreat"))
       this.log.about(run.record, "INFO", `cutover step '${step}' by ${clientName}`);
-    return standing;
+    return status;
   }
 
   result(id: string): Answer {

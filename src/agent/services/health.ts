@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../api/abort.ts";
-import { isCutOff, isServing, maintenanceOf } from "../../base/cluster/services.ts";
+import { isCutOff, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Timers } from "../../base/host.ts";
 import { explainResult } from "../../checks/health-check.ts";
@@ -119,7 +119,7 @@ export class AgentHealth {
     if (state !== "alive") return "the agent is stopping";
     if (maintenanceOf(self) !== undefined) return allowsMaintenance ? "" : "the node is in maintenance";
     if (isCutOff(self)) return "no member can connect to the node";
-    if (!isServing(self)) return "the node has the tag check=down";
+    if (!isNodeHealthy(self)) return "the node has the tag check=down";
     const missing = servicesOf({ ...self, instances: this.instances.list }).filter(
       (one) => !isAvailable(one) && one.health !== "maintenance" && one.id !== crashedId,
     );

@@ -102,7 +102,7 @@ export function differInSettings(before: Tags, after: Tags): boolean {
 }
 
 /** Returns false for a member in maintenance, or if a check of the whole node fails. */
-export function isServing(member: Tagged): boolean {
+export function isNodeHealthy(member: Tagged): boolean {
   const isDown = Object.hasOwn(member.tags, healthTag) && member.tags[healthTag] === "down";
   return !isDown && maintenanceOf(member) === undefined;
 }

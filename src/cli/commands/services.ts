@@ -63,7 +63,8 @@ export const servicesCommand = defineCommand({
       const report = servicesReport(shown, isPlain, terminal.screen !== undefined, details);
       const isEmpty = shown.length === 0 && options.format === "text";
       if (!isEmpty && printReport(report, options.format, terminal) !== 0) return 1;
-      if (terminal.screen !== undefined && options.format === "text") noteStandings(shown.filter(isPlain), terminal);
+      if (terminal.screen !== undefined && options.format === "text")
+        printStateRemarks(shown.filter(isPlain), terminal);
       noteDetails(shown, details, terminal);
       for (const { name, outdated } of members.filter((one) => one.status === "alive" && one.outdated !== undefined))
         terminal.printError(
@@ -118,8 +119,8 @@ function plainTest(members: readonly ServiceProvider[]): InstanceTest {
 }
 
 /** Shows people the notes that the lines of plain instances lack. */
-function noteStandings(instances: readonly ListedInstance[], terminal: Terminal): void {
-  for (const one of instances.filter(({ why }) => why in standingNotes))
+function printStateRemarks(instances: readonly ListedInstance[], terminal: Terminal): void {
+  for (const one of instances.filter(({ why }) => why in stateRemarks))
     terminal.printError(escapeUnprintable(`${one.service} on ${one.node}: ${detailsOf(one)}`));
 }
 
@@ -139,7 +140,7 @@ function problemOf(name: string | undefined, all: readonly ServiceInstance[]): s
   return `No member has the service ${JSON.stringify(name)}. ${advice}`;
 }
 
-const standingNotes: Readonly<Record<string, string>> = {
+const stateRemarks: Readonly<Record<string, string>> = {
   "weight 0": "(gets no requests)",
   restarting: "(stays in pools while its agent restarts)",
   silent: "(stays in pools, because it answers)",
@@ -152,7 +153,7 @@ function detailsOf({ service, id, weight, tags, health, reason, why }: ListedIns
     ...(weight !== 1 && (weight > 0 || health !== "maintenance") && { weight }),
   };
   const words = [...Object.entries(settings), ...Object.entries(tags)].map(([key, value]) => `${key}=${value}`);
-  return [reason, words.join(" "), standingNotes[why]].filter(Boolean).join("  ");
+  return [reason, words.join(" "), stateRemarks[why]].filter(Boolean).join("  ");
 }
 
 function servicesReport(

@@ -11,10 +11,10 @@ const volumesSchema = v.array(
 );
 
 export async function refuseOtherPaths(project: Project): Promise<void> {
-  const { config, containers, envFile, folder, plan, standing } = project;
+  const { config, containers, envFile, folder, plan, deployStatus } = project;
   // If a deploy has created the container, a difference comes from an edit.
   const replaced = containers.filter(({ part }) =>
-    plan.versioned.includes(part) ? standing.isFirst : plan.followers.includes(part),
+    plan.versioned.includes(part) ? deployStatus.isFirst : plan.followers.includes(part),
   );
   for (const old of replaced)
     for (const { next, source, target, type } of findMoves(config, old)) {

@@ -32,9 +32,9 @@ export async function updateFollowers(project: Project): Promise<void> {
 }
 
 async function judge(project: Project, started: readonly Container[]): Promise<void> {
-  const { config, plan, script, standing } = project;
+  const { config, plan, script, deployStatus } = project;
   if (started.length === 0) return;
-  const endMs = performance.now() + standing.healthMs;
+  const endMs = performance.now() + deployStatus.healthMs;
   // A worker often has the HEALTHCHECK of the web server's image, which it cannot pass.
   const healthOf = ({ health, isStopped, part }: Container) =>
     !isStopped && plan.versioned.includes(part) && config.services[part]!["healthcheck"] ? health : "";

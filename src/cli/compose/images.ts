@@ -40,7 +40,7 @@ export class Images {
   }
 
   private async pull(part: string): Promise<"present" | "build"> {
-    const { config, docker, other, script, standing } = this.project;
+    const { config, docker, other, script, deployStatus } = this.project;
     const { build, image, pull_policy } = config.services[part]!;
     const former = await docker.findImage(image);
     if (former) this.undoing.push(["tag", former.id, image]);
@@ -48,10 +48,10 @@ export class Images {
     if (failure === undefined) return "present";
     if (!former && !build)
       throw new Error(refusedLogin.test(failure) ? `${failure}. Check the name. ${logIn(image)}` : failure);
-    if (standing.isForced && refusedLogin.test(failure) && (await this.runsFromRegistry(part)))
+    if (deployStatus.isForced && refusedLogin.test(failure) && (await this.runsFromRegistry(part)))
       throw new Error(`${failure}. ${logIn(image)}. To use this machine's image, set pull_policy: never`);
     // A build would give today's code the tag of the version that the operator goes back to.
-    const isBuilt = image !== other.services[part]?.image && !standing.isForced && pull_policy !== "build";
+    const isBuilt = image !== other.services[part]?.image && !deployStatus.isForced && pull_policy !== "build";
     const hasSource = build && (!isAbsolute(build.context) || existsSync(resolve(build.context, build.dockerfile)));
     const isOnlyAway = hasSource && unreachable.test(failure) && (await this.runsFromRegistry(part));
     // A build that fails its deploy gets another tag, so that the repeat builds again.

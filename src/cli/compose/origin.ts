@@ -13,13 +13,13 @@ const overrides = ["compose", "docker-compose"].flatMap((name) => [`${name}.over
 const realPathOf = (path: string) => (existsSync(path) ? realpathSync(path) : undefined);
 
 export async function refuseOtherOrigin(project: Project): Promise<void> {
-  const { containers, plan, standing } = project;
+  const { containers, plan, deployStatus } = project;
   if (containers.every(({ isStopped }) => isStopped)) await refuseOtherName(project);
   const newest = plan.old.at(-1) ?? containers.findLast(({ part }) => plan.own.has(part));
   if (newest === undefined) return;
   await refuseOtherFiles(project, newest);
   // After the first deploy, such a difference comes from an edit.
-  if (!standing.isFirst) return;
+  if (!deployStatus.isFirst) return;
   await refuseUnsetVariables(project);
   warnOfVariables(project, newest);
 }

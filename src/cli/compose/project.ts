@@ -23,7 +23,7 @@ export async function readProject(
   const docker = new Docker(folder, { ...variables, VERSION: version });
   const readBoth = (...flags: string[]) =>
     Promise.all([configOf(docker, ...flags), configOf(docker.with({ VERSION: `${version}0` }), ...flags)]);
-  const [[config, other], standing] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
+  const [[config, other], deployStatus] = await Promise.all([readBoth().catch(explainNoFile), script.cutover().look()]);
   const containers = await docker.list(config.name);
   // These parts were started with --profile, or are gone from the file.
   const hidden = containers.flatMap(({ isStopped, part }) => (isStopped || part in config.services ? [] : part));
@@ -44,8 +44,8 @@ export async function readProject(
   const neighbours = containers.filter(({ isStopped, part }) => !isStopped && !plan.own.has(part));
   return {
     script,
-    standing,
-    startsFirst: standing.plan !== undefined,
+    deployStatus,
+    startsFirst: deployStatus.plan !== undefined,
     folder,
     version,
     docker: isRenamed ? docker.with({ COMPOSE_REMOVE_ORPHANS: "false" }) : docker,

@@ -75,15 +75,15 @@ test("a drain waits neither for another service at its port, nor for a server th
   const asked: string[] = [];
   const balancers = balancersWith([route(1, { service: "blog" })], asked);
   const { signal } = new AbortController();
-  await balancers.untilLetGo(["a"], withoutA(listServices(members, "shop")), 0, signal);
+  await balancers.waitForDrain(["a"], withoutA(listServices(members, "shop")), 0, signal);
   const sharing = members.map((member) => ({ ...member, address: "10.0.0.9" }));
-  await balancers.untilLetGo(["a"], withoutA(listServices(sharing, "shop")), 0, signal);
+  await balancers.waitForDrain(["a"], withoutA(listServices(sharing, "shop")), 0, signal);
   expect([asked, balancers.reports.map(({ state }) => state)]).toEqual([["10.0.0.1:80"], ["confirmed", "confirmed"]]);
 });
 
 test("a drain does not wait for an instance that is down, and counts its requests as cut", async () => {
   const balancers = balancersWith([route(1, { requests: 4 })], [], 600_000);
   const instances = { ...withoutA(listServices(members, "shop")), isDown: () => true };
-  await balancers.untilLetGo(["a"], instances, 0, new AbortController().signal);
+  await balancers.waitForDrain(["a"], instances, 0, new AbortController().signal);
   expect(balancers.reports).toMatchObject([{ state: "confirmed", cutRequests: 4 }]);
 });

@@ -8,10 +8,10 @@ import { plural } from "../../base/text/plural.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
 import { hasPort } from "../../services/instances.ts";
 import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
-import { type LetGo, routingMsMax, untilLetGo } from "../../services/readers/let-go.ts";
 import { describeNote, type PoolsView, type ReaderNote } from "../../services/readers/pools.ts";
 import { type AskForRoutes, concernsServices, Readers } from "../../services/readers/readers.ts";
 import { endpointsMax, type Route } from "../../services/readers/routes.ts";
+import { type DrainOutcome, routingMsMax, waitForDrain } from "../../services/readers/wait-for-drain.ts";
 import { adviseOn, describeNotes } from "./pool-rules.ts";
 import type { DrainReport, RunNotice } from "./types.ts";
 
@@ -61,8 +61,8 @@ export class Balancers {
     return { ...view, pools };
   }
 
-  /** See `DrainSteps.untilLetGo`. */
-  async untilLetGo(
+  /** See `DrainSteps.waitForDrain`. */
+  async waitForDrain(
     nodes: readonly string[],
     { drained, isDown = () => false, others }: DrainedInstances,
     minimumMs: number,
@@ -75,14 +75,14 @@ export class Balancers {
     const judge = async () => {
       const down = new Set(endpointsOf(drained.filter(isDown)));
       for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));
-      const standing = await this.readers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
+      const status = await this.readers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
       // A plain run also drains servers of pools by tag, whose health is unknown.
       const isRepair = services.length > 0 && drained.every(isDown);
-      return isRepair ? { ...standing, routing: [] } : standing;
+      return isRepair ? { ...status, routing: [] } : status;
     };
     const beganMs = performance.now();
     const waitedFor = new Map<string, ReaderNote>();
-    const outcome = await untilLetGo(
+    const outcome = await waitForDrain(
       { ...plan, minimumMs },
       {
         judge,
@@ -109,7 +109,10 @@ export class Balancers {
     return undefined;
   }
 
-  private warn(nodes: readonly string[], { cutRequests, last, unconfirmed }: Extract<LetGo, { kind: "over" }>): void {
+  private warn(
+    nodes: readonly string[],
+    { cutRequests, last, unconfirmed }: Extract<DrainOutcome, { kind: "over" }>,
+  ): void {
     const { requestsMs, unconfirmedMs } = this.deps.plan;
     const longer = "To wait longer, set -drain-timeout";
     if (cutRequests > 0) {
@@ -142,7 +145,7 @@ function endpointsOf(instances: readonly ListedInstance[]): string[] {
 }
 
 function verdictOf(
-  outcome: Exclude<LetGo, { kind: "given up" }>,
+  outcome: Exclude<DrainOutcome, { kind: "given up" }>,
 ): Pick<DrainReport, "state" | "cutRequests" | "readers"> {
   if (outcome.kind === "stuck")
     return { state: "undone", cutRequests: 0, readers: outcome.routing.slice(0, listedMax) };

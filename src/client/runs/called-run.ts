@@ -209,13 +209,13 @@ export class CalledRun {
       isNeeded: (node) => !this.target(node).startsFirst,
       begin: (node) => this.target(node).drain(),
       undo: (node) => this.target(node).undrain(),
-      untilLetGo: (nodes, minimumMs, signal) => {
+      waitForDrain: (nodes, minimumMs, signal) => {
         const instances = {
           drained: gate.instances.filter(({ node }) => nodes.includes(node)),
           others: gate.instances.filter(({ node }) => !nodes.includes(node)),
           isDown: gate.isDown.bind(gate),
         };
-        return this.balancers.untilLetGo(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
+        return this.balancers.waitForDrain(nodes, instances, minimumMs, AbortSignal.any([signal, this.stop.signal]));
       },
       sleep: (ms) => wait(ms, this.stop.signal),
     };

@@ -6,7 +6,7 @@ import type { Endpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
-import type { CutoverPhase, CutoverStanding, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
+import type { CutoverPhase, CutoverStatus, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
 import { instanceKey } from "../../services/instances.ts";
 import { describePool, type Pool, whyNotTaken } from "../../services/readers/pools.ts";
@@ -67,7 +67,7 @@ export class CalledCutover {
   private noted = "";
   /** The pools as they were when old and new instances served. */
   private pools: readonly Pool[] = [];
-  /** See `CutoverStanding`. */
+  /** See `CutoverStatus`. */
   private down: readonly string[] = [];
 
   constructor(link: AgentLink, order: CutoverOrder) {
@@ -76,25 +76,25 @@ export class CalledCutover {
   }
 
   /** Rejects if the agent does not run this deploy. */
-  look(): Promise<CutoverStanding> {
+  look(): Promise<CutoverStatus> {
     return this.take("look");
   }
 
   /** In a deploy that replaces its instances in place, it only waits for their checks. Never rejects. */
   async perform(): Promise<CutoverResult> {
-    let standing: CutoverStanding | undefined;
+    let status: CutoverStatus | undefined;
     try {
-      standing = await this.take("begin");
-      if (standing.plan?.phase === "done") return doneWith(standing);
-      standing = await this.awaitChecks(standing);
-      return doneWith(standing.plan ? await this.cutOver(standing, standing.plan) : standing);
+      status = await this.take("begin");
+      if (status.plan?.phase === "done") return doneWith(status);
+      status = await this.awaitChecks(status);
+      return doneWith(status.plan ? await this.cutOver(status, status.plan) : status);
     } catch (error) {
       const unknown = (cause: unknown) => ({ kind: "unknown", reason: messageOf(cause) }) as const;
       return error instanceof Failure ? this.retreat(error.message).catch(unknown) : unknown(error);
     }
   }
 
-  private awaitChecks(first: CutoverStanding): Promise<CutoverStanding> {
+  private awaitChecks(first: CutoverStatus): Promise<CutoverStatus> {
     return this.until(first, async ({ fresh, problem }) => {
       // The agent has just read the containers, so a named one that it lacks will not come.
       if (this.order.newIds?.some((id) => !fresh.some((one) => one.id === id))) throw new Failure(problem);
@@ -102,7 +102,7 @@ export class CalledCutover {
     });
   }
 
-  private async cutOver(ready: CutoverStanding, times: CutoverTimes): Promise<CutoverStanding> {
+  private async cutOver(ready: CutoverStatus, times: CutoverTimes): Promise<CutoverStatus> {
     const balancers = times.asks ? this.balancersOf(ready, times) : undefined;
     if (balancers) await this.awaitFollowing(ready, balancers);
     const shared = await this.advance("share", "sharing");
@@ -113,30 +113,30 @@ export class CalledCutover {
   }
 
   /** The new instances get no request before all balancers can follow. A repair goes on without the others. */
-  private async awaitFollowing(ready: CutoverStanding, balancers: Balancers): Promise<void> {
+  private async awaitFollowing(ready: CutoverStatus, balancers: Balancers): Promise<void> {
     if (this.isRepair(ready)) return;
     await this.until(ready, async () => obstacleOf(findStranded(await balancers.look([]))));
     if (ready.old.length > 0) await refuseUnannounced(ready, balancers);
   }
 
-  private async awaitPools(shared: CutoverStanding, balancers: Balancers): Promise<void> {
-    await this.until(shared, async (standing) => {
-      const { fresh, hasFailed, node, old, problem } = standing;
+  private async awaitPools(shared: CutoverStatus, balancers: Balancers): Promise<void> {
+    await this.until(shared, async (status) => {
+      const { fresh, hasFailed, node, old, problem } = status;
       if (hasFailed) throw new Failure(problem);
       const view = await balancers.look([...old, ...fresh], node);
       this.pools = view.pools;
-      return obstacleOf([...(this.isRepair(standing) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
+      return obstacleOf([...(this.isRepair(status) ? [] : findStranded(view)), ...findUnready(view, fresh)]);
     });
   }
 
   /** Fails if a new instance goes down meanwhile, by its own check or in a pool that had taken it. */
-  private async drainOld({ fresh, node, old }: CutoverStanding, balancers: Balancers, minimumMs: number) {
+  private async drainOld({ fresh, node, old }: CutoverStatus, balancers: Balancers, minimumMs: number) {
     // If no new instance serves, the agent marks no old one. One that does not serve either needs no drain.
     const drained = old.filter(({ health, serving }) => serving || health === "maintenance");
     const instances = { drained, others: fresh, isDown: this.isDown };
     let lookedMs = performance.now();
     const end = await watchWork(
-      (signal) => balancers.untilLetGo([node], instances, minimumMs, signal),
+      (signal) => balancers.waitForDrain([node], instances, minimumMs, signal),
       () => sleep(watchMs, undefined, { ref: false }),
       async () => {
         this.failIfAborted();
@@ -166,37 +166,37 @@ export class CalledCutover {
 
   private readonly isDown = (one: ListedInstance): boolean => this.down.includes(instanceKey(one));
 
-  private isRepair({ old }: CutoverStanding): boolean {
+  private isRepair({ old }: CutoverStatus): boolean {
     return old.length > 0 && old.every(this.isDown);
   }
 
   /** Puts the old instances back. If the new ones have had requests, it waits until these have ended. */
   private async retreat(cause: string): Promise<CutoverResult> {
     const before = await this.take("look");
-    const standing = await this.take("retreat");
-    const { sourceProblem, fresh, node, old, plan } = standing;
+    const status = await this.take("retreat");
+    const { sourceProblem, fresh, node, old, plan } = status;
     const reason = `${cause}${sourceProblem && ` (${sourceProblem})`}`;
     // Without an old instance that serves, the new ones stay in their pools.
     const drained = fresh.filter(({ health }) => health === "maintenance");
     if (!plan?.asks || before.plan?.phase === "holding" || drained.length === 0) return { kind: "failed", reason };
     const instances = { drained, others: old, isDown: this.isDown };
     const never = new AbortController().signal;
-    const whyStuck = await this.balancersOf(standing, plan).untilLetGo([node], instances, plan.minimumMs, never);
+    const whyStuck = await this.balancersOf(status, plan).waitForDrain([node], instances, plan.minimumMs, never);
     if (whyStuck === undefined) return { kind: "failed", reason };
     return { kind: "unknown", reason: `${reason}. A balancer has not let go of the new instances either` };
   }
 
   /** Resolves when `whyWait` has no reason any more. All waits together have the time of `-health-timeout`. */
-  private async until(first: CutoverStanding, whyWait: (standing: CutoverStanding) => Promise<Obstacle | undefined>) {
-    for (let standing = first; ; standing = await this.take("look")) {
+  private async until(first: CutoverStatus, whyWait: (status: CutoverStatus) => Promise<Obstacle | undefined>) {
+    for (let status = first; ; status = await this.take("look")) {
       this.failIfAborted();
-      if (standing.isRecalled) throw new Failure(standing.problem);
-      const obstacle = await whyWait(standing);
-      if (obstacle === undefined) return standing;
+      if (status.isRecalled) throw new Failure(status.problem);
+      const obstacle = await whyWait(status);
+      if (obstacle === undefined) return status;
       const { reason } = obstacle;
       const waitedMs = performance.now() - this.beganMs;
-      if (waitedMs >= standing.healthMs)
-        throw new Failure(`not healthy after ${formatDuration(standing.healthMs)}: ${describeObstacle(obstacle)}`);
+      if (waitedMs >= status.healthMs)
+        throw new Failure(`not healthy after ${formatDuration(status.healthMs)}: ${describeObstacle(obstacle)}`);
       if (waitedMs >= quietMs && reason !== this.noted) {
         this.noted = reason;
         this.order.say(`Waiting: ${reason}`);
@@ -206,12 +206,12 @@ export class CalledCutover {
   }
 
   /** The agent takes a step only while all new instances are ready. */
-  private async advance(step: CutoverStep, phase: CutoverPhase): Promise<CutoverStanding> {
+  private async advance(step: CutoverStep, phase: CutoverPhase): Promise<CutoverStatus> {
     for (const beganMs = performance.now(); ; await sleep(pollMs)) {
       this.failIfAborted();
-      const standing = await this.take(step);
-      const { hasFailed, healthMs, plan, problem } = standing;
-      if (plan!.phase === phase) return standing;
+      const status = await this.take(step);
+      const { hasFailed, healthMs, plan, problem } = status;
+      if (plan!.phase === phase) return status;
       if (problem === "") throw new Failure("another cutover of this deploy has come between");
       if (hasFailed || performance.now() - beganMs >= healthMs) throw new Failure(problem);
     }
@@ -221,7 +221,7 @@ export class CalledCutover {
     if (this.order.signal?.aborted) throw new Failure(messageOf(this.order.signal.reason));
   }
 
-  private balancersOf({ fresh, service }: CutoverStanding, { minimumMs, requestsMs }: CutoverTimes): Balancers {
+  private balancersOf({ fresh, service }: CutoverStatus, { minimumMs, requestsMs }: CutoverTimes): Balancers {
     return new Balancers({
       askForRoutes: (question, members) =>
         again(() => askForRoutes(this.link, question, members)).catch(() => undefined),
@@ -234,7 +234,7 @@ export class CalledCutover {
     });
   }
 
-  private async take(Step: CutoverStep): Promise<CutoverStanding> {
+  private async take(Step: CutoverStep): Promise<CutoverStatus> {
     const { id: ID, newIds = [], services = [] } = this.order;
     const fronts = new Map<string, number>();
     for (const { member, servers } of this.pools) for (const { front } of servers) if (front) fronts.set(member, front);
@@ -248,14 +248,14 @@ export class CalledCutover {
       Step,
       Token: this.order.token,
     };
-    const standing: CutoverStanding = JSON.parse((await again(() => this.link.call("cutover", request))).Output);
-    this.down = standing.down ?? [];
-    return standing;
+    const status: CutoverStatus = JSON.parse((await again(() => this.link.call("cutover", request))).Output);
+    this.down = status.down ?? [];
+    return status;
   }
 }
 
 /** A balancer has no tag in 0.6.0, without room, or if its plugin is disabled. Only the last cutover then knows of it. */
-async function refuseUnannounced({ formerFronts }: CutoverStanding, { readers }: Balancers): Promise<void> {
+async function refuseUnannounced({ formerFronts }: CutoverStatus, { readers }: Balancers): Promise<void> {
   const unheard = formerFronts.filter(({ member }) => !readers.knowsBalancerOf(member));
   const runs = await Promise.all(unheard.map(accepts));
   const { member, port } = unheard.find((_, index) => runs[index]) ?? {};
@@ -276,7 +276,7 @@ function accepts({ address, port }: Endpoint): Promise<boolean> {
   });
 }
 
-function doneWith({ old, service }: CutoverStanding): CutoverResult {
+function doneWith({ old, service }: CutoverStatus): CutoverResult {
   return { kind: "done", oldIds: old.flatMap((one) => (one.service === service ? one.id : [])) };
 }
 

@@ -18,7 +18,7 @@ export interface DrainSteps {
    * Resolves after `minimumMs`, when the readers have let go, or when the signal fires. If a reader is stuck, it
    * resolves to the reason why the run stops.
    */
-  untilLetGo(nodes: readonly string[], minimumMs: number, signal: AbortSignal): Promise<string | undefined>;
+  waitForDrain(nodes: readonly string[], minimumMs: number, signal: AbortSignal): Promise<string | undefined>;
   sleep(ms: number): Promise<unknown>;
 }
 
@@ -60,7 +60,7 @@ async function wait(
   steps: DrainSteps,
   whyUndo: () => Promise<string | undefined>,
 ): Promise<DrainedBatch | undefined> {
-  const drain = (signal: AbortSignal) => steps.untilLetGo(nodes, minimumMs, signal);
+  const drain = (signal: AbortSignal) => steps.waitForDrain(nodes, minimumMs, signal);
   const end = await watchWork(drain, () => steps.sleep(lookEveryMs), whyUndo);
   if ("whyGivenUp" in end) return undone(end.whyGivenUp);
   return end.result === undefined ? undefined : { kind: "stuck", reason: end.result };

@@ -6,7 +6,7 @@
  * remain, the run waits for the first result of their plugin `check`.
  */
 
-import { healthTag, isServing, maintenanceOf } from "../../base/cluster/services.ts";
+import { healthTag, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { crashedId } from "../../services/own/deployed.ts";
@@ -60,7 +60,7 @@ export function chooseBatch(
   const pools = countPools(all, plan, size);
   const balancerPools = view ? countBalancerPools(view, all, plan, size) : [];
   // The fix for the selected service must get through, whatever else its members have.
-  const isFix = service !== undefined && all.every(({ seats }) => !seats.get(service)?.mayServe);
+  const isFix = service !== undefined && all.every(({ memberships }) => !memberships.get(service)?.mayServe);
   const alive = new Map(all.flatMap((one) => (one.member.status === "alive" ? [[one.member.name, one]] : [])));
   const batch: string[] = [];
   const emptied: string[] = [];
@@ -83,7 +83,7 @@ export function chooseBatch(
   }
   if (batch.length === 0) return { waitsFor: waitsFor ?? `${pending[0]} is not alive` };
   const isTaken = new Set(batch);
-  const reliedOn = [...new Set(batch.flatMap((name) => [...alive.get(name)!.seats.keys()]))].flatMap((name) => {
+  const reliedOn = [...new Set(batch.flatMap((name) => [...alive.get(name)!.memberships.keys()]))].flatMap((name) => {
     const rest = pools.get(name)!.members.filter((one) => serves(one, name) && !isTaken.has(one.member.name));
     return rest.length <= fewMax ? rest.map(({ member }) => member.name) : [];
   });
@@ -98,7 +98,7 @@ export function chooseBatch(
 /** Returns the pools in which a member may serve, each with the number of instances that it has without that member. */
 function poolsWithout(one: Tracked, pools: ReadonlyMap<string, Pool>, balancerPools: readonly BalancerPool[]) {
   const shares = new Map<Pool, number>();
-  for (const [name, { available, mayServe }] of one.seats) if (mayServe) shares.set(pools.get(name)!, available);
+  for (const [name, { available, mayServe }] of one.memberships) if (mayServe) shares.set(pools.get(name)!, available);
   for (const pool of balancerPools) {
     const share = pool.shares.get(one.member.name);
     if (share !== undefined) shares.set(pool, share);
@@ -114,15 +114,16 @@ function needsNoMinimum(one: Tracked, { isDeploy, minAvailable }: Plan, view: Po
 
 function countPools(all: readonly Tracked[], plan: Plan, size: number): ReadonlyMap<string, MemberPool> {
   const { minAvailable, service, targets } = plan;
-  const seated = new Map<string, Tracked[]>();
-  for (const one of all) for (const name of one.seats.keys()) if (!seated.get(name)?.push(one)) seated.set(name, [one]);
-  const pools = [...seated].map(([name, members]) => {
+  const byPool = new Map<string, Tracked[]>();
+  for (const one of all)
+    for (const name of one.memberships.keys()) if (!byPool.get(name)?.push(one)) byPool.set(name, [one]);
+  const pools = [...byPool].map(([name, members]) => {
     const isOneBatch = size >= targets.size && members.every(({ member }) => targets.has(member.name));
     const usual = members.length === 1 || (isOneBatch && !plan.isDeploy) ? 0 : 1;
     // Roles such as "canary" are small. The operator's minimum is meant for the services of their members.
     const isSecondary = name.startsWith(rolePrefix) && (service !== undefined || members.length === 1);
-    const limit = isSecondary && members.some(({ seats }) => seats.size > 1) ? usual : Infinity;
-    const available = members.reduce((sum, { seats }) => sum + seats.get(name)!.available, 0);
+    const limit = isSecondary && members.some(({ memberships }) => memberships.size > 1) ? usual : Infinity;
+    const available = members.reduce((sum, { memberships }) => sum + memberships.get(name)!.available, 0);
     const explain = () => listDown(members, name);
     return [name, { name, members, available, explain, minimum: Math.min(limit, minAvailable ?? usual) }] as const;
   });
@@ -138,7 +139,9 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
     .map((pool) => {
       const shares = new Map<string, number>();
       for (const server of pool.servers.filter(getsRequests)) {
-        const healthy = server.instances.filter(({ node, service }) => byName.get(node)?.seats.get(service)?.mayServe);
+        const healthy = server.instances.filter(
+          ({ node, service }) => byName.get(node)?.memberships.get(service)?.mayServe,
+        );
         for (const [node, service] of new Map(healthy.map((one) => [one.node, one.service])))
           shares.set(node, (shares.get(node) ?? 0) + Number(takes(server) && serves(byName.get(node)!, service)));
       }
@@ -154,13 +157,16 @@ function countBalancerPools(view: PoolsView, all: readonly Tracked[], plan: Plan
     });
 }
 
-function serves({ seats }: Tracked, pool: string): boolean {
-  return seats.get(pool)!.available > 0;
+function serves({ memberships }: Tracked, pool: string): boolean {
+  return memberships.get(pool)!.available > 0;
 }
 
 /** Targets that are down go first, then those that may serve, and those that do serve last. */
-function rankOf({ seats }: Tracked): number {
-  return Math.min(2, ...[...seats.values()].map(({ available, mayServe }) => (available > 0 ? 2 : Number(mayServe))));
+function rankOf({ memberships }: Tracked): number {
+  return Math.min(
+    2,
+    ...[...memberships.values()].map(({ available, mayServe }) => (available > 0 ? 2 : Number(mayServe))),
+  );
 }
 
 /** Whether all services of a member are down, and no check says that it serves its role. No minimum delays its fix. */
@@ -175,14 +181,14 @@ function listDown(members: readonly Tracked[], name: string): string {
   return down.length === 0 ? "" : ` (${named.join(", ")}${down.length > namedMax ? ", …" : ""})`;
 }
 
-function whyDown({ member, seats }: Tracked, pool: string): string {
+function whyDown({ member, memberships }: Tracked, pool: string): string {
   if (member.status !== "alive") return member.status;
-  const { unserved } = seats.get(pool)!;
+  const { unserved } = memberships.get(pool)!;
   if (unserved !== undefined) return unserved;
   const isInMaintenance = servicesOf(member).some(
     ({ service, health }) => service === pool && health === "maintenance",
   );
   if (isInMaintenance || maintenanceOf(member) !== undefined) return "maintenance";
   if (member.outdated) return "its instances are not known";
-  return isServing(member) && member.tags["weight"] === "0" ? "weight 0" : "down";
+  return isNodeHealthy(member) && member.tags["weight"] === "0" ? "weight 0" : "down";
 }

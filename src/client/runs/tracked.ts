@@ -7,7 +7,13 @@
  */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { hasFailedCheck, healthTag, isServing, maintenanceOf, unknownVersion } from "../../base/cluster/services.ts";
+import {
+  hasFailedCheck,
+  healthTag,
+  isNodeHealthy,
+  maintenanceOf,
+  unknownVersion,
+} from "../../base/cluster/services.ts";
 import { isNodeDrain, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, type ServiceProvider, servicesOf } from "../../services/instances.ts";
 import { crashedId, versionsIn } from "../../services/own/deployed.ts";
@@ -30,7 +36,7 @@ export interface Plan {
 export type WhyUnserved = (instance: ListedInstance) => string | undefined;
 
 /** A member's part in one pool. */
-export interface Seat {
+export interface PoolMembership {
   readonly available: number;
   /** Also true if only a drain, a restart of its agent or an outdated list hides its instances. */
   readonly mayServe: boolean;
@@ -42,7 +48,7 @@ export interface Tracked {
   /** Its status is "forgotten" if the agent no longer lists it. */
   readonly member: ServiceProvider;
   /** By pool. In a pool that the member has lost, it is down, so that the rest does not pass for a single server. */
-  readonly seats: ReadonlyMap<string, Seat>;
+  readonly memberships: ReadonlyMap<string, PoolMembership>;
   readonly hasLostPool: boolean;
   /** A check of the whole node has failed. A restart of its agent removes the tag, but does not change this. */
   readonly isDown: boolean;
@@ -53,7 +59,7 @@ export interface Tracked {
 
 export const rolePrefix = "the role ";
 const poolOfTargets = "the targets";
-const down: Seat = { available: 0, mayServe: false };
+const down: PoolMembership = { available: 0, mayServe: false };
 
 /** Returns the record of a member after another look at it. `isOk`: its script has succeeded. */
 export function observe(before: Tracked | undefined, member: ServiceProvider, plan: Plan, isOk = false): Tracked {
@@ -64,18 +70,19 @@ export function observe(before: Tracked | undefined, member: ServiceProvider, pl
   const isDeployed = wasDeployed || (isOk && isAlive && !isDrained);
   // Without a drain, its own script may move it to other pools.
   const hasMoved = isDeployed && !wasDeployed && !hasLostPool && !plan.drains;
-  const former = hasMoved ? [] : [...(before?.seats.keys() ?? [])];
-  const seats = seatsOf(member, plan, former);
+  const former = hasMoved ? [] : [...(before?.memberships.keys() ?? [])];
+  const memberships = membershipsOf(member, plan, former);
   const isOut = isDown || member.tags["weight"] === "0";
-  if (isDrained || isOut) for (const pool of seats.keys()) seats.set(pool, { available: 0, mayServe: isDrained });
-  const lost = former.filter((pool) => !seats.has(pool));
-  for (const pool of lost) seats.set(pool, down);
-  return { member, seats, hasLostPool: lost.length > 0, isDown, isDeployed, whenChosen };
+  if (isDrained || isOut)
+    for (const pool of memberships.keys()) memberships.set(pool, { available: 0, mayServe: isDrained });
+  const lost = former.filter((pool) => !memberships.has(pool));
+  for (const pool of lost) memberships.set(pool, down);
+  return { member, memberships, hasLostPool: lost.length > 0, isDown, isDeployed, whenChosen };
 }
 
-/** Seats a member, as down, in the pool of a role that a failed check had removed before the run began. */
+/** Adds a member, as down, to the pool of a role that a failed check had removed before the run began. */
 export function withLostRole(one: Tracked, role: string): Tracked {
-  return { ...one, seats: new Map(one.seats).set(rolePrefix + role, down), hasLostPool: true };
+  return { ...one, memberships: new Map(one.memberships).set(rolePrefix + role, down), hasLostPool: true };
 }
 
 /** Returns what is wrong with a member that the run has deployed. An operator's maintenance is no fault. */
@@ -88,7 +95,7 @@ export function whyNotHealthy({ member, isDown }: Tracked, plan: Plan): string |
   if (maintenanceOf(member) !== undefined) return undefined;
   const lacking = instances.find((one) => !isAvailable(one) && one.health !== "maintenance");
   if (lacking !== undefined) return `${lacking.service} is ${lacking.health}`;
-  return isServing(member) && !isDown ? undefined : "it has the tag check=down";
+  return isNodeHealthy(member) && !isDown ? undefined : "it has the tag check=down";
 }
 
 /** A program that has crashed holds up only the runs for its own service. */
@@ -105,28 +112,32 @@ function isInDrain(member: ServiceProvider, whenChosen: Tracked | undefined): bo
 }
 
 /** A balancer can select by service or by role, so a member counts in both. Targets that have neither are one pool. */
-function seatsOf(given: ServiceProvider, plan: Plan, former: readonly string[]): Map<string, Seat> {
+function membershipsOf(given: ServiceProvider, plan: Plan, former: readonly string[]): Map<string, PoolMembership> {
   const member = plan.drains && given.status === "left" ? { ...given, status: "failed" } : given;
   if (member.status === "left") return new Map();
   const isTarget = plan.targets.has(member.name);
   // The list of a failed target can be unknown.
-  const seats = new Map(isTarget && plan.service !== undefined ? [[plan.service, down]] : []);
+  const memberships = new Map(isTarget && plan.service !== undefined ? [[plan.service, down]] : []);
   for (const instance of countedIn(member, plan)) {
     const { service, available, health, outdated, reason, weight } = instance;
-    const seat = seats.get(service) ?? down;
+    const membership = memberships.get(service) ?? down;
     const serves = available && weight > 0;
     const isHidden = health === "starting" || isServiceDrain(reason) || outdated === true;
-    const mayServe = seat.mayServe || serves || (member.status === "alive" && isHidden);
+    const mayServe = membership.mayServe || serves || (member.status === "alive" && isHidden);
     const unserved = serves ? plan.whyUnserved?.(instance) : undefined;
     const counts = serves && !outdated && unserved === undefined;
-    seats.set(service, { available: seat.available + Number(counts), mayServe, unserved: seat.unserved ?? unserved });
+    memberships.set(service, {
+      available: membership.available + Number(counts),
+      mayServe,
+      unserved: membership.unserved ?? unserved,
+    });
   }
-  if (plan.isDeploy) return seats;
+  if (plan.isDeploy) return memberships;
   const { role = "" } = member.tags;
-  const serves = member.status === "alive" && isServing(member);
-  const seat = { available: Number(serves), mayServe: serves };
-  if (role !== "") seats.set(rolePrefix + role, seat);
-  else if (isTarget && seats.size === 0 && former.every((pool) => pool === poolOfTargets))
-    seats.set(poolOfTargets, seat);
-  return seats;
+  const serves = member.status === "alive" && isNodeHealthy(member);
+  const membership = { available: Number(serves), mayServe: serves };
+  if (role !== "") memberships.set(rolePrefix + role, membership);
+  else if (isTarget && memberships.size === 0 && former.every((pool) => pool === poolOfTargets))
+    memberships.set(poolOfTargets, membership);
+  return memberships;
 }

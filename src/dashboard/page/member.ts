@@ -2,7 +2,7 @@ import {
   balancerTag,
   healthTag,
   isCutOff,
-  isServing,
+  isNodeHealthy,
   listTag,
   maintenanceOf,
   serviceNamesIn,
@@ -43,7 +43,7 @@ const failingTexts = new WeakMap<Member, string>();
 export function describeFailing(member: Member): string {
   if (member.status !== "alive" || maintenanceOf(member) !== undefined) return "";
   if (isCutOff(member)) return "No member can connect to it";
-  if (!isServing(member)) return "A check fails";
+  if (!isNodeHealthy(member)) return "A check fails";
   let text = failingTexts.get(member);
   if (text === undefined) {
     const down = servicesOf(member)

@@ -3,10 +3,10 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import { describeInstance, hasPort, listServices } from "../../services/instances.ts";
 import { type Declaration, toAnnounced } from "../../services/own/declaration.ts";
 import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
-import { untilLetGo } from "../../services/readers/let-go.ts";
 import { describeNote } from "../../services/readers/pools.ts";
 import { Readers } from "../../services/readers/readers.ts";
 import { askForRoutes } from "../../services/readers/route-channel.ts";
+import { waitForDrain } from "../../services/readers/wait-for-drain.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 interface Removal {
@@ -39,7 +39,7 @@ export async function awaitRouting(deps: ServiceDeps, { owner, remaining, remove
   };
   const sleep = (ms: number) => new Promise<boolean>((resolve) => timers.after(ms, () => resolve(!stopped.aborted)));
   const plan = { minimumMs: 0, requestsMs: undefined };
-  const wait = () => untilLetGo(plan, { judge, sleep, nowMs: () => clock.monotonicMs(), waitsFor: () => undefined });
+  const wait = () => waitForDrain(plan, { judge, sleep, nowMs: () => clock.monotonicMs(), waitsFor: () => undefined });
   const outcome = instances.some(hasPort) ? await untilAborted(stopped, wait).catch(() => undefined) : undefined;
   if (outcome?.kind === "stuck")
     logger.log("WARN", escapeUnprintable(`serf: the drain ends, although ${describeNote(outcome.routing[0]!)}`));

@@ -5,7 +5,7 @@
 
 import { createHash } from "node:crypto";
 import { type Endpoint, formatEndpoint, isSameEndpoint } from "../../base/address.ts";
-import { isServing } from "../../base/cluster/services.ts";
+import { isNodeHealthy } from "../../base/cluster/services.ts";
 import { integer, type OptionType, option, type ResolvedOptions, text, texts } from "../../base/options/options.ts";
 import { isInOwnMaintenance, isServiceDrain } from "../../services/drain-marks.ts";
 import { instancesOf, isAvailable, weightMax } from "../../services/instances.ts";
@@ -89,7 +89,7 @@ export function serversOf(members: readonly PluginMember[], pool: PoolChoice): P
   const alive = members.filter(({ status }) => status === "alive");
   const candidates = pool.service === "" ? oncePerMachine(alive.filter(fits), pool.portTag) : alive;
   for (const member of candidates) {
-    if (!isServing(member)) continue;
+    if (!isNodeHealthy(member)) continue;
     if (member.outdated && pool.service !== "")
       problems.push(`cannot fetch the instances of ${member.name}: ${member.outdated}`);
     for (const server of serversOfMember(member, pool, fits, problems)) {

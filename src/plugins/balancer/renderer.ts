@@ -53,13 +53,13 @@ export class Renderer<O extends CommonOptions> {
     this.context = context;
     this.known = known;
     this.last = new LastServers(kind, known);
-    const seatsOf = (member: PluginMember, options: O, mark = "") =>
+    const membershipsOf = (member: PluginMember, options: O, mark = "") =>
       kind
         .model([member], options)
         .pools.flatMap(({ name, servers }) => servers.map((server) => [mark + name, server] as const));
     this.silent = new SilentMembers(context, known, (member) => [
-      ...seatsOf(member, context.options),
-      ...(this.applied ? seatsOf(member, this.applied, appliedMark) : []),
+      ...membershipsOf(member, context.options),
+      ...(this.applied ? membershipsOf(member, this.applied, appliedMark) : []),
     ]);
   }
 

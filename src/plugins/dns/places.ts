@@ -1,7 +1,7 @@
 /** Determines the names of the zone under which a member is found. */
 
 import { ipToBytes } from "../../base/address.ts";
-import { balancerTag, healthTag, isServing, listTag } from "../../base/cluster/services.ts";
+import { balancerTag, healthTag, isNodeHealthy, listTag } from "../../base/cluster/services.ts";
 import type { PluginMember } from "../plugin.ts";
 import { keyOf, type Labels, labelsFor, reverseName } from "./names.ts";
 import { type MemberOptions, remembered, ZoneMember } from "./zone-member.ts";
@@ -52,7 +52,7 @@ export class Placing {
     for (const [key, value] of Object.entries(tags)) {
       if (key === listTag || key === balancerTag) continue;
       // A node with failing checks keeps its own name, but clients that ask for a service do not get its address.
-      if (key !== healthTag && !isServing({ tags })) continue;
+      if (key !== healthTag && !isNodeHealthy({ tags })) continue;
       if (key === "role") names.push(...this.placesAt(this.within("role", labelsFor(value, singleBytesMax)), "group"));
       const keyLabels = this.within("tag", labelsFor(key, pairedBytesMax));
       names.push(...this.placesAt(keyLabels, "group"));

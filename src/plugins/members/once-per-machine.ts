@@ -1,4 +1,4 @@
-import { isProgram, isServing } from "../../base/cluster/services.ts";
+import { isNodeHealthy, isProgram } from "../../base/cluster/services.ts";
 import type { PluginMember } from "../plugin.ts";
 
 /**
@@ -11,7 +11,7 @@ export function oncePerMachine(members: readonly PluginMember[], portTag = ""): 
   const standIns = new Map<string, PluginMember>();
   for (const program of members.filter((one) => repeats(one) && !withAgent.has(one.address))) {
     const chosen = standIns.get(program.address);
-    if (chosen?.status !== "alive" || !isServing(chosen)) standIns.set(program.address, program);
+    if (chosen?.status !== "alive" || !isNodeHealthy(chosen)) standIns.set(program.address, program);
   }
   return members.filter((one) => !repeats(one) || standIns.get(one.address) === one);
 }

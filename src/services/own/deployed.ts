@@ -24,11 +24,11 @@ export interface Deployed {
   /** Set while a start-first deploy is in doubt. */
   readonly beside?: Beside | undefined;
   /** The balancers that used the service at its last cutover. */
-  readonly fronts?: readonly Front[] | undefined;
+  readonly fronts?: readonly Frontend[] | undefined;
 }
 
 /** A port at which a balancer takes its clients. It shows that the balancer runs, even if its agent does not. */
-export interface Front {
+export interface Frontend {
   readonly member: string;
   readonly port: number;
 }

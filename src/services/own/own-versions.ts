@@ -7,7 +7,7 @@
 
 import { serviceNamesIn, unknownVersion, versionTag } from "../../base/cluster/services.ts";
 import { isAvailable } from "../instances.ts";
-import { type Beside, type Deployed, type Front, judgedOf, versionsIn } from "./deployed.ts";
+import { type Beside, type Deployed, type Frontend, judgedOf, versionsIn } from "./deployed.ts";
 import type { OwnInstances } from "./own-instances.ts";
 import { declaredIn, withDeployed } from "./sources.ts";
 
@@ -102,7 +102,7 @@ export class OwnVersions {
     return this.idsOf(deploy!.service).filter((id) => !beside.oldIds.includes(id));
   }
 
-  frontsOf(service: string): readonly Front[] {
+  frontendsOf(service: string): readonly Frontend[] {
     return this.lastDeploy(service)?.fronts ?? [];
   }
 

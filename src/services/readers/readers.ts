@@ -20,7 +20,7 @@ export type AskForRoutes = (
 ) => Promise<readonly MemberRoutes[] | undefined>;
 
 /** What one round of answers says about a drain. */
-export interface Standing {
+export interface DrainStatus {
   /** These may send new requests. */
   readonly routing: ReaderNote[];
   /** An old worker of these may send one more request. */
@@ -79,12 +79,12 @@ export class Readers {
     question: RouteQuestion,
     counts: (route: Route) => boolean,
     isDown = (_endpoint: string) => false,
-  ): Promise<Standing> {
+  ): Promise<DrainStatus> {
     for (const member of question.draining) this.drained.add(member);
     const { behind, pools, unknown } = await this.look(question);
     const ofKinds = (...kinds: UnknownReader["kind"][]) =>
       unknown.flatMap(({ kind, member, reader, reason }) => (kinds.includes(kind) ? { member, reader, reason } : []));
-    const standing: Standing = {
+    const status: DrainStatus = {
       routing: ofKinds("stranded"),
       doubtful: [],
       busy: [],
@@ -93,9 +93,9 @@ export class Readers {
       unconfirmed: ofKinds("blind", "unasked"),
       ignored: ofKinds("off"),
     };
-    for (const pool of pools) judgePool(pool, pool.servers.filter(counts), isDown, standing);
-    for (const reader of behind) addOnce(standing.routing, { ...reader, reason: "has not heard of the drain" });
-    return standing;
+    for (const pool of pools) judgePool(pool, pool.servers.filter(counts), isDown, status);
+    for (const reader of behind) addOnce(status.routing, { ...reader, reason: "has not heard of the drain" });
+    return status;
   }
 
   /** Whether the answers show what a balancer on this member does, or that it is off. */
@@ -151,24 +151,27 @@ function hasReaders(answer: MemberRoutes): boolean {
   return "readers" in answer ? answer.readers.length > 0 : answer.balancer === "runs" || answer.balancer === "off";
 }
 
-function judgePool(pool: Pool, all: readonly Route[], isDown: (endpoint: string) => boolean, standing: Standing): void {
+function judgePool(
+  pool: Pool,
+  all: readonly Route[],
+  isDown: (endpoint: string) => boolean,
+  status: DrainStatus,
+): void {
   const note = (reason: string): ReaderNote => ({ member: pool.member, reader: pool.reader, reason });
   const fixed = all.filter(({ isFixed }) => isFixed);
   const routes = all.filter(({ endpoint, isFixed }) => !isFixed && !isDown(endpoint));
   const routed = routes.filter(({ state }) => state === "routed" || state === "missing");
   const doubtful = routes.filter(({ state }) => state === "doubtful");
   if (fixed.length > 0)
-    standing.ignored.push(
-      note(`has the fixed server ${nameEndpoints(fixed)} in ${pool.name}, whose requests can fail`),
-    );
+    status.ignored.push(note(`has the fixed server ${nameEndpoints(fixed)} in ${pool.name}, whose requests can fail`));
   if (routed.length > 0)
-    addOnce(standing.routing, note(withCause(`still routes to ${nameEndpoints(routed)}`, pool.problem)));
-  if (doubtful.length > 0) addOnce(standing.doubtful, note(`has an old worker that knows ${nameEndpoints(doubtful)}`));
+    addOnce(status.routing, note(withCause(`still routes to ${nameEndpoints(routed)}`, pool.problem)));
+  if (doubtful.length > 0) addOnce(status.doubtful, note(`has an old worker that knows ${nameEndpoints(doubtful)}`));
   else if (routes.some(({ requests }) => requests === undefined))
-    addOnce(standing.unconfirmed, note("cannot count its requests"));
-  standing.oldConnections += Math.max(0, ...doubtful.map(({ oldConnections = 0 }) => oldConnections));
-  if (routes.some(({ requests = 0 }) => requests > 0)) addOnce(standing.busy, note("has requests under way"));
-  for (const { isFixed, requests = 0 } of all) if (!isFixed) standing.requests += requests;
+    addOnce(status.unconfirmed, note("cannot count its requests"));
+  status.oldConnections += Math.max(0, ...doubtful.map(({ oldConnections = 0 }) => oldConnections));
+  if (routes.some(({ requests = 0 }) => requests > 0)) addOnce(status.busy, note("has requests under way"));
+  for (const { isFixed, requests = 0 } of all) if (!isFixed) status.requests += requests;
 }
 
 /** A reader with several pools is named once. */

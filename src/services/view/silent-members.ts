@@ -60,13 +60,13 @@ interface Failure {
   readonly member: Member;
   /** Only the saved members have it. If its agent accepts connections, it belongs to another cluster now. */
   readonly isUnmet: boolean;
-  readonly seats: Map<string, Seat>;
+  readonly memberships: Map<string, PoolMembership>;
   isGone: boolean;
   cancel: () => void;
 }
 
 /** One endpoint of a failed member. */
-interface Seat extends Endpoint {
+interface PoolMembership extends Endpoint {
   readonly failure: Failure;
   answers: boolean;
   /** The number of tests in a row without any answer. Undefined before the first test. */
@@ -82,8 +82,8 @@ export class SilentMembers {
   private alive: ReadonlySet<string> = new Set();
   private kept: ReadonlyMap<string, ReadonlySet<Failure>> = new Map();
   private reported = "";
-  private doubted: ReadonlySet<Seat> = new Set();
-  private readonly testing = new Map<Seat, Promise<void>>();
+  private doubted: ReadonlySet<PoolMembership> = new Set();
+  private readonly testing = new Map<PoolMembership, Promise<void>>();
   private isRoundSet = false;
 
   constructor(context: Surroundings, known: KnownMembers, poolsOf: PoolsOf) {
@@ -142,30 +142,30 @@ export class SilentMembers {
     for (const member of absentees.size === 0 ? [] : alive)
       for (const pool of new Map(this.poolsOf(member)).keys()) serving.set(pool, (serving.get(pool) ?? 0) + 1);
     const verdicts = [...absentees].map(([pool, failures]) => {
-      const facts = [...failures].map(([failure, seats]) => {
-        return { failure, seats, isGone: failure.isGone, answers: seats.some(({ answers }) => answers) };
+      const facts = [...failures].map(([failure, memberships]) => {
+        return { failure, memberships, isGone: failure.isGone, answers: memberships.some(({ answers }) => answers) };
       });
       return { pool, ...judgePool(serving.get(pool) ?? 0, facts) };
     });
-    this.doubted = new Set(verdicts.flatMap(({ doubted }) => doubted.flatMap(({ seats }) => seats)));
+    this.doubted = new Set(verdicts.flatMap(({ doubted }) => doubted.flatMap(({ memberships }) => memberships)));
     // A result is only good while it is renewed.
-    for (const seat of [...this.failures.values()].flatMap(({ seats }) => [...seats.values()]))
-      if (!this.doubted.has(seat)) Object.assign(seat, { answers: false, misses: undefined });
+    for (const membership of [...this.failures.values()].flatMap(({ memberships }) => [...memberships.values()]))
+      if (!this.doubted.has(membership)) Object.assign(membership, { answers: false, misses: undefined });
     this.kept = new Map(verdicts.map(({ pool, kept }) => [pool, new Set(kept.map(({ failure }) => failure))]));
     this.report();
     this.test([...this.doubted].filter(({ misses }) => misses === undefined));
     this.testLater();
   }
 
-  /** Returns the seats by pool and member. */
-  private findAbsentees(justFailed: ReadonlySet<Failure>): ReadonlyMap<string, ReadonlyMap<Failure, Seat[]>> {
-    const absentees = new Map<string, Map<Failure, Seat[]>>();
+  /** Returns the pool memberships by pool and member. */
+  private findAbsentees(justFailed: ReadonlySet<Failure>): ReadonlyMap<string, ReadonlyMap<Failure, PoolMembership[]>> {
+    const absentees = new Map<string, Map<Failure, PoolMembership[]>>();
     for (const failure of this.failures.values()) {
       for (const [pool, server] of this.poolsOf(failure.member)) {
-        const failures = absentees.get(pool) ?? new Map<Failure, Seat[]>();
-        const seats = failures.get(failure) ?? [];
-        seats.push(seatOf(failure, server, justFailed.has(failure)));
-        absentees.set(pool, failures.set(failure, seats));
+        const failures = absentees.get(pool) ?? new Map<Failure, PoolMembership[]>();
+        const memberships = failures.get(failure) ?? [];
+        memberships.push(membershipOf(failure, server, justFailed.has(failure)));
+        absentees.set(pool, failures.set(failure, memberships));
       }
     }
     return absentees;
@@ -186,7 +186,7 @@ export class SilentMembers {
     for (const [name, one] of failed) {
       if (this.failures.has(name)) continue;
       const member = { ...one, status: "alive" } as const;
-      const failure = { member, isUnmet: unmet.has(one), seats: new Map(), isGone: false, cancel: () => {} };
+      const failure = { member, isUnmet: unmet.has(one), memberships: new Map(), isGone: false, cancel: () => {} };
       this.failures.set(name, failure);
       this.forgetLater(failure);
       if (this.alive.has(name)) fresh.add(failure);
@@ -223,41 +223,43 @@ export class SilentMembers {
     if (this.isRoundSet || this.doubted.size === 0) return;
     this.isRoundSet = true;
     this.context.scheduler.after(againMs, async () => {
-      const seats = [...this.doubted];
-      while (seats.length > 0) await this.test(seats.splice(0, testsAtOnce));
+      const memberships = [...this.doubted];
+      while (memberships.length > 0) await this.test(memberships.splice(0, testsAtOnce));
       this.isRoundSet = false;
       this.testLater();
     });
   }
 
-  private async test(seats: readonly Seat[]): Promise<void> {
-    const begun = seats.filter((seat) => !this.testing.has(seat)).slice(0, testsAtOnce - this.testing.size);
+  private async test(memberships: readonly PoolMembership[]): Promise<void> {
+    const begun = memberships
+      .filter((membership) => !this.testing.has(membership))
+      .slice(0, testsAtOnce - this.testing.size);
     let [open, hasNews] = [begun.length, false];
-    const tests = begun.map((seat) => {
-      const done = this.testSeat(seat).then((hasChanged) => {
-        this.testing.delete(seat);
+    const tests = begun.map((membership) => {
+      const done = this.testMembership(membership).then((hasChanged) => {
+        this.testing.delete(membership);
         open -= 1;
         hasNews ||= hasChanged;
-        // A review reads all seats, so many of them share one.
+        // A review reads all pool memberships, so many of them share one.
         if (hasNews && (open === 0 || this.doubted.size <= testsAtOnce)) this.reviewAfterTest();
       });
-      this.testing.set(seat, done);
+      this.testing.set(membership, done);
       return done;
     });
     await Promise.all(tests);
   }
 
   /** Resolves to whether the result is news. */
-  private async testSeat(seat: Seat): Promise<boolean> {
-    const { failure, answers, misses } = seat;
+  private async testMembership(membership: PoolMembership): Promise<boolean> {
+    const { failure, answers, misses } = membership;
     if (await this.isAgentGone(failure)) failure.isGone = true;
     if (failure.isGone) return true;
-    const result = await this.context.pools!.connect(seat.address, seat.port, serviceTimeoutMs);
+    const result = await this.context.pools!.connect(membership.address, membership.port, serviceTimeoutMs);
     if (result !== "silent" && this.failures.get(failure.member.name) === failure) this.forgetLater(failure);
-    seat.misses = result === "silent" ? (misses ?? 1) + 1 : 0;
+    membership.misses = result === "silent" ? (misses ?? 1) + 1 : 0;
     // One miss after an answer can be a slow moment of this node.
-    seat.answers = result === "accepted" || (answers && seat.misses === 1);
-    return misses === undefined || seat.answers !== answers;
+    membership.answers = result === "accepted" || (answers && membership.misses === 1);
+    return misses === undefined || membership.answers !== answers;
   }
 
   private async isAgentGone({ member: { address, port }, isUnmet }: Failure): Promise<boolean> {
@@ -276,15 +278,21 @@ export class SilentMembers {
 }
 
 /** A member that has just failed counts as answering until its test, so that the pool has no gap. */
-function seatOf(failure: Failure, { address, port }: Endpoint, hasJustFailed: boolean): Seat {
+function membershipOf(failure: Failure, { address, port }: Endpoint, hasJustFailed: boolean): PoolMembership {
   const key = formatEndpoint({ address, port });
-  const seat = failure.seats.get(key) ?? { failure, address, port, answers: hasJustFailed, misses: undefined };
-  failure.seats.set(key, seat);
-  return seat;
+  const membership = failure.memberships.get(key) ?? {
+    failure,
+    address,
+    port,
+    answers: hasJustFailed,
+    misses: undefined,
+  };
+  failure.memberships.set(key, membership);
+  return membership;
 }
 
-function withAnswering({ member, seats }: Failure, isWanted: (one: AnnouncedInstance) => boolean): Member {
+function withAnswering({ member, memberships }: Failure, isWanted: (one: AnnouncedInstance) => boolean): Member {
   const answers = ({ address = member.address, port }: AnnouncedInstance) =>
-    seats.get(formatEndpoint({ address, port }))?.answers;
+    memberships.get(formatEndpoint({ address, port }))?.answers;
   return { ...member, instances: announcedBy(member).filter((one) => isWanted(one) && answers(one)) };
 }

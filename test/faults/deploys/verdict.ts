@@ -4,7 +4,7 @@ import type { Balancer } from "./balancers.ts";
 import type { Request } from "./clients.ts";
 import { drainMarginMs } from "./times.ts";
 
-type Front = Pick<Balancer, "front" | "kind">;
+type Frontend = Pick<Balancer, "front" | "kind">;
 
 /** One run of `serf deploy`. */
 export interface Attempt {
@@ -23,11 +23,11 @@ export class Outages {
     return this.all.some(({ toMs }) => toMs === Infinity);
   }
 
-  begin(balancers: readonly Front[], fromMs = Date.now()): void {
+  begin(balancers: readonly Frontend[], fromMs = Date.now()): void {
     for (const { front } of balancers) this.all.push({ front, fromMs, toMs: Infinity });
   }
 
-  end({ front }: Front, atMs = Date.now()): void {
+  end({ front }: Frontend, atMs = Date.now()): void {
     for (const outage of this.all) if (outage.front === front) outage.toMs = Math.min(outage.toMs, atMs);
   }
 
@@ -38,7 +38,7 @@ export class Outages {
 
 export function lostRequests(
   requests: readonly Request[],
-  balancers: readonly Front[],
+  balancers: readonly Frontend[],
   outages: Outages,
   attempts: readonly Attempt[],
 ): Request[] {
@@ -50,7 +50,7 @@ export function lostRequests(
 }
 
 /** Each reload of Caddy can reset a new connection: see docs/guides/INTEGRATIONS.md. A lost instance gives a 502 or 503. */
-function isCaddysReset({ front, problem }: Request, balancers: readonly Front[]): boolean {
+function isCaddysReset({ front, problem }: Request, balancers: readonly Frontend[]): boolean {
   return problem === "ECONNRESET" && balancers.some((one) => one.front === front && one.kind === "caddy");
 }
 

@@ -23,7 +23,7 @@ const versions = {
   doubt: ignore,
   confirm: () => "",
   leftBy: () => [],
-  frontsOf: () => [],
+  frontendsOf: () => [],
   restore: ignore,
 };
 const checks = { checkAnew: ignore, checkOneAnew: ignore, checkOf: () => undefined, hurry: ignore };

@@ -20,7 +20,7 @@ import { StateMark } from "./state-mark.tsx";
 
 const healths = Object.keys(healthStates);
 const collator = new Intl.Collator("en", { numeric: true });
-const standings: Partial<Record<ListedInstance["why"], string>> = {
+const stateRemarks: Partial<Record<ListedInstance["why"], string>> = {
   "weight 0": "No requests: weight 0",
   restarting: "Gets requests while its agent restarts",
   silent: "Gets requests, because it answers",
@@ -188,7 +188,7 @@ export function Instances({ atFirst, explain, instances, isOfMember }: Instances
 function InstanceDetails({ instance }: { readonly instance: ListedInstance }): JSX.Element | null {
   const { health, reason, serving, tags, weight, why } = instance;
   const parts = [
-    standings[why] ?? (!serving && `No requests${reason && `: ${reason}`}`),
+    stateRemarks[why] ?? (!serving && `No requests${reason && `: ${reason}`}`),
     weight > 1 && `weight ${weight}`,
     ...Object.entries(tags).map(([tag, value]) => `${tag}=${value}`),
     instance.outdated && health !== "failed" && "may be outdated",

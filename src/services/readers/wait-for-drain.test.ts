@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { type LetGoPlan, untilLetGo } from "./let-go.ts";
 import { describeNote } from "./pools.ts";
 import { Readers } from "./readers.ts";
 import type { AbsentMember, MemberRoutes, Reader, Route } from "./routes.ts";
+import { type DrainTimes, waitForDrain } from "./wait-for-drain.ts";
 
 const question = { endpoints: ["10.0.0.2:80"], services: ["shop"], draining: ["web"] };
 const route = (state: Route["state"], requests: number | undefined = 0, service = "shop"): Route => ({
@@ -30,7 +30,7 @@ const absent = (
 });
 
 /** The balancer gives each answer from its second on. Returns the ending with its second, and who was asked. */
-async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Partial<LetGoPlan> = {}) {
+async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Partial<DrainTimes> = {}) {
   let nowMs = 0;
   const asked = new Set<string>();
   const readers = new Readers(async (_, members) => {
@@ -38,7 +38,7 @@ async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Pa
     const answer = Object.entries(answers).findLast(([second]) => Number(second) * 1000 <= nowMs)![1];
     return answer && [answer, ...(members ? [] : [{ member: "web", isBehind: false, readers: [] }])];
   });
-  const outcome = await untilLetGo(
+  const outcome = await waitForDrain(
     { minimumMs: 1_000, requestsMs: 30_000, ...plan },
     {
       judge: () => readers.judgeDrain(question, ({ service }) => service === "shop"),
@@ -153,7 +153,7 @@ test("a balancer that the run itself has shut down does not hold up the next dra
   expect([routing, unconfirmed.map(describeNote)]).toEqual([[], ["lb is marked as failed"]]);
 });
 
-test.each<[Partial<LetGoPlan>, string]>([
+test.each<[Partial<DrainTimes>, string]>([
   [{ requestsMs: 3_000 }, "over at 3, 1 cut"],
   [{ requestsMs: 3_000, minimumMs: 60_000 }, "over at 60, 1 cut"],
   [{ requestsMs: undefined }, "over at 1, 1 cut"],

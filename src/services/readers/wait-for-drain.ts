@@ -1,7 +1,7 @@
 /** Waits until the readers have let go of drained endpoints. It has no I/O or clock of its own. */
 
 import type { ReaderNote } from "./pools.ts";
-import type { Standing } from "./readers.ts";
+import type { DrainStatus } from "./readers.ts";
 
 /** The time that a balancer gets to stop routing. */
 export const routingMsMax = 30_000;
@@ -11,7 +11,7 @@ const lateRoutingMsMax = 6_000;
 const doubtMsMax = 10_000;
 const askEveryMs = 50;
 
-export interface LetGoPlan {
+export interface DrainTimes {
   /** The drain lasts at least this long. */
   readonly minimumMs: number;
   /** A longer minimum, which applies if a reader cannot confirm. */
@@ -20,9 +20,9 @@ export interface LetGoPlan {
   readonly requestsMs: number | undefined;
 }
 
-export interface LetGoDeps {
+export interface DrainWaitDeps {
   /** Asks the readers once. */
-  judge(): Promise<Standing>;
+  judge(): Promise<DrainStatus>;
   nowMs(): number;
   /** Resolves to false if the wait is given up. */
   sleep(ms: number): Promise<boolean>;
@@ -30,19 +30,22 @@ export interface LetGoDeps {
   waitsFor(readers: readonly ReaderNote[], isOverdue: boolean): void;
 }
 
-export type LetGo =
+export type DrainOutcome =
   /** No reader that can know routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
   | {
       readonly kind: "over";
       readonly cutRequests: number;
       readonly unconfirmed: readonly ReaderNote[];
-      readonly last: Standing;
+      readonly last: DrainStatus;
     }
   | { readonly kind: "stuck"; readonly routing: readonly ReaderNote[] }
   | { readonly kind: "given up" };
 
 /** A drain is over only by a round that began after its minimum, because a reader can restart with an old pool. */
-export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFor }: LetGoDeps): Promise<LetGo> {
+export async function waitForDrain(
+  plan: DrainTimes,
+  { judge, nowMs, sleep, waitsFor }: DrainWaitDeps,
+): Promise<DrainOutcome> {
   const beganMs = nowMs();
   /** When the routing first stopped. A reader that routes again does not renew the time for requests. */
   let stoppedMs: number | undefined;
@@ -50,8 +53,8 @@ export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFo
   let routesSinceMs: number | undefined;
   for (;;) {
     const askedMs = nowMs();
-    const standing = await judge();
-    const { doubtful, requests, routing, unconfirmed } = standing;
+    const status = await judge();
+    const { doubtful, requests, routing, unconfirmed } = status;
     const minimumEndMs = beganMs + ((unconfirmed.length > 0 && plan.unconfirmedMs) || plan.minimumMs);
     const isPastMinimum = askedMs >= minimumEndMs;
     let pauseMs = askEveryMs;
@@ -63,17 +66,22 @@ export async function untilLetGo(plan: LetGoPlan, { judge, nowMs, sleep, waitsFo
     } else {
       routesSinceMs = undefined;
       stoppedMs ??= askedMs;
-      const awaited = stillAwaited(standing, plan, askedMs - beganMs, askedMs - stoppedMs);
+      const awaited = stillAwaited(status, plan, askedMs - beganMs, askedMs - stoppedMs);
       if (!isPastMinimum) pauseMs = Math.max(0, minimumEndMs - nowMs());
       else if (awaited.length > 0) waitsFor(awaited, true);
-      else return { kind: "over", cutRequests: requests, unconfirmed: [...unconfirmed, ...doubtful], last: standing };
+      else return { kind: "over", cutRequests: requests, unconfirmed: [...unconfirmed, ...doubtful], last: status };
     }
     if (!(await sleep(pauseMs))) return { kind: "given up" };
   }
 }
 
 /** Returns the readers that route no more, but may still use the endpoints within their time. */
-function stillAwaited({ busy, doubtful }: Standing, { requestsMs }: LetGoPlan, lastedMs: number, unroutedMs: number) {
+function stillAwaited(
+  { busy, doubtful }: DrainStatus,
+  { requestsMs }: DrainTimes,
+  lastedMs: number,
+  unroutedMs: number,
+) {
   if (requestsMs === undefined) return lastedMs < doubtMsMax ? doubtful : [];
   return unroutedMs < requestsMs ? [...busy, ...doubtful] : [];
 }

@@ -22,11 +22,11 @@ import { internalQueryPrefix, isInternalQuery, pingQueryName } from "../serf/que
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
 import { Serf } from "../serf/serf.ts";
+import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
+import { announcedBalancers } from "../services/consumers/outages.ts";
+import { askForRoutes, serveRoutes } from "../services/consumers/route-channel.ts";
+import type { MemberRoutes, RouteQuestion } from "../services/consumers/routes.ts";
 import type { AttachedPrograms } from "../services/programs/attached-programs.ts";
-import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
-import { announcedBalancers } from "../services/readers/outages.ts";
-import { askForRoutes, serveRoutes } from "../services/readers/route-channel.ts";
-import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentDeps, SharedParts } from "./agent-deps.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { FormerCluster } from "./data-dir/former-cluster.ts";
@@ -49,7 +49,7 @@ import { probeAbsentBalancers } from "./services/absent-balancers.ts";
 import { AgentHealth } from "./services/health.ts";
 import { measureHealth } from "./services/health-gauges.ts";
 import { OwnTags } from "./services/own-tags.ts";
-import { findPluginReaders } from "./services/plugin-readers.ts";
+import { findPluginConsumers } from "./services/plugin-consumers.ts";
 import { restorePrograms } from "./services/programs.ts";
 import { checkTagsSource, type RestoredState } from "./state-files.ts";
 import { collectAgentStats } from "./stats.ts";
@@ -118,7 +118,7 @@ export class Agent extends ClusterNode implements ServedAgent {
       catalog: () => this.catalog,
       find: (question) => {
         const own = { self: this.serf.localMember, balancers: this.ownTags.instances.balancers };
-        return findPluginReaders(this.plugins, own, question);
+        return findPluginConsumers(this.plugins, own, question);
       },
     });
     if (restored.saveKeys !== undefined) this.serf.onKeysChanged(restored.saveKeys);

@@ -5,9 +5,9 @@ import { messageOf } from "../base/errors.ts";
 import { escapeUnprintable } from "../base/text/unprintable.ts";
 import type { SerfClient } from "../client/client.ts";
 import { askBalancers } from "../client/instance-details.ts";
+import { announcedBalancers, balancerPools, unknownBalancers } from "../services/consumers/outages.ts";
+import { describeNote, describePool, isEmpty, type Pool, viewPools } from "../services/consumers/pools.ts";
 import { listServices } from "../services/instances.ts";
-import { announcedBalancers, balancerPools, unknownBalancers } from "../services/readers/outages.ts";
-import { describeNote, describePool, isEmpty, type Pool, viewPools } from "../services/readers/pools.ts";
 import type { Terminal } from "./command.ts";
 
 /**

@@ -4,10 +4,10 @@ import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { messageOf } from "../base/errors.ts";
 import type { CheckView } from "../rpc/checks.ts";
 import { rpcErrors } from "../rpc/commands.ts";
-import type { BalancerView } from "../services/readers/balancer-view.ts";
-import { questionAbout } from "../services/readers/outages.ts";
-import { describeNote, type Pool, viewPools } from "../services/readers/pools.ts";
-import { endpointsMax, type MemberRoutes } from "../services/readers/routes.ts";
+import type { BalancerView } from "../services/consumers/balancer-view.ts";
+import { questionAbout } from "../services/consumers/outages.ts";
+import { describeNote, type Pool, viewPools } from "../services/consumers/pools.ts";
+import { endpointsMax, type MemberRoutes } from "../services/consumers/routes.ts";
 import type { SerfClient } from "./client.ts";
 
 export interface DetailedInstance extends ListedInstance {

@@ -5,9 +5,9 @@ import type { ListedInstance, ServiceOptions } from "../base/cluster/service-ins
 import { SerfError } from "../base/errors.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { decodeMember } from "../rpc/views.ts";
+import type { MemberRoutes, RouteQuestion } from "../services/consumers/routes.ts";
 import { listServices } from "../services/instances.ts";
 import { serviceToText } from "../services/own/service-text.ts";
-import type { MemberRoutes, RouteQuestion } from "../services/readers/routes.ts";
 import type { AgentLink } from "./connection.ts";
 
 /** The result of a change of instances. */

@@ -6,7 +6,7 @@ import { isRestarting } from "../base/cluster/services.ts";
 import { SerfError } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
 import type { AgentMetric } from "../rpc/views.ts";
-import { getsRequests } from "../services/readers/pools.ts";
+import { getsRequests } from "../services/consumers/pools.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { telemetryFamily } from "./agent-telemetry.ts";
 import type { CheckWarnings } from "./check-warnings.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { rpcErrors } from "../rpc/commands.ts";
-import type { RouteQuestion } from "../services/readers/routes.ts";
+import type { RouteQuestion } from "../services/consumers/routes.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import { PoolWatch } from "./pool-watch.ts";
@@ -9,9 +9,9 @@ import { PoolWatch } from "./pool-watch.ts";
 function start(size: number, balancers: Set<string>) {
   const members = Array.from({ length: size }, (_, i) => ({ name: `m${i}`, status: "alive", tags: {} }));
   const pools = [{ name: "shop", service: "shop", members: 0, unlisted: 0 }];
-  const readers = [{ name: "haproxy", state: "known", problem: "", routes: [], pools }];
+  const consumers = [{ name: "haproxy", state: "known", problem: "", routes: [], pools }];
   const routes = vi.fn(async (_: RouteQuestion, names: string[]) =>
-    names.map((member) => ({ member, readers: balancers.has(member) ? readers : [] })),
+    names.map((member) => ({ member, readers: balancers.has(member) ? consumers : [] })),
   );
   const cluster = { members, connection: 1, isSerfTs: true, lists: { complete: (one: object) => one } };
   const connections = { use: (_: AbortSignal, call: (client: object) => unknown) => call({ routes }) };

@@ -1,16 +1,16 @@
 import { isProgram } from "../base/cluster/services.ts";
 import { messageOf } from "../base/errors.ts";
 import { rpcErrors } from "../rpc/commands.ts";
-import { servicesOf } from "../services/instances.ts";
 import {
   announcedBalancers,
   balancerPools,
   explainEmptyPool,
   questionAbout,
   unknownBalancers,
-} from "../services/readers/outages.ts";
-import { describeNote, isEmpty, type Pool, type UnknownReader, viewPools } from "../services/readers/pools.ts";
-import { type MemberRoutes, programReader, type Reader, type RouteQuestion } from "../services/readers/routes.ts";
+} from "../services/consumers/outages.ts";
+import { describeNote, isEmpty, type Pool, type UnknownConsumer, viewPools } from "../services/consumers/pools.ts";
+import { type Consumer, type MemberRoutes, programConsumer, type RouteQuestion } from "../services/consumers/routes.ts";
+import { servicesOf } from "../services/instances.ts";
 import type { ClusterWatch } from "./cluster-watch.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import type { PoolTroubles } from "./page/verdict.ts";
@@ -24,7 +24,7 @@ const formerMembersMax = 8;
 /** Asks the load balancers for their pools, because no event reports that a pool has lost its last server. */
 export class PoolWatch {
   pools: readonly Pool[] = [];
-  unknown: readonly UnknownReader[] = [];
+  unknown: readonly UnknownConsumer[] = [];
   private readonly connections: ConnectionPool;
   private readonly watch: ClusterWatch;
   /** By member. The one that was asked longest ago comes first. */
@@ -98,6 +98,6 @@ export class PoolWatch {
 }
 
 /** In 0.6.0, all other plugins are blind. */
-function isBalancer(reader: Reader): boolean {
-  return reader.isBalancer ?? (reader.name !== programReader && reader.state !== "blind");
+function isBalancer(consumer: Consumer): boolean {
+  return consumer.isBalancer ?? (consumer.name !== programConsumer && consumer.state !== "blind");
 }

@@ -6,8 +6,8 @@ import { isProgram, lacksList } from "../base/cluster/services.ts";
 import type { SerfClient } from "../client/client.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
 import { type Examination, examinedMax } from "../rpc/examination.ts";
+import { announcedBalancers, questionAbout } from "../services/consumers/outages.ts";
 import { servicesOf } from "../services/instances.ts";
-import { announcedBalancers, questionAbout } from "../services/readers/outages.ts";
 import type { Facts } from "./facts.ts";
 import type { Diagnosis } from "./finding.ts";
 import { judge } from "./judge.ts";
@@ -77,8 +77,8 @@ async function askBalancers(
   if (!asked.includes(agent)) return {};
   const question = questionAbout(members.flatMap(servicesOf).filter(({ serving }) => serving));
   const routes = await client.routes(question, asked);
-  const withReaders = routes.flatMap((one) => ("readers" in one && one.readers.length > 0 ? one.member : []));
-  const surveyed = [...new Set([agent, ...withReaders, ...announcedBalancers(members)])];
+  const withConsumers = routes.flatMap((one) => ("readers" in one && one.readers.length > 0 ? one.member : []));
+  const surveyed = [...new Set([agent, ...withConsumers, ...announcedBalancers(members)])];
   return { routes, survey: await client.routes({ ...question, isSurvey: true }, surveyed) };
 }
 

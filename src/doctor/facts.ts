@@ -1,6 +1,6 @@
 import type { AgentMember } from "../rpc/agent-member.ts";
 import type { Examination, PathFacts, SelfReport } from "../rpc/examination.ts";
-import type { MemberRoutes } from "../services/readers/routes.ts";
+import type { MemberRoutes } from "../services/consumers/routes.ts";
 
 /** Everything that the doctor has collected. Findings are pure functions of it. */
 export interface Facts {

@@ -5,11 +5,16 @@ import type { ListedInstance } from "../base/cluster/service-instance.ts";
 import { lacksList } from "../base/cluster/services.ts";
 import { shellQuote } from "../base/text/shell-quote.ts";
 import type { AgentMember } from "../rpc/agent-member.ts";
+import {
+  announcedBalancers,
+  balancerPools,
+  explainEmptyPool,
+  unknownBalancers,
+} from "../services/consumers/outages.ts";
+import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/consumers/pools.ts";
 import { isInOwnMaintenance, isNodeDrain, isServiceDrain } from "../services/drain-marks.ts";
 import { hasPort, instanceKey, servicesOf } from "../services/instances.ts";
 import { crashedId, isPlaceholder } from "../services/own/deployed.ts";
-import { announcedBalancers, balancerPools, explainEmptyPool, unknownBalancers } from "../services/readers/outages.ts";
-import { describeNote, isEmpty, isFailing, viewPools, whyNotTaken } from "../services/readers/pools.ts";
 import { countVersions } from "../services/view/versions.ts";
 import { grouped, type Symptom } from "./catalog.ts";
 import { type Facts, reportsOf } from "./facts.ts";

@@ -11,7 +11,7 @@ import { describeFailures } from "../serf/join/join-failures.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { SerfOptions } from "../serf/options.ts";
 import { Serf, type SerfState } from "../serf/serf.ts";
-import { serveRoutes } from "../services/readers/route-channel.ts";
+import { serveRoutes } from "../services/consumers/route-channel.ts";
 import { toTags } from "./arguments.ts";
 import { ClusterNode, type JoinOptions } from "./cluster-node.ts";
 import { adviseOnNeighbour } from "./host-name.ts";
@@ -19,7 +19,7 @@ import type { NodeEnd, NodeEnded } from "./node-events.ts";
 import type { QueryOptions, QueryResults } from "./query-results.ts";
 import { AttachedProvider, type UnderAgent } from "./services/attached-provider.ts";
 import type { ServiceDeps } from "./services/deps.ts";
-import { findProgramReader } from "./services/program-reader.ts";
+import { findProgramConsumer } from "./services/program-consumer.ts";
 import { Provider } from "./services/provider.ts";
 import { ServiceClient } from "./services/service-client.ts";
 import type { ProvidedInstance, ProvideOptions, Service } from "./services/types.ts";
@@ -86,7 +86,7 @@ export class SerfNode extends ClusterNode {
     this.serf.onShutdown(() => this.release());
     serveRoutes(this.serf, {
       catalog: () => this.catalog,
-      find: (question) => findProgramReader(this.serviceClients, question),
+      find: (question) => findProgramConsumer(this.serviceClients, question),
     });
     this.serf.start();
     this.provider = lifeline.underAgent && new AttachedProvider(this.serviceDeps, lifeline.underAgent);

@@ -5,8 +5,8 @@ import type { SerfEvent } from "../serf/events/events.ts";
 import type { SerfMember, Tags } from "../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../serf/queries/open-queries.ts";
 import type { QueryListener } from "../serf/queries/open-query.ts";
+import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
 import { hasPort } from "../services/instances.ts";
-import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
 import type { Catalog, CatalogMember } from "../services/view/catalog.ts";
 
 export interface HostedAgent {

@@ -8,7 +8,7 @@ import type { PluginNotice } from "../plugins/runtime/link.ts";
 import type { TimerSource } from "../plugins/runtime/scheduler.ts";
 import type { PluginDescription } from "../plugins/thread/messages.ts";
 import type { PluginState } from "../rpc/plugin-actions.ts";
-import type { AnnouncedBalancer } from "../services/readers/balancer-tag.ts";
+import type { AnnouncedBalancer } from "../services/consumers/balancer-tag.ts";
 import type { InstanceConfig } from "./instance-config.ts";
 import type { PluginSession, SessionListener } from "./plugin-session.ts";
 

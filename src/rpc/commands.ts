@@ -110,7 +110,7 @@ export const commands = {
   register,
   respond: { request: body(v.object({ ID: unsigned, Payload: bytes })) },
   "remove-key": keyChange,
-  /** Only serf-ts has this command. `Output` is JSON: see `services/readers/routes`. */
+  /** Only serf-ts has this command. `Output` is JSON: see `services/consumers/routes`. */
   routes: {
     request: body(
       v.object({

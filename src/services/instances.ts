@@ -1,4 +1,4 @@
-/** The instances of a member, and whether they get requests. Every reader asks here, so that all agree. */
+/** The instances of a member, and whether they get requests. Every consumer asks here, so that all agree. */
 
 import { formatEndpoint } from "../base/address.ts";
 import type {

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createAgent } from "../../src/agent/index.ts";
 import { probeAbsentBalancers } from "../../src/agent/services/absent-balancers.ts";
-import { findPluginReaders } from "../../src/agent/services/plugin-readers.ts";
+import { findPluginConsumers } from "../../src/agent/services/plugin-consumers.ts";
 import { resolveOptions } from "../../src/base/options/options.ts";
 import { poolOptions } from "../../src/plugins/balancer/pools.ts";
 import { announcementOf } from "../../src/plugins/balancer/routes.ts";
@@ -108,7 +108,7 @@ test("a disabled plugin counts while its balancer runs, unless another plugin ha
   const statesWith = async (port: number, ...names: string[]) => {
     const balancers = new Map(names.map((name) => [name, { frontend: `:${port}`, services: [] }]));
     const plugins = { perform: async () => ({ plugins: [view] }) };
-    const ask = await findPluginReaders(
+    const ask = await findPluginConsumers(
       plugins as never,
       { self: { address: "127.0.0.1", port }, balancers },
       question,

@@ -11,9 +11,9 @@ import type { Channel, ChannelHandler } from "../../src/memberlist/channels/chan
 import { fileRoutes } from "../../src/plugins/files/file-routes.ts";
 import { encodeFrame } from "../../src/rpc/framing.ts";
 import { type RunRecord, resultRecord, runRecord, runRequest } from "../../src/rpc/runs.ts";
+import { readBalancerTag } from "../../src/services/consumers/balancer-tag.ts";
+import { decodeQuestion, decodeAnswer as decodeRouteAnswer } from "../../src/services/consumers/routes.ts";
 import { decodeGreeting, decodeReport } from "../../src/services/programs/attach-messages.ts";
-import { readBalancerTag } from "../../src/services/readers/balancer-tag.ts";
-import { decodeQuestion, decodeAnswer as decodeRouteAnswer } from "../../src/services/readers/routes.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { serfMember } from "../support/fakes/members.ts";
 import { runServer } from "../support/fakes/run-server.ts";

@@ -8,7 +8,7 @@ import { plugin as haproxy } from "../../src/plugins/haproxy/index.ts";
 import { askSocket, readProcesses, readServersState } from "../../src/plugins/haproxy/runtime-socket.ts";
 import { createPluginBench } from "../../src/plugins/index.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import type { Reader } from "../../src/services/readers/routes.ts";
+import type { Consumer } from "../../src/services/consumers/routes.ts";
 import { ask, askHeld, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { useSandbox } from "../support/sandbox.ts";
@@ -72,7 +72,7 @@ async function startPool(program: string, { sockets = "both", defaults = "", opt
   await waitFor(() => ask(port), { what: "the pool" });
   /** Returns "STATE REQUESTS" of blue, or else the state and problem of the plugin. */
   const routes = async () => {
-    const { json } = (await bench.action("routes", `127.0.0.1:${blue.port}`)) as { json: Reader };
+    const { json } = (await bench.action("routes", `127.0.0.1:${blue.port}`)) as { json: Consumer };
     const rows = json.routes.map(({ state, requests }) => `${state} ${requests}`);
     if (rows.length === 0) return `${json.state} ${json.problem}`.trim();
     return json.state === "known" ? rows.join() : `${json.state} ${rows.join()}`;

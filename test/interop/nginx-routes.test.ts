@@ -13,7 +13,7 @@ import { plugin as nginx } from "../../src/plugins/nginx/index.ts";
 import { WorkerRecords } from "../../src/plugins/nginx/running-servers.ts";
 import { workersOf } from "../../src/plugins/nginx/workers.ts";
 import { plugin as template } from "../../src/plugins/template/index.ts";
-import type { Reader } from "../../src/services/readers/routes.ts";
+import type { Consumer } from "../../src/services/consumers/routes.ts";
 import { ask, askHeld, WebServer } from "../support/network/web.ts";
 import { describeBalancer } from "../support/peers/newest-balancers.ts";
 import { requirePeer } from "../support/peers/peers.ts";
@@ -78,7 +78,7 @@ describe.skipIf(program === undefined)("the routes of nginx", () => {
     );
     await restart();
     const routes = async () => {
-      const { json } = (await bench!.action("routes", `127.0.0.1:${web.port}`)) as { json: Reader };
+      const { json } = (await bench!.action("routes", `127.0.0.1:${web.port}`)) as { json: Consumer };
       const rows = json.routes.map(({ pool, state, requests }) => `${pool} ${state} ${requests ?? "-"}`);
       return json.state === "known" ? rows.join() : `${json.state}: ${json.problem}`;
     };

@@ -4,15 +4,15 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { formatEndpoint } from "../../src/base/address.ts";
 import { Serf } from "../../src/serf/serf.ts";
+import { Consumers } from "../../src/services/consumers/consumers.ts";
+import { askForRoutes, serveRoutes } from "../../src/services/consumers/route-channel.ts";
+import type { Route } from "../../src/services/consumers/routes.ts";
+import { type DrainOutcome, waitForDrain } from "../../src/services/consumers/wait-for-drain.ts";
 import { listServices } from "../../src/services/instances.ts";
 import { readServices } from "../../src/services/own/declaration.ts";
 import { scopeOfRun } from "../../src/services/own/drains.ts";
 import { OwnInstances } from "../../src/services/own/own-instances.ts";
 import { noSources } from "../../src/services/own/sources.ts";
-import { Readers } from "../../src/services/readers/readers.ts";
-import { askForRoutes, serveRoutes } from "../../src/services/readers/route-channel.ts";
-import type { Route } from "../../src/services/readers/routes.ts";
-import { type DrainOutcome, waitForDrain } from "../../src/services/readers/wait-for-drain.ts";
 import { Catalog } from "../../src/services/view/catalog.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 import { SeededRandom } from "../../src/simulator/seeded-random.ts";
@@ -132,7 +132,7 @@ async function drainUnderFaults(seed: number) {
 
   const service = chance(50) ? "shop" : undefined;
   const question = { endpoints: [endpoint], services: service ? [service] : [], draining: ["web"] };
-  const readers = new Readers((asked, members) => askForRoutes(caller, asked, members));
+  const readers = new Consumers((asked, members) => askForRoutes(caller, asked, members));
   shop.own.drains.begin("run", scopeOfRun(service), 3_600_000).catch(() => undefined);
   const seen = { outcome: undefined as DrainOutcome | undefined };
   const deps = {

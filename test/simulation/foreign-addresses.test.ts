@@ -3,12 +3,12 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { Serf } from "../../src/serf/serf.ts";
+import { askForRoutes, serveRoutes } from "../../src/services/consumers/route-channel.ts";
+import type { Consumer } from "../../src/services/consumers/routes.ts";
 import { servicesOf } from "../../src/services/instances.ts";
 import { readServices } from "../../src/services/own/declaration.ts";
 import { OwnInstances } from "../../src/services/own/own-instances.ts";
 import { noSources } from "../../src/services/own/sources.ts";
-import { askForRoutes, serveRoutes } from "../../src/services/readers/route-channel.ts";
-import type { Reader } from "../../src/services/readers/routes.ts";
 import { Catalog } from "../../src/services/view/catalog.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 
@@ -38,7 +38,7 @@ function createCluster() {
         endpoint,
         state: "routed" as const,
       }));
-      return async (): Promise<Reader[]> => [{ name: "haproxy", state: "known", problem: "", routes }];
+      return async (): Promise<Consumer[]> => [{ name: "haproxy", state: "known", problem: "", routes }];
     },
   });
   catalog.follow();

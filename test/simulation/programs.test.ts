@@ -5,11 +5,11 @@ import type { AnnouncedInstance } from "../../src/base/cluster/service-instance.
 import type { Host } from "../../src/base/host.ts";
 import { SerfNode } from "../../src/embed/serf-node.ts";
 import { Serf } from "../../src/serf/serf.ts";
+import { serveRoutes } from "../../src/services/consumers/route-channel.ts";
 import { listServices } from "../../src/services/instances.ts";
 import { OwnInstances } from "../../src/services/own/own-instances.ts";
 import { noSources, withMaintenance } from "../../src/services/own/sources.ts";
 import { AttachedPrograms } from "../../src/services/programs/attached-programs.ts";
-import { serveRoutes } from "../../src/services/readers/route-channel.ts";
 import { Catalog } from "../../src/services/view/catalog.ts";
 import { SimulatedNetwork } from "../../src/simulator/index.ts";
 

@@ -11,7 +11,7 @@ import type { Logger } from "../../base/host.ts";
 import { parseLogLevel } from "../../base/log-level.ts";
 import { type Body, type CommandName, type RequestOf, rpcErrors, rpcVersion } from "../../rpc/commands.ts";
 import { runPayloadTooLarge } from "../../rpc/runs.ts";
-import { endpointsMax, readQuestion } from "../../services/readers/routes.ts";
+import { endpointsMax, readQuestion } from "../../services/consumers/routes.ts";
 import { joinErrorText, respondTo } from "../messages.ts";
 import { parseEventFilters } from "../scripts/event-filter.ts";
 import { describeMaintenance, instanceHandlers, logChange } from "./instance-handlers.ts";

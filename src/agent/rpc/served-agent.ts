@@ -12,7 +12,7 @@ import type { SerfEvent } from "../../serf/events/events.ts";
 import type { SerfMember, Tags } from "../../serf/members/member.ts";
 import type { QueryParams, SentQuery } from "../../serf/queries/open-queries.ts";
 import type { QueryListener } from "../../serf/queries/open-query.ts";
-import type { MemberRoutes, RouteQuestion } from "../../services/readers/routes.ts";
+import type { MemberRoutes, RouteQuestion } from "../../services/consumers/routes.ts";
 import type { Catalog } from "../../services/view/catalog.ts";
 import type { LogBuffer } from "../log/log-buffer.ts";
 import type { AgentRuns } from "../runs/run-caller.ts";

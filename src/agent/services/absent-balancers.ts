@@ -4,9 +4,9 @@ import { type Endpoint, formatEndpoint, parseEndpoint } from "../../base/address
 import { probePort } from "../../host/network/probe-port.ts";
 import type { SerfMember } from "../../serf/members/member.ts";
 import type { Serf } from "../../serf/serf.ts";
+import { type AnnouncedBalancer, mayHaveService, readBalancerTag } from "../../services/consumers/balancer-tag.ts";
+import type { AbsentMember, MemberRoutes } from "../../services/consumers/routes.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
-import { type AnnouncedBalancer, mayHaveService, readBalancerTag } from "../../services/readers/balancer-tag.ts";
-import type { AbsentMember, MemberRoutes } from "../../services/readers/routes.ts";
 
 type Cluster = Pick<Serf, "localMember" | "member" | "members">;
 

@@ -9,7 +9,7 @@
  * serf.maint=REASON        the node is in maintenance
  * serf.unreachable=        no member can connect to the node. It also shows check=down
  * serf.restarting=         the agent is about to end, and starts again at once
- * serf.balancer=:80/shop   a balancer that can outlive its agent: see `services/readers/balancer-tag`
+ * serf.balancer=:80/shop   a balancer that can outlive its agent: see `services/consumers/balancer-tag`
  * serf.program=            a program under an agent. The agent has its instances, and removes it when it has ended
  * ```
  */

@@ -6,6 +6,7 @@ import { escapeUnprintable } from "../../base/text/unprintable.ts";
 import type { SerfClient } from "../../client/client.ts";
 import { type DetailedInstance, type InstanceDetails, readDetails } from "../../client/instance-details.ts";
 import type { AgentStats } from "../../rpc/views.ts";
+import { describeBalancer, describeFile, describeNoRoute } from "../../services/consumers/balancer-view.ts";
 import {
   announcedBy,
   hasPort,
@@ -14,7 +15,6 @@ import {
   type ServiceProvider,
   showAddress,
 } from "../../services/instances.ts";
-import { describeBalancer, describeFile, describeNoRoute } from "../../services/readers/balancer-view.ts";
 import { countVersions, describeVersions } from "../../services/view/versions.ts";
 import { fail } from "../advice.ts";
 import { defineCommand, type Terminal } from "../command.ts";

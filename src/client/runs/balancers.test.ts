@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
+import type { Route } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
-import type { Route } from "../../services/readers/routes.ts";
 import { Balancers } from "./balancers.ts";
 import { HealthGate } from "./health-gate.ts";
 

@@ -1,4 +1,4 @@
-/** What a run learns from the readers of its instances: whom they serve, and when they have let go of a drain. */
+/** What a run learns from the consumers of its instances: whom they serve, and when they have let go of a drain. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatEndpoint } from "../../base/address.ts";
@@ -6,18 +6,18 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import { plural } from "../../base/text/plural.ts";
 import type { DrainPlan } from "../../rpc/drain-plan.ts";
+import { type AskForRoutes, Consumers, concernsServices } from "../../services/consumers/consumers.ts";
+import { drainedEndpoints } from "../../services/consumers/drained-endpoints.ts";
+import { type ConsumerNote, describeNote, type PoolsView } from "../../services/consumers/pools.ts";
+import { endpointsMax, type Route } from "../../services/consumers/routes.ts";
+import { type DrainOutcome, routingMsMax, waitForDrain } from "../../services/consumers/wait-for-drain.ts";
 import { hasPort } from "../../services/instances.ts";
-import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
-import { describeNote, type PoolsView, type ReaderNote } from "../../services/readers/pools.ts";
-import { type AskForRoutes, concernsServices, Readers } from "../../services/readers/readers.ts";
-import { endpointsMax, type Route } from "../../services/readers/routes.ts";
-import { type DrainOutcome, routingMsMax, waitForDrain } from "../../services/readers/wait-for-drain.ts";
 import { adviseOn, describeNotes } from "./pool-rules.ts";
 import type { DrainReport, RunNotice } from "./types.ts";
 
-/** Readers normally follow sooner, so a shorter wait is no news. */
+/** Consumers normally follow sooner, so a shorter wait is no news. */
 const quietMs = 2_000;
-/** The most readers in a list of the report. */
+/** The most consumers in a list of the report. */
 const listedMax = 20;
 
 interface BalancersDeps {
@@ -39,19 +39,19 @@ interface DrainedInstances {
 export class Balancers {
   /** One for each drain that was not taken back early. */
   readonly reports: DrainReport[] = [];
-  readonly readers: Readers;
+  readonly consumers: Consumers;
   private readonly deps: BalancersDeps;
   private readonly warnings = new Set<string>();
 
   constructor(deps: BalancersDeps) {
     this.deps = deps;
-    this.readers = new Readers(deps.askForRoutes);
+    this.consumers = new Consumers(deps.askForRoutes);
   }
 
   /** Resolves to the pools that can have these instances, without fixed servers. `owner` is their one member. */
   async look(instances: readonly ListedInstance[], owner = ""): Promise<PoolsView> {
     const { services } = this.deps;
-    const view = await this.readers.look(
+    const view = await this.consumers.look(
       { endpoints: endpointsOf(instances), services, draining: [], owner },
       instances,
     );
@@ -75,13 +75,13 @@ export class Balancers {
     const judge = async () => {
       const down = new Set(endpointsOf(drained.filter(isDown)));
       for (const one of drained) if (!isDown(one)) down.delete(formatEndpoint(one));
-      const status = await this.readers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
+      const status = await this.consumers.judgeDrain(question, counts, (endpoint) => down.has(endpoint));
       // A plain run also drains servers of pools by tag, whose health is unknown.
       const isRepair = services.length > 0 && drained.every(isDown);
       return isRepair ? { ...status, routing: [] } : status;
     };
     const beganMs = performance.now();
-    const waitedFor = new Map<string, ReaderNote>();
+    const waitedFor = new Map<string, ConsumerNote>();
     const outcome = await waitForDrain(
       { ...plan, minimumMs },
       {
@@ -154,7 +154,7 @@ function verdictOf(
   return { state, cutRequests, readers: unconfirmed.slice(0, listedMax) };
 }
 
-function describeStuck(routing: readonly ReaderNote[]): string {
+function describeStuck(routing: readonly ConsumerNote[]): string {
   const after = `the drain was undone after ${formatDuration(routingMsMax)}`;
   return `${after}, because ${describeNotes(routing)}. ${adviseOn(routing[0]!)}`;
 }

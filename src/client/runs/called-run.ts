@@ -38,11 +38,11 @@ export interface RunOrder {
   readonly cutover?: RunRequest["Cutover"];
 }
 
-/** An agent answers the requests of one connection in turn. So a silent reader must not share one with the renewals. */
+/** An agent answers the requests of one connection in turn. So a silent consumer must not share one with the renewals. */
 interface RunLinks {
   readonly connection: RpcConnection;
   readonly side: SideLink;
-  readonly toReaders: SideLink;
+  readonly toConsumers: SideLink;
 }
 
 export class CalledRun {
@@ -65,7 +65,7 @@ export class CalledRun {
   private unread = 0;
   private hasWarnedOfOutage = false;
 
-  constructor({ connection, side, toReaders }: RunLinks, order: RunOrder) {
+  constructor({ connection, side, toConsumers }: RunLinks, order: RunOrder) {
     this.connection = connection;
     this.side = side;
     this.order = order;
@@ -89,7 +89,7 @@ export class CalledRun {
       askForRoutes: (question, members) => {
         // After a stop, such as by a restart of the local agent, the scripts that have run still need their proof.
         const { signal } = this.stop.signal.aborted ? this.left : this.stop;
-        const ask = () => toReaders.use((link) => askForRoutes(link, question, members));
+        const ask = () => toConsumers.use((link) => askForRoutes(link, question, members));
         return untilAborted(signal, ask).catch(() => undefined);
       },
       services: order.deploy ? [order.deploy.Service] : [],

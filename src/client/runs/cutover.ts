@@ -8,8 +8,8 @@ import { messageOf, SerfError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/go/duration.ts";
 import type { CutoverPhase, CutoverStatus, CutoverStep, CutoverTimes } from "../../rpc/cutover.ts";
 import { planDrain } from "../../rpc/drain-plan.ts";
+import { describePool, type Pool, whyNotTaken } from "../../services/consumers/pools.ts";
 import { instanceKey } from "../../services/instances.ts";
-import { describePool, type Pool, whyNotTaken } from "../../services/readers/pools.ts";
 import type { AgentLink } from "../connection.ts";
 import { askForRoutes } from "../instances.ts";
 import { Balancers } from "./balancers.ts";
@@ -255,8 +255,8 @@ export class CalledCutover {
 }
 
 /** A balancer has no tag in 0.6.0, without room, or if its plugin is disabled. Only the last cutover then knows of it. */
-async function refuseUnannounced({ formerFronts }: CutoverStatus, { readers }: Balancers): Promise<void> {
-  const unheard = formerFronts.filter(({ member }) => !readers.knowsBalancerOf(member));
+async function refuseUnannounced({ formerFronts }: CutoverStatus, { consumers }: Balancers): Promise<void> {
+  const unheard = formerFronts.filter(({ member }) => !consumers.knowsBalancerOf(member));
   const runs = await Promise.all(unheard.map(accepts));
   const { member, port } = unheard.find((_, index) => runs[index]) ?? {};
   if (member === undefined) return;

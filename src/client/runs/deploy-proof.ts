@@ -1,18 +1,18 @@
 /** Decides whether the balancers take what a deploy has started. A member's own checks do not show that. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
-import { isServiceDrain } from "../../services/drain-marks.ts";
 import {
+  type ConsumerNote,
   describePool,
   getsRequests,
   isEmpty,
   type Pool,
   type PoolServer,
   type PoolsView,
-  type ReaderNote,
   whyNotTaken,
   withCause,
-} from "../../services/readers/pools.ts";
+} from "../../services/consumers/pools.ts";
+import { isServiceDrain } from "../../services/drain-marks.ts";
 import { describeNotes, findStranded, isPending, type Obstacle, obstacleOf, serversOf, takes } from "./pool-rules.ts";
 
 /** The time that a pool gets to add an instance, if it may rightly leave it out. */
@@ -60,7 +60,7 @@ export class DeployProof {
     const ageMs = nowMs() - open.healthyMs;
     // Waits that only give the balancers time must end before the limit.
     const isWithin = (ms: number) => ageMs < Math.min(ms, limitMs / 2);
-    const whyNotIn = (pool: Pool): ReaderNote | undefined => {
+    const whyNotIn = (pool: Pool): ConsumerNote | undefined => {
       const { kind, member, name, problem, reader, servers } = pool;
       // In place, the last result of the balancer's check can still be that of the former version.
       const mayBeStale = servers.some(({ checkMs }) => checkMs !== undefined && isWithin(checkMs + checkSlackMs));
@@ -104,7 +104,7 @@ export function whySiteFails(view: PoolsView, deployed: readonly string[]): Obst
   const targetsOf = ({ instances }: PoolServer) => instances.flatMap(({ node }) => (targets.has(node) ? node : []));
   const balancers = view.pools.filter(({ kind }) => kind === "balancer");
   const taken = new Set(balancers.flatMap(({ servers }) => servers.filter(takes).flatMap(targetsOf)));
-  const whyNotServed = (pool: Pool): ReaderNote | undefined => {
+  const whyNotServed = (pool: Pool): ConsumerNote | undefined => {
     const isStuck = pool.problem !== "" && isEmpty(pool) && pool.servers.some(isPending);
     if (isStuck) return whyNotTaken(pool, pool.servers);
     // Without a problem of the plugin, a server is missing only because the operator holds it back.

@@ -15,7 +15,7 @@ export interface DrainSteps {
   begin(node: string): Promise<number | RunResult>;
   undo(node: string): Promise<unknown>;
   /**
-   * Resolves after `minimumMs`, when the readers have let go, or when the signal fires. If a reader is stuck, it
+   * Resolves after `minimumMs`, when the consumers have let go, or when the signal fires. If a consumer is stuck, it
    * resolves to the reason why the run stops.
    */
   waitForDrain(nodes: readonly string[], minimumMs: number, signal: AbortSignal): Promise<string | undefined>;

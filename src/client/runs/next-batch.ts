@@ -8,9 +8,15 @@
 
 import { healthTag, isNodeHealthy, maintenanceOf } from "../../base/cluster/services.ts";
 import { belowMinimum } from "../../rpc/run-replies.ts";
+import {
+  describeNote,
+  describePool,
+  getsRequests,
+  type PoolsView,
+  whyNotTaken,
+} from "../../services/consumers/pools.ts";
 import { servicesOf } from "../../services/instances.ts";
 import { crashedId } from "../../services/own/deployed.ts";
-import { describeNote, describePool, getsRequests, type PoolsView, whyNotTaken } from "../../services/readers/pools.ts";
 import { isShutOut, takes } from "./pool-rules.ts";
 import { type Plan, rolePrefix, type Tracked } from "./tracked.ts";
 

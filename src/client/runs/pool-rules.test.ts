@@ -1,9 +1,9 @@
 /** The table of evidence in RUNS.md, case by case. */
 
 import { expect, test } from "vitest";
+import { viewPools } from "../../services/consumers/pools.ts";
+import type { Consumer, MemberRoutes, Route } from "../../services/consumers/routes.ts";
 import { listServices } from "../../services/instances.ts";
-import { viewPools } from "../../services/readers/pools.ts";
-import type { MemberRoutes, Reader, Route } from "../../services/readers/routes.ts";
 import { Balancers } from "./balancers.ts";
 import { type GateDeps, HealthGate } from "./health-gate.ts";
 import { describeNotes, findUnready } from "./pool-rules.ts";
@@ -20,11 +20,11 @@ const checking = (host: number) => up(host, { checkMs: 2_000, isChecking: true }
 
 function lb(
   routes: Route[],
-  { name = "lb", members = routes.length, ...rest }: Partial<Reader> & { members?: number } = {},
+  { name = "lb", members = routes.length, ...rest }: Partial<Consumer> & { members?: number } = {},
 ) {
   const pools = [{ name: "shop", service: "shop", members, unlisted: 0 }];
-  const reader: Reader = { name: "haproxy", state: "known", problem: "", routes, pools, ...rest };
-  return { member: name, isBehind: false, readers: [reader] };
+  const consumer: Consumer = { name: "haproxy", state: "known", problem: "", routes, pools, ...rest };
+  return { member: name, isBehind: false, readers: [consumer] };
 }
 const file = (files: Route[]) => lb([], { state: "blind", problem: "a typo", pools: [], files });
 const away = (balancer: "runs" | "off"): MemberRoutes => ({ member: "lb", absence: "left", problem: "", balancer });
@@ -72,7 +72,7 @@ async function deploy({
   const balancers = new Balancers({
     askForRoutes: async ({ endpoints }) => {
       const later = Object.entries(after).findLast(([second]) => deployed.length > 0 && Number(second) * 1000 <= nowMs);
-      const asked = (one: Reader) => ({ ...one, routes: one.routes.filter((it) => endpoints.includes(it.endpoint)) });
+      const asked = (one: Consumer) => ({ ...one, routes: one.routes.filter((it) => endpoints.includes(it.endpoint)) });
       return (later?.[1] ?? before).map((one) =>
         "readers" in one ? { ...one, readers: one.readers.map(asked) } : one,
       );

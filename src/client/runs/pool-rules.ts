@@ -3,21 +3,21 @@
 import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { shellQuote } from "../../base/text/shell-quote.ts";
-import { instanceKey } from "../../services/instances.ts";
 import {
   absenceReasons,
+  type ConsumerNote,
   describeNote,
   getsRequests,
   type Pool,
   type PoolServer,
   type PoolsView,
-  type ReaderNote,
   whyNotTaken,
   withCause,
-} from "../../services/readers/pools.ts";
-import { programReader } from "../../services/readers/routes.ts";
+} from "../../services/consumers/pools.ts";
+import { programConsumer } from "../../services/consumers/routes.ts";
+import { instanceKey } from "../../services/instances.ts";
 
-/** The most readers in a line of the terminal. */
+/** The most consumers in a line of the terminal. */
 const namedMax = 3;
 
 export function takes({ use }: PoolServer): boolean {
@@ -37,7 +37,7 @@ export function serversOf({ servers }: Pool, node: string): PoolServer[] {
   return servers.filter(({ instances }) => instances.some((one) => one.node === node));
 }
 
-export function findStranded({ unknown }: PoolsView): ReaderNote[] {
+export function findStranded({ unknown }: PoolsView): ConsumerNote[] {
   return unknown.filter(({ kind }) => kind === "stranded");
 }
 
@@ -47,12 +47,12 @@ function isComplete({ unknown }: PoolsView): boolean {
 }
 
 /**
- * Returns the readers that could not do without the old instances yet. The view has only these and the `fresh` ones.
+ * Returns the consumers that could not do without the old instances yet. The view has only these and the `fresh` ones.
  * A pool in which no old instance works loses nothing, so it only has to follow.
  */
-export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): ReaderNote[] {
+export function findUnready(view: PoolsView, fresh: readonly ListedInstance[]): ConsumerNote[] {
   const endpoints = new Set(fresh.map(formatEndpoint));
-  const whyUnready = (pool: Pool): ReaderNote | undefined => {
+  const whyUnready = (pool: Pool): ConsumerNote | undefined => {
     const { kind, member, name, problem, reader, servers } = pool;
     const added = servers.filter(({ endpoint }) => endpoints.has(endpoint));
     const usesOld = servers.some((one) => !endpoints.has(one.endpoint) && getsRequests(one));
@@ -92,16 +92,16 @@ export function isShutOut(view: PoolsView, node: string): boolean {
   return isComplete(view) && servers.length > 0 && servers.every(isUnreachable);
 }
 
-export function describeNotes(notes: readonly ReaderNote[]): string {
+export function describeNotes(notes: readonly ConsumerNote[]): string {
   const others = notes.length - namedMax;
   return `${notes.slice(0, namedMax).map(describeNote).join("; ")}${others > 0 ? `; and ${others} more` : ""}`;
 }
 
-/** Returns the ways forward after a stop because of this reader. */
-export function adviseOn({ member, reader }: ReaderNote): string {
+/** Returns the ways forward after a stop because of this consumer. */
+export function adviseOn({ member, reader }: ConsumerNote): string {
   const accept = "To skip these checks, which can take the site down, use -drain 0";
   if (member === "") return `Check the agent. ${accept}`;
-  if (reader !== "" && reader !== programReader)
+  if (reader !== "" && reader !== programConsumer)
     return `Run "serf plugin logs ${reader}" on ${member}, and repair the cause. ${accept}`;
   return `Check the agent on ${member}. If that machine is retired, run "serf force-leave -prune ${shellQuote(member)}". ${accept}`;
 }
@@ -112,7 +112,7 @@ export interface Obstacle {
   readonly advice?: string;
 }
 
-export function obstacleOf(notes: readonly ReaderNote[]): Obstacle | undefined {
+export function obstacleOf(notes: readonly ConsumerNote[]): Obstacle | undefined {
   return notes.length === 0 ? undefined : { reason: describeNotes(notes), advice: adviseOn(notes[0]!) };
 }
 

@@ -57,7 +57,7 @@ export class Runs {
         findTargets(connection, options, deploy !== undefined),
         options.user ?? userName(),
       ]);
-      const [side, toReaders] = [new SideLink(this.connect), new SideLink(this.connect)];
+      const [side, toConsumers] = [new SideLink(this.connect), new SideLink(this.connect)];
       // If no other member can take the requests, a drain only makes the outage longer.
       const isAlone = deploy !== undefined && targets.isAlone && given.minAvailable === undefined;
       const drain = isAlone ? planDrain("alone", given) : usualDrain;
@@ -66,10 +66,10 @@ export class Runs {
       const planned = { ...options, drainMs: drain.minimumMs, user };
       const order = { name, payload: bytes, options: planned, targets, drain, deploy, cutover };
       try {
-        return await new CalledRun({ connection, side, toReaders }, order).perform();
+        return await new CalledRun({ connection, side, toConsumers }, order).perform();
       } finally {
         side.close();
-        toReaders.close();
+        toConsumers.close();
       }
     });
   }

@@ -1,12 +1,12 @@
 import { untilAborted } from "../../api/abort.ts";
 import { escapeUnprintable } from "../../base/text/unprintable.ts";
+import { Consumers } from "../../services/consumers/consumers.ts";
+import { drainedEndpoints } from "../../services/consumers/drained-endpoints.ts";
+import { describeNote } from "../../services/consumers/pools.ts";
+import { askForRoutes } from "../../services/consumers/route-channel.ts";
+import { waitForDrain } from "../../services/consumers/wait-for-drain.ts";
 import { describeInstance, hasPort, listServices } from "../../services/instances.ts";
 import { type Declaration, toAnnounced } from "../../services/own/declaration.ts";
-import { drainedEndpoints } from "../../services/readers/drained-endpoints.ts";
-import { describeNote } from "../../services/readers/pools.ts";
-import { Readers } from "../../services/readers/readers.ts";
-import { askForRoutes } from "../../services/readers/route-channel.ts";
-import { waitForDrain } from "../../services/readers/wait-for-drain.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 interface Removal {
@@ -18,7 +18,7 @@ interface Removal {
 }
 
 /**
- * Resolves when no reader routes to the instances that a program has removed, when one is stuck, or when `stopped`
+ * Resolves when no consumer routes to the instances that a program has removed, when one is stuck, or when `stopped`
  * fires. The program finishes its own requests, and stays in pools by tag until it leaves, so neither counts.
  */
 export async function awaitRouting(deps: ServiceDeps, { owner, remaining, removed }: Removal, stopped: AbortSignal) {
@@ -28,14 +28,14 @@ export async function awaitRouting(deps: ServiceDeps, { owner, remaining, remove
   const describe = (one: Declaration) => describeInstance(serf.member(owner) ?? self, toAnnounced(one));
   const instances = removed.map(describe);
   const services = [...new Set(removed.map(({ service }) => service))];
-  const readers = new Readers((question, members) => askForRoutes({ serf, timers }, question, members));
+  const consumers = new Consumers((question, members) => askForRoutes({ serf, timers }, question, members));
   const judge = () => {
     // An agent's list can still have the removed instances.
     const listed = listServices(serf.members().map((one) => catalog.describe(one)));
     const others = listed.filter(({ node, program = node }) => program !== self.name);
     const endpoints = drainedEndpoints(instances, [...others, ...remaining().map(describe)]);
     const question = { endpoints, services, draining: [owner] };
-    return readers.judgeDrain(question, ({ service }) => services.includes(service));
+    return consumers.judgeDrain(question, ({ service }) => services.includes(service));
   };
   const sleep = (ms: number) => new Promise<boolean>((resolve) => timers.after(ms, () => resolve(!stopped.aborted)));
   const plan = { minimumMs: 0, requestsMs: undefined };

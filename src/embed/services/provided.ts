@@ -11,7 +11,7 @@ import { functionCheckOptions, probeFunction } from "../../services/own/function
 import type { ServiceDeps } from "./deps.ts";
 import type { ProvideOptions } from "./types.ts";
 
-/** The least time of a drain. Readers that cannot confirm it have this time to follow. */
+/** The least time of a drain. Consumers that cannot confirm it have this time to follow. */
 export const drainMs = 3_000;
 
 export class Provided {

@@ -13,7 +13,7 @@ import type { ProvidedInstance, ProvideOptions } from "./types.ts";
 /**
  * The instances of an embedded node. From the first one on, all changes of its tags pass through here.
  *
- * A program's drain removes its instance. Maintenance needs a list, and older readers would show a failed check.
+ * A program's drain removes its instance. Maintenance needs a list, and older consumers would show a failed check.
  */
 export class Provider {
   /** The tags that the program has set. */

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../base/errors.ts";
 import { Backoff } from "../../base/limits/backoff.ts";
-import { type Reader, surveyWord } from "../../services/readers/routes.ts";
+import { type Consumer, surveyWord } from "../../services/consumers/routes.ts";
 import { fileRoutes } from "../files/file-routes.ts";
 import { KnownMembers } from "../members/known-members.ts";
 import type { PluginContext, PluginEnding, RunningPlugin, StartCause } from "../plugin.ts";
@@ -166,7 +166,7 @@ export class Balancer<O extends CommonOptions> {
     context.pools!.announce(announcementOf(poolsOf(options, context.instance), setUp));
   }
 
-  private async testRoutes(words: readonly string[]): Promise<Omit<Reader, "name">> {
+  private async testRoutes(words: readonly string[]): Promise<Omit<Consumer, "name">> {
     const { appliedOptions: options, context, kind, known } = this;
     const isSurvey = words.includes(surveyWord);
     const wanted = this.updater.renderer.model(options);
@@ -179,7 +179,7 @@ export class Balancer<O extends CommonOptions> {
     return { ...found, routes: withSettings(routes, wanted), pools };
   }
 
-  private async findRoutes(words: readonly string[], isDrain: boolean): Promise<Omit<Reader, "name">> {
+  private async findRoutes(words: readonly string[], isDrain: boolean): Promise<Omit<Consumer, "name">> {
     const { kind, known } = this;
     const { reconciler, renderer } = this.updater;
     const { applied } = reconciler.state;

@@ -79,7 +79,7 @@ export interface RunningServer {
   readonly requests?: number;
 }
 
-/** See `ReaderState`. `why` says what the operator can set. */
+/** See `ConsumerState`. `why` says what the operator can set. */
 export type RunningServers =
   | { readonly kind: "known"; readonly servers: readonly RunningServer[] }
   | { readonly kind: "partial"; readonly servers: readonly RunningServer[]; readonly why: string }

@@ -2,9 +2,15 @@
 
 import { formatEndpoint, parseEndpoint } from "../../base/address.ts";
 import { healthTag, maintenanceTag } from "../../base/cluster/services.ts";
+import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
+import {
+  type Consumer,
+  isEndpoint,
+  type PoolSummary,
+  type Route,
+  textLengthMax,
+} from "../../services/consumers/routes.ts";
 import { isLocalAddress } from "../../services/instance-list.ts";
-import type { AnnouncedBalancer } from "../../services/readers/balancer-tag.ts";
-import { isEndpoint, type PoolSummary, type Reader, type Route, textLengthMax } from "../../services/readers/routes.ts";
 import type { PluginContext, PluginMember } from "../plugin.ts";
 import { table } from "../text/table.ts";
 import type { PoolChoice, PoolsModel } from "./pools.ts";
@@ -163,7 +169,7 @@ function frontendOf(bind: string): string[] {
   return endpoint === undefined || endpoint.address === "::" ? [] : [formatEndpoint(endpoint)];
 }
 
-export function routesReport(json: Omit<Reader, "name">) {
+export function routesReport(json: Omit<Consumer, "name">) {
   const rows = (json.files ?? json.routes).map(({ pool, endpoint, state, isReachable, requests }) => {
     const reachable = isReachable === undefined ? "-" : isReachable ? "yes" : "no";
     return [pool, endpoint, state, reachable, String(requests ?? "-")];

@@ -1,6 +1,6 @@
 /** The context that a plugin gets at its start. */
 
-import type { AnnouncedBalancer } from "../../services/readers/balancer-tag.ts";
+import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
 import type { PluginEvents, PluginMembers, PluginQueries, PluginServices, PluginTags } from "./cluster.ts";
 import type { PluginAgent, PluginLogger, PluginProcesses, PluginScheduler } from "./machine.ts";
 

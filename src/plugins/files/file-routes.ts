@@ -1,6 +1,6 @@
 /** Finds endpoints in a file whose program cannot be asked for its servers. */
 
-import { type Route, textLengthMax } from "../../services/readers/routes.ts";
+import { type Route, textLengthMax } from "../../services/consumers/routes.ts";
 
 export interface FileContents {
   readonly path: string;

@@ -1,6 +1,6 @@
 /** The messages between a running plugin and its agent. They are plain data, because they pass between threads. */
 
-import type { AnnouncedBalancer } from "../../services/readers/balancer-tag.ts";
+import type { AnnouncedBalancer } from "../../services/consumers/balancer-tag.ts";
 import type {
   PluginMember,
   PluginMemberEvent,

@@ -15,9 +15,9 @@ import {
 import { SerfError } from "../../base/errors.ts";
 import type { Tags } from "../../serf/members/member.ts";
 import { checkTags, encodedTagsBytesMax, encodeTags } from "../../serf/members/tags.ts";
+import { type AnnouncedBalancer, formatBalancerTag } from "../consumers/balancer-tag.ts";
 import { encodeList, hashList } from "../instance-list.ts";
 import { hasPort, instanceKey, isAvailable } from "../instances.ts";
-import { type AnnouncedBalancer, formatBalancerTag } from "../readers/balancer-tag.ts";
 
 /** Balancers before 0.3.0 do not know maintenance. They skip `check=down`, and 0.1.0 skips only `weight=0`. */
 const outOfPools: Tags = { [healthTag]: "down", weight: "0" };

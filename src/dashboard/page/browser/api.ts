@@ -3,7 +3,7 @@
 import type { MemberFailure } from "../../../base/cluster/member-failure.ts";
 import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
 import type { CheckView } from "../../../rpc/checks.ts";
-import type { BalancerView } from "../../../services/readers/balancer-view.ts";
+import type { BalancerView } from "../../../services/consumers/balancer-view.ts";
 import type { LogEntry } from "../cluster-event.ts";
 import type { EventToSend, QueryToSend, RunToStart } from "../command-line.ts";
 import type { Member } from "../member.ts";

@@ -1,8 +1,8 @@
 import { Fragment, type JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { ListedInstance } from "../../../base/cluster/service-instance.ts";
+import { describeBalancer, describeFile, describeNoRoute } from "../../../services/consumers/balancer-view.ts";
 import { instanceKey, showAddress } from "../../../services/instances.ts";
-import { describeBalancer, describeFile, describeNoRoute } from "../../../services/readers/balancer-view.ts";
 import { countVersions, describeVersions } from "../../../services/view/versions.ts";
 import { escapeDisturbing, withoutColours } from "../disturbing.ts";
 import { capitalize } from "../format.ts";

@@ -1,11 +1,11 @@
-/** Waits until the readers have let go of drained endpoints. It has no I/O or clock of its own. */
+/** Waits until the consumers have let go of drained endpoints. It has no I/O or clock of its own. */
 
-import type { ReaderNote } from "./pools.ts";
-import type { DrainStatus } from "./readers.ts";
+import type { DrainStatus } from "./consumers.ts";
+import type { ConsumerNote } from "./pools.ts";
 
 /** The time that a balancer gets to stop routing. */
 export const routingMsMax = 30_000;
-/** A reader that begins to hold the drain up late still gets this time, so that one lost answer stops no deploy. */
+/** A consumer that begins to hold the drain up late still gets this time, so that one lost answer stops no deploy. */
 const lateRoutingMsMax = 6_000;
 /** The wait for an old worker if the plan has no time for requests. Another site's WebSocket can keep it for hours. */
 const doubtMsMax = 10_000;
@@ -14,42 +14,42 @@ const askEveryMs = 50;
 export interface DrainTimes {
   /** The drain lasts at least this long. */
   readonly minimumMs: number;
-  /** A longer minimum, which applies if a reader cannot confirm. */
+  /** A longer minimum, which applies if a consumer cannot confirm. */
   readonly unconfirmedMs?: number | undefined;
   /** The time for requests under way, from when the routing has stopped. Undefined if they do not count. */
   readonly requestsMs: number | undefined;
 }
 
 export interface DrainWaitDeps {
-  /** Asks the readers once. */
+  /** Asks the consumers once. */
   judge(): Promise<DrainStatus>;
   nowMs(): number;
   /** Resolves to false if the wait is given up. */
   sleep(ms: number): Promise<boolean>;
-  /** Called after each round that holds the drain up. `isOverdue`: only these readers keep it from ending. */
-  waitsFor(readers: readonly ReaderNote[], isOverdue: boolean): void;
+  /** Called after each round that holds the drain up. `isOverdue`: only these consumers keep it from ending. */
+  waitsFor(consumers: readonly ConsumerNote[], isOverdue: boolean): void;
 }
 
 export type DrainOutcome =
-  /** No reader that can know routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
+  /** No consumer that can know routes to the endpoints. The drain is confirmed if `unconfirmed` is empty. */
   | {
       readonly kind: "over";
       readonly cutRequests: number;
-      readonly unconfirmed: readonly ReaderNote[];
+      readonly unconfirmed: readonly ConsumerNote[];
       readonly last: DrainStatus;
     }
-  | { readonly kind: "stuck"; readonly routing: readonly ReaderNote[] }
+  | { readonly kind: "stuck"; readonly routing: readonly ConsumerNote[] }
   | { readonly kind: "given up" };
 
-/** A drain is over only by a round that began after its minimum, because a reader can restart with an old pool. */
+/** A drain is over only by a round that began after its minimum, because a consumer can restart with an old pool. */
 export async function waitForDrain(
   plan: DrainTimes,
   { judge, nowMs, sleep, waitsFor }: DrainWaitDeps,
 ): Promise<DrainOutcome> {
   const beganMs = nowMs();
-  /** When the routing first stopped. A reader that routes again does not renew the time for requests. */
+  /** When the routing first stopped. A consumer that routes again does not renew the time for requests. */
   let stoppedMs: number | undefined;
-  /** Since when a reader has routed in every round. */
+  /** Since when a consumer has routed in every round. */
   let routesSinceMs: number | undefined;
   for (;;) {
     const askedMs = nowMs();
@@ -75,7 +75,7 @@ export async function waitForDrain(
   }
 }
 
-/** Returns the readers that route no more, but may still use the endpoints within their time. */
+/** Returns the consumers that route no more, but may still use the endpoints within their time. */
 function stillAwaited(
   { busy, doubtful }: DrainStatus,
   { requestsMs }: DrainTimes,

@@ -4,14 +4,14 @@ import { untilAborted } from "../../api/abort.ts";
 import type { Endpoint } from "../../base/address.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { PluginActionOutput, PluginInstanceView } from "../../rpc/plugin-actions.ts";
-import { type AnnouncedBalancer, mayHaveService } from "../../services/readers/balancer-tag.ts";
-import { readerAnswerMsMax } from "../../services/readers/route-channel.ts";
-import { type Reader, type RouteQuestion, surveyWord, textLengthMax } from "../../services/readers/routes.ts";
+import { type AnnouncedBalancer, mayHaveService } from "../../services/consumers/balancer-tag.ts";
+import { consumerAnswerMsMax } from "../../services/consumers/route-channel.ts";
+import { type Consumer, type RouteQuestion, surveyWord, textLengthMax } from "../../services/consumers/routes.ts";
 import type { AgentPlugins } from "../rpc/served-agent.ts";
 import { mayRun } from "./absent-balancers.ts";
 
 const balancerPlugins = ["haproxy", "nginx"];
-const readingPlugins = [...balancerPlugins, "dns", "template"];
+const consumingPlugins = [...balancerPlugins, "dns", "template"];
 
 interface OwnBalancers {
   readonly self: Endpoint;
@@ -19,24 +19,28 @@ interface OwnBalancers {
   readonly balancers: ReadonlyMap<string, AnnouncedBalancer>;
 }
 
-/** See `OwnReaders.find`. */
-export async function findPluginReaders(plugins: AgentPlugins | undefined, own: OwnBalancers, question: RouteQuestion) {
+/** See `OwnConsumers.find`. */
+export async function findPluginConsumers(
+  plugins: AgentPlugins | undefined,
+  own: OwnBalancers,
+  question: RouteQuestion,
+) {
   const listed = (await plugins?.perform("list", {})) as PluginActionOutput<"list"> | undefined;
-  const readers: PluginInstanceView[] = [];
-  for (const one of listed?.plugins.filter(isReader) ?? [])
-    if (one.state !== "disabled" || (await hasLeftServers(own, one.instance, question))) readers.push(one);
-  if (readers.length === 0) return undefined;
-  const ask = async (one: PluginInstanceView): Promise<Reader> => ({
+  const consumers: PluginInstanceView[] = [];
+  for (const one of listed?.plugins.filter(isConsumer) ?? [])
+    if (one.state !== "disabled" || (await hasLeftServers(own, one.instance, question))) consumers.push(one);
+  if (consumers.length === 0) return undefined;
+  const ask = async (one: PluginInstanceView): Promise<Consumer> => ({
     ...(await askPlugin(plugins!, own, one, question)),
     isBalancer: balancerPlugins.includes(one.plugin),
   });
-  return () => Promise.all(readers.map(ask));
+  return () => Promise.all(consumers.map(ask));
 }
 
 /** A balancer starts the plugin `template` for itself, and that instance writes no file. */
-function isReader({ from, plugin, startedFor }: PluginInstanceView): boolean {
-  const isBuiltInReader = from === "" && readingPlugins.includes(plugin);
-  return isBuiltInReader && startedFor.length === 0;
+function isConsumer({ from, plugin, startedFor }: PluginInstanceView): boolean {
+  const isBuiltInConsumer = from === "" && consumingPlugins.includes(plugin);
+  return isBuiltInConsumer && startedFor.length === 0;
 }
 
 /** Whether the balancer of a plugin that does not run still takes clients. Another plugin may have taken its address. */
@@ -49,15 +53,15 @@ async function hasLeftServers({ balancers, self }: OwnBalancers, name: string, {
   return !isReplaced && mayRun(announced, self, self);
 }
 
-/** A "silent" reader stops a deploy. So a plugin without an answer is only "blind" if it cannot lose requests. */
+/** A "silent" consumer stops a deploy. So a plugin without an answer is only "blind" if it cannot lose requests. */
 async function askPlugin(
   plugins: AgentPlugins,
   own: OwnBalancers,
   view: PluginInstanceView,
   question: RouteQuestion,
-): Promise<Reader> {
+): Promise<Consumer> {
   const { instance: name } = view;
-  const without = (state: Reader["state"], problem: string) => ({ name, state, problem: cut(problem), routes: [] });
+  const without = (state: Consumer["state"], problem: string) => ({ name, state, problem: cut(problem), routes: [] });
   if (view.plugin === "dns") return without("blind", "clients keep its answers for their TTL");
   const announced = own.balancers.get(name);
   const isRelated = announced ? mayHaveService(announced, question.services) : view.plugin !== "template";
@@ -69,9 +73,9 @@ async function askPlugin(
       `the plugin has failed: ${view.problem}`,
     );
   const call = () => plugins.perform("call", { name, ...actionOf(question) });
-  const limit = AbortSignal.timeout(readerAnswerMsMax);
+  const limit = AbortSignal.timeout(consumerAnswerMsMax);
   try {
-    const { result } = (await untilAborted(limit, call)) as { result: { json: Omit<Reader, "name"> } };
+    const { result } = (await untilAborted(limit, call)) as { result: { json: Omit<Consumer, "name"> } };
     return { ...result.json, name, problem: cut(result.json.problem) };
   } catch (error) {
     return without(isRelated ? "silent" : "blind", limit.aborted ? "the plugin is busy or blocked" : messageOf(error));

@@ -1,17 +1,17 @@
-/** The readers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only those. */
+/** The consumers of a cluster, as one run or one drain of a program knows them. It finds them once, and then asks only those. */
 
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import {
   absenceReasons,
+  type ConsumerNote,
   nameEndpoints,
   type Pool,
   type PoolsView,
-  type ReaderNote,
-  type UnknownReader,
+  type UnknownConsumer,
   viewPools,
   withCause,
 } from "./pools.ts";
-import { type MemberRoutes, programReader, type Reader, type Route, type RouteQuestion } from "./routes.ts";
+import { type Consumer, type MemberRoutes, programConsumer, type Route, type RouteQuestion } from "./routes.ts";
 
 /** Without `members`, it asks all. Resolves to undefined if the local agent does not answer, or cannot ask. */
 export type AskForRoutes = (
@@ -22,29 +22,29 @@ export type AskForRoutes = (
 /** What one round of answers says about a drain. */
 export interface DrainStatus {
   /** These may send new requests. */
-  readonly routing: ReaderNote[];
+  readonly routing: ConsumerNote[];
   /** An old worker of these may send one more request. */
-  readonly doubtful: ReaderNote[];
+  readonly doubtful: ConsumerNote[];
   /** These have requests under way. */
-  readonly busy: ReaderNote[];
+  readonly busy: ConsumerNote[];
   requests: number;
   /** The connections of clients at those old workers, as far as they can be counted. */
   oldConnections: number;
   /** Nothing is known of these. */
-  readonly unconfirmed: ReaderNote[];
+  readonly unconfirmed: ConsumerNote[];
   /** The drain goes on without these, and names them. */
-  readonly ignored: ReaderNote[];
+  readonly ignored: ConsumerNote[];
 }
 
 const localAgent = { member: "", reader: "" };
 
-export class Readers {
+export class Consumers {
   private readonly askForRoutes: AskForRoutes;
-  /** The members that have readers. Undefined before the first round. */
+  /** The members that have consumers. Undefined before the first round. */
   private members: readonly string[] | undefined;
   /** The members that did not answer in the first round, and are not asked again. */
-  private unasked: readonly UnknownReader[] = [];
-  /** By member and reader, for those that have ever known their routes: whether it may have the services. */
+  private unasked: readonly UnknownConsumer[] = [];
+  /** By member and consumer, for those that have ever known their routes: whether it may have the services. */
   private readonly sighted = new Map<string, Map<string, boolean>>();
   /** The members that announce a balancer, and whose agent has been away. */
   private readonly announced = new Set<string>();
@@ -58,7 +58,7 @@ export class Readers {
   /** Asks once. A balancer that has answered before, and now does not, is stranded unless more is known of it. */
   async look(question: RouteQuestion, instances: readonly ListedInstance[] = []): Promise<PoolsView> {
     const answers = await this.ask(question);
-    const stranded: UnknownReader[] = answers ? [] : [{ ...localAgent, kind: "stranded", reason: "does not answer" }];
+    const stranded: UnknownConsumer[] = answers ? [] : [{ ...localAgent, kind: "stranded", reason: "does not answer" }];
     const current: MemberRoutes[] = [];
     for (const answer of answers ?? []) {
       const { member } = answer;
@@ -82,7 +82,7 @@ export class Readers {
   ): Promise<DrainStatus> {
     for (const member of question.draining) this.drained.add(member);
     const { behind, pools, unknown } = await this.look(question);
-    const ofKinds = (...kinds: UnknownReader["kind"][]) =>
+    const ofKinds = (...kinds: UnknownConsumer["kind"][]) =>
       unknown.flatMap(({ kind, member, reader, reason }) => (kinds.includes(kind) ? { member, reader, reason } : []));
     const status: DrainStatus = {
       routing: ofKinds("stranded"),
@@ -101,18 +101,18 @@ export class Readers {
   /** Whether the answers show what a balancer on this member does, or that it is off. */
   knowsBalancerOf(member: string): boolean {
     const names = [...(this.sighted.get(member)?.keys() ?? [])];
-    return this.announced.has(member) || names.some((name) => name !== programReader);
+    return this.announced.has(member) || names.some((name) => name !== programConsumer);
   }
 
   /** A balancer outlives its agent, with the servers that it had. A program ends with its member. */
   private mayHaveBalancer(member: string): boolean {
-    const readers = [...(this.sighted.get(member) ?? [])];
-    return !this.drained.has(member) && readers.some(([name, isRelated]) => isRelated && name !== programReader);
+    const consumers = [...(this.sighted.get(member) ?? [])];
+    return !this.drained.has(member) && consumers.some(([name, isRelated]) => isRelated && name !== programConsumer);
   }
 
   /** Returns undefined for a balancer that is known to lack the services. */
-  private withHistory(member: string, reader: Reader, services: readonly string[]): Reader | undefined {
-    const { name, pools, routes, state } = reader;
+  private withHistory(member: string, consumer: Consumer, services: readonly string[]): Consumer | undefined {
+    const { name, pools, routes, state } = consumer;
     const sighted = this.sighted.get(member) ?? new Map<string, boolean>();
     this.sighted.set(member, sighted);
     if (state === "known" || state === "partial") {
@@ -121,7 +121,7 @@ export class Readers {
     }
     if (sighted.get(name) === false) return undefined;
     // A plugin that fails leaves its balancer running, with the servers that it had.
-    return state === "blind" && sighted.has(name) ? { ...reader, state: "silent" } : reader;
+    return state === "blind" && sighted.has(name) ? { ...consumer, state: "silent" } : consumer;
   }
 
   private async ask(question: RouteQuestion): Promise<readonly MemberRoutes[] | undefined> {
@@ -131,14 +131,14 @@ export class Readers {
 
   private async askAll(question: RouteQuestion): Promise<readonly MemberRoutes[]> {
     const answers = await this.askForRoutes(question);
-    const ofReaders = answers?.filter(hasReaders) ?? [];
-    const others = answers?.filter((answer) => !hasReaders(answer));
-    this.members = ofReaders.map(({ member }) => member);
+    const ofConsumers = answers?.filter(hasConsumers) ?? [];
+    const others = answers?.filter((answer) => !hasConsumers(answer));
+    this.members = ofConsumers.map(({ member }) => member);
     this.unasked = others
       ? viewPools(others, []).unknown
       : [{ ...localAgent, kind: "unasked", reason: "cannot ask the members. It needs serf-ts 0.6.0" }];
     for (const answer of answers ?? []) if ("balancer" in answer) this.announced.add(answer.member);
-    return ofReaders;
+    return ofConsumers;
   }
 }
 
@@ -147,7 +147,7 @@ export function concernsServices(service: string, services: readonly string[]): 
   return services.length === 0 || service === "" || services.includes(service);
 }
 
-function hasReaders(answer: MemberRoutes): boolean {
+function hasConsumers(answer: MemberRoutes): boolean {
   return "readers" in answer ? answer.readers.length > 0 : answer.balancer === "runs" || answer.balancer === "off";
 }
 
@@ -157,7 +157,7 @@ function judgePool(
   isDown: (endpoint: string) => boolean,
   status: DrainStatus,
 ): void {
-  const note = (reason: string): ReaderNote => ({ member: pool.member, reader: pool.reader, reason });
+  const note = (reason: string): ConsumerNote => ({ member: pool.member, reader: pool.reader, reason });
   const fixed = all.filter(({ isFixed }) => isFixed);
   const routes = all.filter(({ endpoint, isFixed }) => !isFixed && !isDown(endpoint));
   const routed = routes.filter(({ state }) => state === "routed" || state === "missing");
@@ -174,7 +174,7 @@ function judgePool(
   for (const { isFixed, requests = 0 } of all) if (!isFixed) status.requests += requests;
 }
 
-/** A reader with several pools is named once. */
-function addOnce(notes: ReaderNote[], note: ReaderNote): void {
+/** A consumer with several pools is named once. */
+function addOnce(notes: ConsumerNote[], note: ConsumerNote): void {
   if (!notes.some(({ member, reader }) => member === note.member && reader === note.reader)) notes.push(note);
 }

@@ -4,7 +4,7 @@ import { formatEndpoint } from "../../base/address.ts";
 import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import { hasPort, type ServiceProvider } from "../instances.ts";
 import { readBalancerTag } from "./balancer-tag.ts";
-import { describePool, type Pool, type PoolsView, type UnknownReader, whyNotTaken } from "./pools.ts";
+import { describePool, type Pool, type PoolsView, type UnknownConsumer, whyNotTaken } from "./pools.ts";
 import { endpointsMax, type RouteQuestion } from "./routes.ts";
 
 export function questionAbout(instances: readonly ListedInstance[]): RouteQuestion {
@@ -27,7 +27,7 @@ export function balancerPools({ pools }: PoolsView): Pool[] {
  * Returns the balancers whose pools are unknown. An absent member counts only if it is `expected` to have one. A balancer
  * that has ended with its agent counts as retired, unless it was the last.
  */
-export function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownReader[] {
+export function unknownBalancers(view: PoolsView, expected: readonly string[]): UnknownConsumer[] {
   const pools = balancerPools(view);
   return view.unknown.filter(({ isBalancer, isSaved, kind, member, reader }) => {
     if (reader === "") return (isSaved || expected.includes(member)) && (kind !== "off" || pools.length === 0);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { Consumers } from "./consumers.ts";
 import { describeNote } from "./pools.ts";
-import { Readers } from "./readers.ts";
-import type { AbsentMember, MemberRoutes, Reader, Route } from "./routes.ts";
+import type { AbsentMember, Consumer, MemberRoutes, Route } from "./routes.ts";
 import { type DrainTimes, waitForDrain } from "./wait-for-drain.ts";
 
 const question = { endpoints: ["10.0.0.2:80"], services: ["shop"], draining: ["web"] };
@@ -12,10 +12,10 @@ const route = (state: Route["state"], requests: number | undefined = 0, service 
   state,
   ...(requests >= 0 && { requests }),
 });
-const lb = (reader: Partial<Reader>, isBehind = false): MemberRoutes => ({
+const lb = (consumer: Partial<Consumer>, isBehind = false): MemberRoutes => ({
   member: "lb",
   isBehind,
-  readers: [{ name: "haproxy", state: "known", problem: "", routes: [], ...reader }],
+  readers: [{ name: "haproxy", state: "known", problem: "", routes: [], ...consumer }],
 });
 const has = (...routes: Route[]) => lb({ routes });
 const program = lb({ name: "program", routes: [route("routed")] });
@@ -33,7 +33,7 @@ const absent = (
 async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Partial<DrainTimes> = {}) {
   let nowMs = 0;
   const asked = new Set<string>();
-  const readers = new Readers(async (_, members) => {
+  const consumers = new Consumers(async (_, members) => {
     asked.add(String(members ?? "all"));
     const answer = Object.entries(answers).findLast(([second]) => Number(second) * 1000 <= nowMs)![1];
     return answer && [answer, ...(members ? [] : [{ member: "web", isBehind: false, readers: [] }])];
@@ -41,7 +41,7 @@ async function drain(answers: Record<number, MemberRoutes | undefined>, plan: Pa
   const outcome = await waitForDrain(
     { minimumMs: 1_000, requestsMs: 30_000, ...plan },
     {
-      judge: () => readers.judgeDrain(question, ({ service }) => service === "shop"),
+      judge: () => consumers.judgeDrain(question, ({ service }) => service === "shop"),
       nowMs: () => nowMs,
       sleep: async (ms) => {
         nowMs += ms;
@@ -147,9 +147,9 @@ test.each<[string, Record<number, MemberRoutes | undefined>, string]>([
 
 test("a balancer that the run itself has shut down does not hold up the next drain", async () => {
   const answers = [has(), absent("failed")];
-  const readers = new Readers(async () => [answers.shift()!]);
-  await readers.judgeDrain({ ...question, draining: ["lb"] }, () => true);
-  const { routing, unconfirmed } = await readers.judgeDrain(question, () => true);
+  const consumers = new Consumers(async () => [answers.shift()!]);
+  await consumers.judgeDrain({ ...question, draining: ["lb"] }, () => true);
+  const { routing, unconfirmed } = await consumers.judgeDrain(question, () => true);
   expect([routing, unconfirmed.map(describeNote)]).toEqual([[], ["lb is marked as failed"]]);
 });
 

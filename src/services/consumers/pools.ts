@@ -10,9 +10,9 @@ import type { ListedInstance } from "../../base/cluster/service-instance.ts";
 import {
   type Absence,
   type AbsentMember,
+  type Consumer,
   type MemberRoutes,
-  programReader,
-  type Reader,
+  programConsumer,
   type Route,
 } from "./routes.ts";
 
@@ -43,7 +43,7 @@ export interface Pool {
   readonly isStopped: boolean;
   /** The balancer has listed it among its pools. Others are known only by their servers. */
   readonly isConfigured: boolean;
-  /** See `Reader`. */
+  /** See `Consumer`. */
   readonly problem: string;
   readonly servers: readonly PoolServer[];
   /** See `PoolSummary`. Without a summary, only the servers above count. */
@@ -51,8 +51,8 @@ export interface Pool {
   readonly unlisted: number;
 }
 
-/** A statement about a reader. */
-export interface ReaderNote {
+/** A statement about a consumer. */
+export interface ConsumerNote {
   /** Empty for the local agent. */
   readonly member: string;
   /** The instance of a plugin, or "program". Empty if the note is about the member as a whole. */
@@ -67,9 +67,9 @@ export interface ReaderNote {
  * - `blind`: it follows the members, but cannot know where its requests go.
  * - `unasked`: the member has not answered, and no balancer with the services is known there.
  */
-export interface UnknownReader extends ReaderNote {
+export interface UnknownConsumer extends ConsumerNote {
   readonly kind: "stranded" | "off" | "blind" | "unasked";
-  /** The reader is known to be HAProxy or nginx. */
+  /** The consumer is known to be HAProxy or nginx. */
   readonly isBalancer?: boolean;
   /** Only the agent's data directory knows the member. */
   readonly isSaved?: boolean;
@@ -78,9 +78,9 @@ export interface UnknownReader extends ReaderNote {
 export interface PoolsView {
   readonly pools: readonly Pool[];
   /** These may have further pools. */
-  readonly unknown: readonly UnknownReader[];
-  /** The readers whose member has not heard of the change that the question is about. */
-  readonly behind: readonly Omit<ReaderNote, "reason">[];
+  readonly unknown: readonly UnknownConsumer[];
+  /** The consumers whose member has not heard of the change that the question is about. */
+  readonly behind: readonly Omit<ConsumerNote, "reason">[];
 }
 
 export const absenceReasons: Readonly<Record<Absence, string>> = {
@@ -93,7 +93,7 @@ const endpointsNamedMax = 3;
 
 export function viewPools(answers: readonly MemberRoutes[], instances: readonly ListedInstance[]): PoolsView {
   const byEndpoint = groupBy(instances, formatEndpoint);
-  const view = { pools: [] as Pool[], unknown: [] as UnknownReader[], behind: [] as PoolsView["behind"][number][] };
+  const view = { pools: [] as Pool[], unknown: [] as UnknownConsumer[], behind: [] as PoolsView["behind"][number][] };
   for (const answer of answers) {
     const { member } = answer;
     if ("absence" in answer) {
@@ -136,7 +136,10 @@ export function describePool({ kind, member, name, reader }: Pool): string {
 }
 
 /** Returns why the pool does not take all of these servers, although it should. */
-export function whyNotTaken({ member, problem, reader }: Pool, servers: readonly PoolServer[]): ReaderNote | undefined {
+export function whyNotTaken(
+  { member, problem, reader }: Pool,
+  servers: readonly PoolServer[],
+): ConsumerNote | undefined {
   const named = (wanted: ServerUse) => nameEndpoints(servers.filter(({ use }) => use === wanted));
   const note = (reason: string) => ({ member, reader, reason });
   if (named("missing") !== "") return note(withCause(`lacks ${named("missing")}`, problem));
@@ -148,7 +151,7 @@ export function whyNotTaken({ member, problem, reader }: Pool, servers: readonly
 }
 
 /** Returns a sentence without its full stop, such as "haproxy on lb-1 still routes to 10.0.0.2:8000". */
-export function describeNote({ member, reader, reason }: ReaderNote): string {
+export function describeNote({ member, reader, reason }: ConsumerNote): string {
   const machine = member || "the local agent";
   return `${reader === "" ? machine : `${reader} on ${machine}`} ${reason}`;
 }
@@ -167,7 +170,7 @@ function judgeAbsence({
   absence,
   balancer,
   savedBy,
-}: AbsentMember): Pick<UnknownReader, "kind" | "reason"> | undefined {
+}: AbsentMember): Pick<UnknownConsumer, "kind" | "reason"> | undefined {
   const reason = savedBy
     ? `is no longer a member (prune it on each agent that remembers it, such as ${savedBy})`
     : absenceReasons[absence];
@@ -176,7 +179,7 @@ function judgeAbsence({
   return absence === "left" ? undefined : { kind: "unasked", reason };
 }
 
-function poolsOf(member: string, one: Reader, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {
+function poolsOf(member: string, one: Consumer, byEndpoint: ReadonlyMap<string, readonly ListedInstance[]>): Pool[] {
   const { files, isStopped = false, name: reader, problem } = one;
   const kind = kindOf(one);
   const routes = groupBy(files ?? one.routes, ({ pool }) => pool);
@@ -191,9 +194,9 @@ function poolsOf(member: string, one: Reader, byEndpoint: ReadonlyMap<string, re
   });
 }
 
-function kindOf({ files, name }: Reader): Pool["kind"] {
+function kindOf({ files, name }: Consumer): Pool["kind"] {
   if (files !== undefined) return "file";
-  return name === programReader ? "program" : "balancer";
+  return name === programConsumer ? "program" : "balancer";
 }
 
 function serverOf(route: Route, atEndpoint: readonly ListedInstance[]): PoolServer {

@@ -1,5 +1,5 @@
 /**
- * What a member says about endpoints: the question, the answer, and their limits. A *reader* sends requests to
+ * What a member says about endpoints: the question, the answer, and their limits. A *consumer* sends requests to
  * instances: a load balancer, a template, the plugin `dns`, or a program with `node.service`. Both messages are JSON.
  */
 
@@ -9,7 +9,7 @@ import { utf8Decode } from "../../base/bytes.ts";
 export const endpointsMax = 16_384;
 export const questionBytesMax = 1024 * 1024;
 export const answerBytesMax = 8 * 1024 * 1024;
-const readersMax = 256;
+const consumersMax = 256;
 const routesMax = 65_536;
 export const textLengthMax = 500;
 /** The word of a balancer's action `reach` that asks for a survey. */
@@ -55,9 +55,9 @@ export interface Route {
   readonly isChecking?: boolean;
   /** The operator's own text has this server, whatever the members are. */
   readonly isFixed?: boolean;
-  /** The server's weight in this pool, if the reader knows it. */
+  /** The server's weight in this pool, if the consumer knows it. */
   readonly weight?: number;
-  /** The requests, WebSockets and TCP connections that are under way. Absent if the reader cannot count them. */
+  /** The requests, WebSockets and TCP connections that are under way. Absent if the consumer cannot count them. */
   readonly requests?: number;
   /** For a doubtful route: the connections of clients that old workers still have, if they can be counted. */
   readonly oldConnections?: number;
@@ -81,25 +81,25 @@ export interface PoolSummary {
 /**
  * - `known`: `routes` is complete.
  * - `partial`: `routes` is true, but the balancer has workers that cannot be asked.
- * - `blind`: the reader cannot know where its requests go, as with DNS.
+ * - `blind`: the consumer cannot know where its requests go, as with DNS.
  * - `silent`: it should know, but has not answered.
  */
-export type ReaderState = (typeof readerStates)[number];
-const readerStates = ["known", "partial", "blind", "silent"] as const;
+export type ConsumerState = (typeof consumerStates)[number];
+const consumerStates = ["known", "partial", "blind", "silent"] as const;
 
-/** The name of the reader that a program with `node.service` is. */
-export const programReader = "program";
+/** The name of the consumer that a program with `node.service` is. */
+export const programConsumer = "program";
 
-export interface Reader {
-  /** The instance of a plugin, or `programReader`. */
+export interface Consumer {
+  /** The instance of a plugin, or `programConsumer`. */
   readonly name: string;
-  readonly state: ReaderState;
+  readonly state: ConsumerState;
   /** Why it does not know all routes, or why it cannot follow the members. Otherwise empty. */
   readonly problem: string;
   readonly routes: readonly Route[];
   /** The pools of a balancer, also empty ones. Absent during a drain, and before 0.7.0. */
   readonly pools?: readonly PoolSummary[];
-  /** For a blind reader: the endpoints in the files that it writes. Each file counts as a pool. */
+  /** For a blind consumer: the endpoints in the files that it writes. Each file counts as a pool. */
   readonly files?: readonly Route[];
   /** The balancer is switched off. */
   readonly isStopped?: boolean;
@@ -108,9 +108,9 @@ export interface Reader {
 }
 
 export interface RouteAnswer {
-  /** The member has not heard of the drain yet, so its readers may still begin to route. With `owner`: of the instances. */
+  /** The member has not heard of the drain yet, so its consumers may still begin to route. With `owner`: of the instances. */
   readonly isBehind: boolean;
-  readonly readers: readonly Reader[];
+  readonly readers: readonly Consumer[];
 }
 
 /** Why a member has not answered. "older" also stands for HashiCorp Serf, and "silent" for one that is alive. */
@@ -146,7 +146,7 @@ export function readQuestion(json: unknown): RouteQuestion | undefined {
 /** Returns undefined if the message is invalid. Drops the fields of later versions. */
 export function decodeAnswer(bytes: Uint8Array): RouteAnswer | undefined {
   const { isBehind, readers } = Object(parse(bytes));
-  if (typeof isBehind !== "boolean" || !isListOf(readers, readersMax, isReader)) return undefined;
+  if (typeof isBehind !== "boolean" || !isListOf(readers, consumersMax, isConsumer)) return undefined;
   return {
     isBehind,
     readers: readers.map(({ name, state, problem, routes, pools, files, isStopped, isBalancer }) => ({
@@ -168,13 +168,13 @@ export function isEndpoint(text: unknown): text is string {
   return endpoint !== undefined && formatEndpoint(endpoint) === text;
 }
 
-function isReader(json: unknown): json is Reader {
+function isConsumer(json: unknown): json is Consumer {
   const { name, state, problem, routes, pools = [], files = [] } = Object(json);
   const hasLists =
     isListOf(routes, routesMax, isRoute) &&
     isListOf(files, routesMax, isRoute) &&
     isListOf(pools, routesMax, isSummary);
-  return isText(name) && readerStates.includes(state) && isText(problem) && hasLists;
+  return isText(name) && consumerStates.includes(state) && isText(problem) && hasLists;
 }
 
 function isSummary(json: unknown): json is PoolSummary {

@@ -12,11 +12,11 @@ import { answerQuestion, askQuestion, type Question, type Reply } from "../quest
 import type { Catalog } from "../view/catalog.ts";
 import {
   answerBytesMax,
+  type Consumer,
   decodeAnswer,
   decodeQuestion,
   type MemberRoutes,
   questionBytesMax,
-  type Reader,
   type Route,
   type RouteAnswer,
   type RouteQuestion,
@@ -29,26 +29,28 @@ const routesQuestion: Question = {
   answerBytesMax,
   answerMsMax: 5_000,
 };
-/** A reader of this node must answer sooner, so that the member can report it as silent. */
-export const readerAnswerMsMax = 4_000;
+/** A consumer of this node must answer sooner, so that the member can report it as silent. */
+export const consumerAnswerMsMax = 4_000;
 const membersAtOnce = 64;
 
-export interface OwnReaders {
-  /** Not called on a node without readers, which needs no view of the instances. */
+export interface OwnConsumers {
+  /** Not called on a node without consumers, which needs no view of the instances. */
   catalog(): Catalog;
-  /** Returns a function that asks this node's readers, or undefined if it has none. The function must not reject. */
-  find(question: RouteQuestion): Promise<(() => Promise<readonly Reader[]>) | undefined>;
+  /** Returns a function that asks this node's consumers, or undefined if it has none. The function must not reject. */
+  find(question: RouteQuestion): Promise<(() => Promise<readonly Consumer[]>) | undefined>;
 }
 
-export function serveRoutes(serf: Serf, own: OwnReaders): void {
+export function serveRoutes(serf: Serf, own: OwnConsumers): void {
   answerQuestion(serf, routesQuestion, async (details) => {
     const question = decodeQuestion(details);
     if (question === undefined) throw new Error("invalid question");
     const ask = await own.find(question);
-    // Readers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
+    // Consumers follow the catalog. So if it shows the drain before they are asked, none begins to route afterwards.
     const hasSeen = question.owner === undefined ? hasSeenDrain : hasSeenInstance;
     const isBehind = ask !== undefined && !hasSeen(serf, own.catalog(), question);
-    const readers = ((await ask?.()) ?? []).map((reader) => withoutMisleading(serf, own.catalog(), question, reader));
+    const readers = ((await ask?.()) ?? []).map((consumer) =>
+      withoutMisleading(serf, own.catalog(), question, consumer),
+    );
     const answer: RouteAnswer = { isBehind, readers };
     return utf8Encode(JSON.stringify(answer));
   });
@@ -94,12 +96,12 @@ async function askMember(
 }
 
 /** Leaves out the endpoints that mean another server on this machine than on their owners'. */
-function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQuestion, reader: Reader): Reader {
+function withoutMisleading(serf: Serf, { addresses }: Catalog, question: RouteQuestion, consumer: Consumer): Consumer {
   const owners = [...question.draining, question.owner ?? ""].flatMap((name) => serf.member(name)?.address ?? []);
   const isOther = (endpoint: string) =>
     owners.length > 0 && owners.every((owner) => addresses.isMisleading(parseEndpoint(endpoint)!.address, owner));
   const ofOwners = (routes: readonly Route[]) => routes.filter(({ endpoint }) => !isOther(endpoint));
-  return { ...reader, routes: ofOwners(reader.routes), ...(reader.files && { files: ofOwners(reader.files) }) };
+  return { ...consumer, routes: ofOwners(consumer.routes), ...(consumer.files && { files: ofOwners(consumer.files) }) };
 }
 
 /** Whether this node knows that one of the owner's endpoints has come up, and that no deploy holds one back. */

@@ -1,0 +1,13 @@
+import { type Consumer, programConsumer, type RouteQuestion } from "../../services/consumers/routes.ts";
+import type { ServiceClient } from "./service-client.ts";
+
+/** A program is a consumer of the services for which it has called `service`. See `OwnConsumers.find`. */
+export async function findProgramConsumer(clients: ReadonlyMap<string, ServiceClient>, question: RouteQuestion) {
+  const { draining, endpoints, services } = question;
+  const asked = [...clients].filter(([name]) => services.length === 0 || services.includes(name.toLowerCase()));
+  if (asked.length === 0) return undefined;
+  return async (): Promise<Consumer[]> => {
+    const routes = asked.flatMap(([, client]) => client.routesTo(endpoints, draining));
+    return [{ name: programConsumer, state: "known", problem: "", routes }];
+  };
+}
